@@ -114,28 +114,12 @@ impl Driver {
         }
     }
 
-    /// Rules 35 and 56: what this replica waits for before it approves.
+    /// Rule 35: what this replica waits for before it approves.
     fn obstacle_to(&self, successor: &Successor) -> Option<String> {
-        let (peers, target) = (&self.world.parts.peers, self.approval.marks.0);
+        let target = self.approval.marks.0;
         let staying = || successor.staying.iter().copied();
-        if let Some(old) = staying().find(|id| peers.is_released(*id)) {
-            return Some(format!(
-                "replica {old} runs a release that cannot reconfigure; upgrade its sidecar"
-            ));
-        }
-        let releases = peers.releases();
-        let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
-        if successor.configuration.http().behavior >= 3
-            && let Some(old) = releases.outdated().find(remains)
-        {
-            let who = if is_guest(old) {
-                "a new replica".to_owned()
-            } else {
-                format!("replica {old}")
-            };
-            return Some(format!(
-                "{who} runs a release without behavior version 3; upgrade its sidecar"
-            ));
+        if let Some(obstacle) = self.old_release(successor) {
+            return Some(obstacle);
         }
         for (Member { id, .. }, address) in &successor.joining {
             let heard = self.approval.guests.get(&guest_id(*id));
@@ -168,6 +152,40 @@ impl Driver {
             ));
         }
         (!successor.approved).then(|| "it is proposed, and not approved yet".to_owned())
+    }
+
+    /// Rule 56: a replica whose release could not run in the successor.
+    fn old_release(&self, successor: &Successor) -> Option<String> {
+        let peers = &self.world.parts.peers;
+        if let Some(old) = successor.staying.iter().find(|id| peers.is_released(**id)) {
+            return Some(format!(
+                "replica {old} runs a release that cannot reconfigure; upgrade its sidecar"
+            ));
+        }
+        let releases = peers.releases();
+        let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
+        if successor.configuration.http().behavior >= 3
+            && let Some(old) = releases.outdated().find(remains)
+        {
+            let who = if is_guest(old) {
+                "a new replica".to_owned()
+            } else {
+                format!("replica {old}")
+            };
+            return Some(format!(
+                "{who} runs a release without behavior version 3; upgrade its sidecar"
+            ));
+        }
+        // Once there are schedules, no such release can be linked, and no member can pose as one.
+        let is_first =
+            self.replica.schedules().is_empty() && !successor.configuration.schedules().is_empty();
+        let old = releases
+            .without_schedules()
+            .find(remains)
+            .filter(|_| is_first)?;
+        Some(format!(
+            "replica {old} runs a release without schedules; upgrade its sidecar"
+        ))
     }
 
     /// A guest may report its progress and ask for data. Nothing else of it is looked at.

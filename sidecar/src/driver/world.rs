@@ -13,7 +13,7 @@ use byzantine_consensus::{
     Notice, Outcome, ReadCall, ReadEnd, Recipients, Record, Request, RequestId, Sequence, Status,
     Stopped, World,
 };
-use byzantine_proof::{ClientSignature, Digest, ReplicaId};
+use byzantine_proof::{ClientSignature, Configuration, Digest, ReplicaId};
 use byzantine_recovery::Disclosure;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
@@ -88,7 +88,7 @@ pub(super) struct DriverIo {
     /// The ends of such sequences and of reads that went nowhere, for the next turn.
     pub(super) passed: Vec<Event>,
     health: watch::Receiver<AppHealth>,
-    /// The data directory, until its format allows reconfigurations.
+    /// The data directory, whose format a RECONFIGURE may change.
     data: Option<PathBuf>,
     failure: Option<SidecarError>,
 }
@@ -192,13 +192,17 @@ impl DriverIo {
         self.reads.abandon();
     }
 
-    /// Rule 55: changes the format of the data directory before its first RECONFIGURE.
-    pub(super) fn before_storing(&mut self, batch: &[u8]) -> Result<(), SidecarError> {
-        let reconfigures = |it: Batch| matches!(it.content, Content::Reconfigure(_));
-        let data = self
-            .data
-            .take_if(|_| Batch::decode(batch).is_some_and(reconfigures));
-        data.map_or(Ok(()), |data| directory::allow_reconfiguration(&data))
+    /// Rule 55: changes the format of the data directory before a RECONFIGURE that needs it.
+    pub(super) fn before_storing(&self, batch: &[u8]) -> Result<(), SidecarError> {
+        let content = Batch::decode(batch).map(|it| it.content);
+        let (Some(data), Some(Content::Reconfigure(text))) = (&self.data, content) else {
+            return Ok(());
+        };
+        directory::allow_reconfiguration(data)?;
+        if Configuration::parse(&text).is_ok_and(|it| !it.schedules().is_empty()) {
+            directory::allow_schedules(data)?;
+        }
+        Ok(())
     }
 
     /// Rule 35: members send STATUS to their guests too. A guest reports no executed sequence until

@@ -22,7 +22,17 @@ impl Releases {
     /// Whether every peer has had a link, and had voiding on its latest one.
     pub(crate) fn all_have_voiding(&self) -> bool {
         let mut releases = self.0.iter().map(|(_, lane)| lane.last_release());
-        releases.all(|it| it == Some(Release::Voiding))
+        releases.all(|it| it >= Some(Release::Voiding))
+    }
+
+    /// The peers that had no schedules on their latest link.
+    pub(crate) fn without_schedules(&self) -> impl Iterator<Item = ReplicaId> {
+        let lacks = |lane: &Lane| {
+            lane.last_release()
+                .is_some_and(|it| it < Release::Scheduling)
+        };
+        let lanes = self.0.iter().filter(move |(_, lane)| lacks(lane));
+        lanes.map(|(id, _)| *id)
     }
 }
 
@@ -41,6 +51,18 @@ mod tests {
             lane.close();
             assert_eq!(releases.all_have_voiding(), has);
             assert_eq!(releases.outdated().next(), None);
+        }
+    }
+
+    #[test]
+    fn only_the_newest_release_has_schedules_and_it_has_voiding_too() {
+        let lane = Arc::new(Lane::default());
+        let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
+        for (release, lacking) in [(Release::Voiding, 1), (Release::Scheduling, 0)] {
+            lane.open(release);
+            lane.close();
+            assert_eq!(releases.without_schedules().count(), lacking);
+            assert!(releases.all_have_voiding());
         }
     }
 }

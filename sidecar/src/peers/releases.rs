@@ -7,13 +7,16 @@ pub(super) enum Release {
     Unnamed,
     Reconfiguring,
     /// It also has voiding and behavior version 3.
-    #[default]
     Voiding,
+    /// It also has schedules.
+    #[default]
+    Scheduling,
 }
 
 impl Release {
     /// Those with a name, the preferred one first.
-    pub(super) const NAMED: [(Self, &str); 2] = [
+    pub(super) const NAMED: [(Self, &str); 3] = [
+        (Self::Scheduling, "byzantine/4"),
         (Self::Voiding, "byzantine/3"),
         (Self::Reconfiguring, "byzantine/2"),
     ];

@@ -83,6 +83,9 @@ impl Foundation {
         if current.number() > 0 {
             directory::allow_reconfiguration(&self.config.data)?;
         }
+        if chain.configurations().any(|it| !it.schedules().is_empty()) {
+            directory::allow_schedules(&self.config.data)?;
+        }
         if current.number() > known.current().number() {
             stores.ledger.make_durable()?;
             self.configurations().store(&chain, known.steps().len())?;

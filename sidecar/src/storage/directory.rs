@@ -1,6 +1,7 @@
 //! A replica's data directory: one process uses it, and only in the format that it was made with.
 
 mod legacy;
+mod scheduled;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -10,6 +11,7 @@ use crate::config::Behavior;
 use crate::error::SidecarError;
 
 pub(crate) use legacy::allow_reconfiguration;
+pub(crate) use scheduled::allow_schedules;
 
 /// The ledger's file.
 pub(crate) const LEDGER: &str = "ledger.redb";
@@ -44,7 +46,7 @@ fn behavior_of(named: &[u8]) -> Option<Behavior> {
         return Some(Behavior::V1);
     }
     let mut known = Behavior::ALL.into_iter();
-    known.find(|behavior| format(*behavior) == named)
+    known.find(|behavior| [format(*behavior), scheduled::format(*behavior)].contains(&named))
 }
 
 fn has_data(path: &Path) -> bool {
