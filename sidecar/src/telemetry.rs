@@ -18,7 +18,7 @@ use byzantine_proof::Membership;
 
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
-use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation};
+use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation, ScheduleStatus};
 
 pub use metrics::Metrics;
 pub(crate) use metrics::{FORECAST_SECONDS, PHASES, integer};
@@ -36,6 +36,7 @@ struct Seen {
     divergences: divergences::Divergences,
     convictions: convictions::Convictions,
     counters: Counters,
+    schedules: Vec<ScheduleStatus>,
 }
 
 impl Telemetry {
@@ -79,6 +80,24 @@ impl Telemetry {
     /// The counters.
     pub fn counters(&self) -> Counters {
         lock(&self.seen).counters
+    }
+
+    /// Publishes the schedules. The core of a new configuration may not know their last ticks.
+    pub fn set_schedules(&self, mut all: Vec<ScheduleStatus>) {
+        let known = &mut lock(&self.seen).schedules;
+        for now in &mut all {
+            let before = known.iter().find(|it| it.name == now.name);
+            now.last_tick_ms = now.last_tick_ms.or(before.and_then(|it| it.last_tick_ms));
+        }
+        if *known != all {
+            self.metrics.set_schedules(known, &all);
+            *known = all;
+        }
+    }
+
+    /// The schedules.
+    pub(crate) fn schedules(&self) -> Vec<ScheduleStatus> {
+        lock(&self.seen).schedules.clone()
     }
 
     /// What was noticed, oldest first.
@@ -144,6 +163,22 @@ mod tests {
 
     use super::status::ObservationKind;
     use super::*;
+
+    #[test]
+    fn missed_ticks_add_up_across_configurations_until_their_schedule_is_removed() {
+        let members = Membership::parse(include_str!("../../crates/evidence/vectors/membership"));
+        let telemetry = Telemetry::new(&members.unwrap()).unwrap();
+        for (last, missed) in [(Some(60_000), 2), (None, 0), (None, 1)] {
+            let mut job = ScheduleStatus::default();
+            (job.name, job.last_tick_ms, job.missed_ticks) = ("job".to_owned(), last, missed);
+            telemetry.set_schedules(vec![job]);
+        }
+        let text = || String::from_utf8(telemetry.metrics().to_text().unwrap()).unwrap();
+        assert!(text().contains("missed_ticks_total{schedule=\"job\"} 3\n"));
+        assert!(text().contains("last_tick_timestamp_seconds{schedule=\"job\"} 60\n"));
+        telemetry.set_schedules(Vec::new());
+        assert!(!text().contains("schedule=\"job\""));
+    }
 
     #[test]
     fn a_replacement_is_not_blamed_for_its_predecessors_equivocation() {

@@ -10,6 +10,7 @@ mod evidence;
 mod ledger;
 mod outbound;
 mod recovery;
+mod schedule;
 mod version;
 mod void;
 
@@ -24,6 +25,7 @@ pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use outbound::{OutboundDestination, OutboundStatus};
 pub use recovery::{RecoveryPlan, RecoveryRequest};
+pub use schedule::ScheduleStatus;
 pub use version::{AppVersionStatus, VersionPhase};
 pub use void::{BlockingRequest, VoidStatus};
 
@@ -46,6 +48,9 @@ pub struct WholeStatus {
     /// Its app's connections to other services; absent if the app has its own determinism.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outbound: Option<OutboundStatus>,
+    /// The schedules of its configuration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<ScheduleStatus>,
 }
 
 /// The answer of `/status`, without the later members of [`WholeStatus`].

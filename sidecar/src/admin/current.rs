@@ -119,6 +119,7 @@ impl ConfiguredAdmin {
         if let Some(outbound) = &whole.outbound {
             outbound::explain_mismatch(&mut whole.status, outbound);
         }
+        whole.schedules = admin.telemetry.schedules();
         json(&whole)
     }
 }

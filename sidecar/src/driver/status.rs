@@ -3,14 +3,14 @@
 use std::time::Instant;
 
 use byzantine_consensus::limits::WINDOW;
-use byzantine_consensus::{Standing, Status};
+use byzantine_consensus::{ScheduleStanding, Standing, Status};
 use byzantine_proof::ReplicaId;
 
 use super::rejoining::Links;
 use super::{Driver, SNAPSHOT_INTERVAL};
 use crate::peers::is_guest;
 use crate::telemetry::integer;
-use crate::telemetry::status::SuccessorStatus;
+use crate::telemetry::status::{ScheduleStatus, SuccessorStatus};
 
 /// The replica at one moment.
 #[derive(Debug, Clone, Default)]
@@ -75,6 +75,13 @@ impl Driver {
         let connected = peers.iter().filter(|peer| peer.connected).count();
         let awaited = self.world.clients.awaited();
         self.gauge(&standing, connected);
+        let schedules = self
+            .replica
+            .schedules()
+            .iter()
+            .map(schedule_status)
+            .collect();
+        self.world.parts.telemetry.set_schedules(schedules);
         let approvals = self.replica.approvals();
         self.configuration
             .approvals
@@ -141,4 +148,14 @@ impl Driver {
             .telemetry
             .count(|counters| counters.dropped_links = dropped);
     }
+}
+
+fn schedule_status(standing: &ScheduleStanding) -> ScheduleStatus {
+    let (schedule, mut status) = (&standing.schedule, ScheduleStatus::default());
+    (status.name, status.cron) = (schedule.name().to_owned(), schedule.cron().to_string());
+    (status.method, status.path) = (schedule.method().to_owned(), schedule.path().to_owned());
+    status.last_tick_ms = standing.last.map(|it| it.0);
+    status.next_tick_ms = standing.next.map(|it| it.0);
+    status.missed_ticks = standing.missed;
+    status
 }

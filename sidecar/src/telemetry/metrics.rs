@@ -11,7 +11,7 @@ use prometheus::{
 };
 use strum::VariantArray;
 
-use super::status::{DirectoryStatus, EvidenceStatus};
+use super::status::{DirectoryStatus, EvidenceStatus, ScheduleStatus};
 
 /// Seconds: from a fraction of a loopback round trip to an app at its limit.
 const SECONDS: [f64; 16] = [
@@ -84,6 +84,9 @@ pub struct Metrics {
     ledger_oldest_provable: IntGauge,
     ledger_not_pruning: IntGaugeVec,
     ledger_full_in: IntGauge,
+    last_tick: IntGaugeVec,
+    next_tick: IntGaugeVec,
+    missed_ticks: IntCounterVec,
 }
 
 impl Metrics {
@@ -214,6 +217,9 @@ impl Metrics {
             ledger_oldest_provable: make.gauge("ledger_oldest_provable_size", "The size of the smallest checkpoint for which this replica gives consistency proofs.")?,
             ledger_not_pruning: make.gauges("ledger_not_pruning", "1 while the ledger prunes no entries, by reason.", "reason")?,
             ledger_full_in: make.gauge("ledger_full_in_seconds", "Time until the ledger's volume is full at the measured growth; ten years if that is not in sight.")?,
+            last_tick: make.gauges("schedule_last_tick_timestamp_seconds", "The time of the last tick that this replica knows to have run, or 0, by schedule.", "schedule")?,
+            next_tick: make.gauges("schedule_next_tick_timestamp_seconds", "The time of the next tick, by schedule.", "schedule")?,
+            missed_ticks: make.counters("schedule_missed_ticks_total", "Ticks that did not run before their deadline or the next tick, by schedule.", "schedule")?,
             registry: make.0,
         };
         metrics.begin(membership);
@@ -332,6 +338,31 @@ impl Metrics {
         self.directory_certified_ordinal.set(integer(certified));
         self.directory_differs
             .set(status.difference.is_some().into());
+    }
+
+    /// A removed schedule loses its series, so there are never more than schedules.
+    pub(super) fn set_schedules(&self, before: &[ScheduleStatus], now: &[ScheduleStatus]) {
+        for old in before {
+            if now.iter().all(|it| it.name != old.name) {
+                // These fail only for a series that does not exist.
+                let _ = self.last_tick.remove_label_values(&[&old.name]);
+                let _ = self.next_tick.remove_label_values(&[&old.name]);
+                let _ = self.missed_ticks.remove_label_values(&[&old.name]);
+            }
+        }
+        let seconds = |time: Option<u64>| integer(time.unwrap_or(0) / 1000);
+        for new in now {
+            let (name, old) = ([&new.name], before.iter().find(|it| it.name == new.name));
+            let counted = old.map_or(0, |it| it.missed_ticks);
+            let missed = self.missed_ticks.with_label_values(&name);
+            missed.inc_by(new.missed_ticks.saturating_sub(counted));
+            self.last_tick
+                .with_label_values(&name)
+                .set(seconds(new.last_tick_ms));
+            self.next_tick
+                .with_label_values(&name)
+                .set(seconds(new.next_tick_ms));
+        }
     }
 
     /// The series of removed members go to 0 as well.

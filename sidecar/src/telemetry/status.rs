@@ -4,5 +4,6 @@ pub use byzantine_status::{
     AppStatus, AppVersionStatus, BlockingRequest, ConfigurationStatus, Counters, Differs,
     DirectoryDifference, DirectoryStatus, Divergence, EnrolmentState, EnrolmentStatus,
     EvidenceStatus, Fingerprint, Observation, ObservationKind, PastStatus, PeerStatus,
-    ReplayDifferences, ReplayProgress, Status, SuccessorStatus, VersionPhase, VoidStatus,
+    ReplayDifferences, ReplayProgress, ScheduleStatus, Status, SuccessorStatus, VersionPhase,
+    VoidStatus,
 };

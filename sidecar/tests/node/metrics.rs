@@ -1,6 +1,7 @@
 //! Names, types and labels of the metrics are an interface; `BYZANTINE_REWRITE=1` rewrites it.
 
 use byzantine_sidecar::telemetry::Telemetry;
+use byzantine_sidecar::telemetry::status::ScheduleStatus;
 
 use crate::support::Members;
 
@@ -9,6 +10,9 @@ fn the_metrics_are_those_of_the_golden_file() {
     let directory = tempfile::tempdir().unwrap();
     let members = Members::new(directory.path());
     let telemetry = Telemetry::new(&members.membership).unwrap();
+    let mut schedule = ScheduleStatus::default();
+    schedule.name.push_str("invoices");
+    telemetry.set_schedules(vec![schedule]);
     let text = String::from_utf8(telemetry.metrics().to_text().unwrap()).unwrap();
     let series = text.lines().filter(|line| !line.contains("_bucket{"));
     let names: String = series.map(|line| name(line) + "\n").collect();
