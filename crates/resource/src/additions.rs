@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::outbound::Outbound;
+use crate::schedule::Schedule;
 
 /// The fields of a spec that [`Spec`](crate::Spec) lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,6 +29,12 @@ pub struct Additions {
     #[serde(rename = "rollout.comparePaths", skip_serializing_if = "is_default")]
     #[schemars(schema_with = "crate::format::paths")]
     pub compare_paths: Vec<String>,
+    /// Requests that the replicas send to the app at agreed times, each of which runs at most once.
+    /// A change is applied by a reconfiguration.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
+    #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
+    pub schedules: Vec<Schedule>,
     /// Whether old entries are deleted. `Keep`, the default, stores every entry, so the volume
     /// eventually fills up. `Bounded` deletes those that no replay and no retry can need, and is not
     /// allowed with `http.publicLedger`.

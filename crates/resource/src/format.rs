@@ -52,6 +52,15 @@ static FORMATS: &[Format] = &[
         next_step: "write a name such as `wallet-archive`",
     },
     Format {
+        name: "cron",
+        longest: 128,
+        pattern: "^ *[-0-9*,/]+( +[-0-9*,/]+){2}( +[-0-9A-Za-z*,/]+){2} *$",
+        except: None,
+        why: "it is not a cron expression of five fields",
+        next_step: "write minute, hour, day of the month, month and day of the week, such as \
+                    `0 3 * * MON-FRI`",
+    },
+    Format {
         name: "directory",
         longest: 1024,
         pattern: "^(/[!-.0-~]+)+$",
@@ -92,6 +101,15 @@ static FORMATS: &[Format] = &[
         except: None,
         why: "it is not an image reference",
         next_step: "write a reference such as `registry.example/wallet@sha256:…`",
+    },
+    Format {
+        name: "job",
+        longest: 200,
+        pattern: "^(/[-A-Za-z0-9._~]+)+/?$",
+        except: Some("/[.][.]?(/|$)"),
+        why: "the path of a job must be absolute and not `/`, and have only letters, digits and \
+            `/-._~`, without dot segments",
+        next_step: "write a path such as `/jobs/invoices`",
     },
     Format {
         name: "key",

@@ -23,6 +23,7 @@ mod proofs;
 mod reading;
 mod replica_override;
 mod rollout;
+mod schedule;
 mod schema;
 mod security_context;
 mod service;
@@ -57,6 +58,7 @@ pub use proofs::{Proofs, Transport};
 pub use reading::{MAX_MANIFEST_BYTES, read, read_named};
 pub use replica_override::ReplicaOverride;
 pub use rollout::{AppRollout, OnFailure, Rollout};
+pub use schedule::Schedule;
 pub use security_context::SecurityContext;
 pub use service::{
     API_VERSION, ByzantineService, KIND, LOCAL_COMMAND_ANNOTATION, Metadata, OWN_PORTS,

@@ -7,6 +7,7 @@ mod fields;
 mod http;
 mod members;
 mod pods;
+mod schedules;
 mod sizes;
 mod volumes;
 
@@ -33,6 +34,11 @@ impl ByzantineService {
         http::check(&mut findings, &self.spec.http);
         members::check(&mut findings, &self.spec);
         additions::check(&mut findings, &self.spec, self.additions());
+        schedules::check(
+            &mut findings,
+            &self.additions().schedules,
+            &self.spec.app.state,
+        );
         fields::check(&mut findings, self);
         findings.problems
     }

@@ -103,6 +103,7 @@ mod tests {
     use super::*;
     use crate::additions::{Archive, History};
     use crate::outbound::{Outbound, OutboundReplays};
+    use crate::schedule::Schedule;
 
     #[test]
     fn additions_are_read_from_their_sections_and_written_back_there() {
@@ -111,6 +112,7 @@ mod tests {
             "app": {"image": "a", "secretGeneration": 2, "state": {"restartAtMost": 70}},
             "rollout": {"comparePaths": ["/rows"]},
             "outbound": {"replays": "Block", "databasePorts": [5433]},
+            "schedules": [{"name": "a", "cron": "0 3 * * *", "path": "/a"}],
             "storage": {"ledger": ledger},
         });
         let whole: WholeSpec = serde_json::from_value(given).unwrap();
@@ -118,6 +120,7 @@ mod tests {
             secret_generation: 2,
             restart_at_most: Some(70),
             compare_paths: vec!["/rows".to_owned()],
+            schedules: vec![Schedule::new("a", "0 3 * * *", "/a")],
             history: History::Bounded,
             archive: Some(Archive::new("old")),
             outbound: Outbound {
