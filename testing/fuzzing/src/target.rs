@@ -22,6 +22,7 @@ mod recovery;
 mod request;
 mod response;
 mod saved;
+mod schedule;
 mod signature;
 mod wire;
 
@@ -30,7 +31,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 24] = [
+pub const DECODERS: [(&str, Check); 25] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -53,6 +54,7 @@ pub const DECODERS: [(&str, Check); 24] = [
     ("request", request::check),
     ("response", response::check),
     ("saved", saved::check),
+    ("schedule", schedule::check),
     ("signature", signature::check),
     ("wire", wire::check),
 ];
