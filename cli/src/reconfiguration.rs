@@ -6,7 +6,8 @@ mod size;
 
 use std::time::Duration;
 
-use byzantine_proof::Configuration;
+use byzantine_proof::{Change, Configuration};
+use byzantine_resource::Schedule;
 use byzantine_status::Status;
 use http::StatusCode;
 
@@ -18,6 +19,15 @@ pub(crate) use local::{Local, has_keys, may_have_ended, stored_chain};
 pub(crate) use size::{next_membership, replica_id, resized};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The change after which a service has exactly these schedules.
+pub(crate) fn change_of_schedules(all: &[Schedule]) -> Result<Change, CliError> {
+    let agreed = Schedule::agreed(all).map_err(|error| CliError::Usage {
+        problem: format!("--schedule: {error}"),
+        next: "correct the option",
+    })?;
+    Ok(Change::Schedules(agreed))
+}
 
 /// The newest configuration at these admin addresses. Rule 56: none of them may be of a release
 /// without reconfiguration.

@@ -20,9 +20,9 @@ use target::Target;
 /// Arguments of `byz reconfigure`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-One step changes either the members, their addresses, the HTTP settings or the app's version. It
-takes effect once a quorum of members has approved the same text. On Kubernetes, edit the
-ByzantineService instead.
+One step changes either the members, their addresses, the HTTP settings, the schedules or the app's
+version. It takes effect once a quorum of members has approved the same text. On Kubernetes, edit
+the ByzantineService instead.
 
 Examples:
   byz reconfigure apply --replace 2              under byz run, in one step

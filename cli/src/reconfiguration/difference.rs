@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_proof::{Configuration, HttpSettings, Member, Membership};
+use byzantine_proof::{Configuration, HttpSettings, Member, Membership, Schedules};
 
 /// A heading, one line for each difference, and the digest that administrators compare.
 pub(crate) fn describe(current: &Configuration, next: &Configuration) -> String {
@@ -16,6 +16,7 @@ pub(crate) fn describe(current: &Configuration, next: &Configuration) -> String 
     lines.extend(changed(sizes(before), sizes(after)));
     lines.extend(members(current, next));
     lines.extend(changed(http(current.http()), http(next.http())));
+    lines.extend(schedules(current.schedules(), next.schedules()));
     if let Some(switch) = next.switch() {
         let (old, new, by) = (current.app(), &switch.version, switch.handover.as_str());
         let pause = duration(switch.max_pause_ms);
@@ -49,6 +50,18 @@ fn members(current: &Configuration, next: &Configuration) -> Vec<String> {
         }
     }
     lines
+}
+
+fn schedules(before: &Schedules, after: &Schedules) -> Vec<String> {
+    let removed = before.iter().filter(|it| after.get(it.name()).is_none());
+    let removed = removed.map(|it| format!("schedule {} is removed", it.name()));
+    let set = after.iter().filter(|it| before.get(it.name()) != Some(*it));
+    let set = set.map(|it| {
+        let (name, method, path, cron) = (it.name(), it.method(), it.path(), it.cron());
+        let deadline = duration(it.deadline_ms());
+        format!("schedule {name}: {method} {path} at \"{cron}\" in UTC, within {deadline}")
+    });
+    removed.chain(set).collect()
 }
 
 /// In the layout of `byz keygen`, for comparison with its output.

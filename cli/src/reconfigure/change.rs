@@ -8,16 +8,19 @@ use byzantine_proof::{
     Change, Configuration, Handover, HttpSettings, Member, Membership, ReplicaId, Seat, Switch,
     is_version_label,
 };
-use byzantine_resource::{Application, ByzantineService, DurationText, MAX_FAULTS, MAX_REPLICAS};
+use byzantine_resource::{
+    Application, ByzantineService, DurationText, MAX_FAULTS, MAX_REPLICAS, Schedule,
+};
 use clap::{Args, ValueEnum, value_parser};
 
 use crate::data::Size;
 use crate::error::CliError;
 use crate::files;
-use crate::reconfiguration::{Local, next_membership, refusal, replica_id};
+use crate::reconfiguration::{Local, change_of_schedules, next_membership, refusal, replica_id};
 
 const MEMBERS: &str = "Members";
 const HTTP: &str = "HTTP settings";
+const SCHEDULES: &str = "Schedules";
 const APP: &str = "App version";
 
 /// What a successor changes.
@@ -68,6 +71,14 @@ pub(super) struct ChangeArguments {
     /// The version of the HTTP rules, 1 to 3; cannot be lowered
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=3), help_heading = HTTP)]
     behavior: Option<u32>,
+    /// A job, as 'NAME=CRON [METHOD] PATH [DEADLINE]' in UTC; repeat it for all jobs, since any
+    /// other is removed
+    #[arg(long = "schedule", value_name = "JOB", help_heading = SCHEDULES)]
+    #[allow(rustdoc::broken_intra_doc_links, reason = "it is a help text")]
+    schedules: Vec<Schedule>,
+    /// Remove all schedules
+    #[arg(long, conflicts_with = "schedules", help_heading = SCHEDULES)]
+    no_schedules: bool,
     /// Switch to the app version with this label, which no earlier attempt has used
     #[arg(long, value_name = "LABEL", value_parser = label, requires = "handover", help_heading = APP)]
     app_version: Option<String>,
@@ -118,7 +129,12 @@ impl ChangeArguments {
     /// Checks that exactly one kind of change is given.
     pub(super) fn check(&self) -> Result<(), CliError> {
         let members = self.changes_members() || !self.address.is_empty();
-        let kinds = [members, self.changes_http(), self.app_version.is_some()];
+        let kinds = [
+            members,
+            self.changes_http(),
+            self.changes_schedules(),
+            self.app_version.is_some(),
+        ];
         let (problem, next) = match kinds.into_iter().filter(|given| *given).count() {
             1 => return Ok(()),
             0 => (
@@ -126,7 +142,7 @@ impl ChangeArguments {
                 "add an option such as --replace 2 or --max-body-bytes 500MB; --help lists all",
             ),
             _ => (
-                "one step changes either the members, the HTTP settings or the app's version",
+                "one step changes either the members, the HTTP settings, the schedules or the app's version",
                 "make one change at a time",
             ),
         };
@@ -144,6 +160,8 @@ impl ChangeArguments {
             Change::Pause(switch)
         } else if self.changes_http() {
             Change::Http(self.http(current.http())?)
+        } else if self.changes_schedules() {
+            change_of_schedules(&self.schedules)?
         } else if self.changes_members() {
             self.members(current, local)?
         } else {
@@ -156,6 +174,10 @@ impl ChangeArguments {
         !(self.replace.is_empty() && self.rotate.is_empty() && self.add.is_empty())
             || self.replicas.or(self.faults).is_some()
             || self.reply_quorum.is_some()
+    }
+
+    fn changes_schedules(&self) -> bool {
+        self.no_schedules || !self.schedules.is_empty()
     }
 
     fn changes_http(&self) -> bool {
