@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_resource::{
-    Additions, ByzantineService, Determinism, History, Outbound, OutboundReplays,
+    Additions, ByzantineService, Determinism, History, Outbound, OutboundReplays, Schedule,
 };
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,14 @@ pub(super) struct AdditionOptions {
     pub(super) compare_paths: Vec<String>,
     #[command(flatten)]
     outbound: OutboundOptions,
+    /// A job, as 'NAME=CRON [METHOD] PATH [DEADLINE]' in UTC, such as 'invoices=0 3 * * *
+    /// /jobs/invoices'; may be repeated, and replaces the manifest's schedules
+    #[arg(long = "schedule", value_name = "JOB")]
+    #[allow(rustdoc::broken_intra_doc_links, reason = "it is a help text")]
+    pub(super) schedules: Vec<Schedule>,
+    /// Remove the schedules of an earlier run or of the manifest
+    #[arg(long, conflicts_with = "schedules")]
+    pub(super) no_schedules: bool,
 }
 
 /// `--history`.
@@ -58,6 +66,10 @@ pub(super) enum HistoryOption {
 pub(super) struct LastRun {
     pub(super) additions: Additions,
     archive: Option<PathBuf>,
+    /// The schedules that a run has last put into effect. Those in `additions` may have been
+    /// interrupted on their way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) scheduled: Vec<Schedule>,
 }
 
 impl AdditionOptions {
@@ -91,6 +103,9 @@ impl AdditionOptions {
         }
         if !self.compare_paths.is_empty() {
             additions.compare_paths.clone_from(&self.compare_paths);
+        }
+        if self.no_schedules || !self.schedules.is_empty() {
+            additions.schedules.clone_from(&self.schedules);
         }
         if self.no_archive {
             additions.archive = None;
@@ -172,8 +187,14 @@ impl LastRun {
         let last = Self {
             additions: additions.clone(),
             archive: archive.map(Path::to_owned),
+            scheduled: Self::read(directory, false)?.scheduled,
         };
-        let text = serde_json::to_vec_pretty(&last);
+        last.store(directory)
+    }
+
+    pub(super) fn store(&self, directory: &Path) -> Result<(), CliError> {
+        let path = directory.join(LAST_RUN_FILE);
+        let text = serde_json::to_vec_pretty(self);
         let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
         Ok(files::write_atomically(&path, &text)?)
     }

@@ -103,6 +103,7 @@ fn explain_addition(problem: &Problem) -> Option<CliError> {
             "use --outbound-replays allow; blocking needs --determinism provided and --replay strict",
         ),
         path if path.starts_with("spec.outbound.databasePorts") => ("--database-port", given, next),
+        path if path.starts_with("spec.schedules") => ("--schedule", given, next),
         "spec.storage.ledger.history" => ("--history", "bounded", "use --history keep"),
         "spec.storage.ledger.archive" => ("--history", "keep", "add --no-archive"),
         _ => return None,

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use super::additions::LastRun;
 use super::changes::{self, Changes};
 use super::readiness;
 use super::supervisor::Supervisor;
@@ -90,6 +91,10 @@ impl Reconciler {
             self.console.complain(error).await;
         }
         self.switch().await;
+        // After the switch, because a new job usually needs the new version.
+        if let Err(error) = self.change_schedules().await {
+            self.console.complain(error).await;
+        }
         loop {
             self.tick().await;
         }
@@ -122,6 +127,25 @@ impl Reconciler {
         }
         let text = serde_json::to_string(now).unwrap_or_default();
         self.update_record(|record| record.identity.http = text)
+    }
+
+    /// Only options that differ from those last put into effect ask for a change, so a restart does
+    /// not undo `byz reconfigure`.
+    async fn change_schedules(&mut self) -> Result<(), CliError> {
+        let wanted = self.serving.plan.service.additions().schedules.clone();
+        let mut last = LastRun::read(self.local.path(), false)?;
+        if last.scheduled == wanted {
+            return Ok(());
+        }
+        let change = reconfiguration::change_of_schedules(&wanted)?;
+        let mut current = self.settled().await?;
+        // Another change may take the number for which this one was approved.
+        while Change::Schedules(current.schedules().clone()) != change {
+            self.order(&current, change.clone()).await?;
+            current = self.settled().await?;
+        }
+        last.scheduled = wanted;
+        last.store(self.local.path())
     }
 
     /// Waits until the service is ready and no change is pending. Returns its configuration.

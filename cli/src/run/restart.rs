@@ -172,6 +172,11 @@ impl Completion {
             let paths = last.compare_paths.iter().cloned();
             given.compare_paths = paths.map(|it| self.add("--compare-path", it)).collect();
         }
+        if given.schedules.is_empty() && !given.no_schedules {
+            given.schedules.clone_from(&last.schedules);
+            let words = last.schedules.iter().map(|it| format!("--schedule '{it}'"));
+            self.added.extend(words);
+        }
         self.options.additions = given;
     }
 
