@@ -6,6 +6,7 @@ mod kubernetes;
 mod later;
 mod ledgers;
 mod outbound;
+mod schedules;
 mod table;
 mod verdict;
 

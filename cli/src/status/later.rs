@@ -1,15 +1,16 @@
 //! The members of `/status` that the released [`Status`] lacks.
 
-use byzantine_status::{LedgerStatus, OutboundStatus, Status, WholeStatus};
+use byzantine_status::{LedgerStatus, OutboundStatus, ScheduleStatus, Status, WholeStatus};
 use serde_json::{Value, json};
 
-use super::{ledgers, outbound};
+use super::{ledgers, outbound, schedules};
 
 /// Those of one replica.
 #[derive(Default)]
 pub(super) struct Later {
     ledger: Option<LedgerStatus>,
     outbound: Option<OutboundStatus>,
+    schedules: Vec<ScheduleStatus>,
 }
 
 impl Later {
@@ -20,13 +21,20 @@ impl Later {
         if let Some(outbound) = &self.outbound {
             status["outbound"] = json!(outbound);
         }
+        if !self.schedules.is_empty() {
+            status["schedules"] = json!(self.schedules);
+        }
     }
 }
 
 pub(super) fn split(answers: Vec<Option<WholeStatus>>) -> (Vec<Option<Status>>, Vec<Later>) {
     let parts = |it: WholeStatus| {
-        let (ledger, outbound) = (it.ledger, it.outbound);
-        (Some(it.status), Later { ledger, outbound })
+        let later = Later {
+            ledger: it.ledger,
+            outbound: it.outbound,
+            schedules: it.schedules,
+        };
+        (Some(it.status), later)
     };
     let answers = answers.into_iter();
     answers.map(|it| it.map(parts).unwrap_or_default()).unzip()
@@ -36,4 +44,5 @@ pub(super) fn print(statuses: &[Option<Status>], later: &[Later]) {
     ledgers::print(statuses, later.iter().map(|it| it.ledger.as_ref()));
     let answered = statuses.iter().zip(later).filter(|it| it.0.is_some());
     outbound::print(answered.filter_map(|it| it.1.outbound.as_ref()));
+    schedules::print(statuses, later.iter().map(|it| &it.schedules[..]));
 }
