@@ -78,6 +78,7 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> String {
         (Intent::Resize(sizes), _) => format!("Resizing to {} replicas", sizes.replicas),
         (Intent::Rotate(_), _) => "Rotating keys".to_owned(),
         (Intent::Http, _) => "Changing HTTP settings".to_owned(),
+        (Intent::Schedules, _) => "Changing schedules".to_owned(),
     }
 }
 
@@ -100,6 +101,7 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
         ),
         Intent::Rotate(_) => "rotating the keys".to_owned(),
         Intent::Http => "changing spec.http".to_owned(),
+        Intent::Schedules => "changing spec.schedules".to_owned(),
     };
     Some(match next {
         Ok(next) => {

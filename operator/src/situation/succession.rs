@@ -5,9 +5,10 @@
 //! one stopped.
 
 use byzantine_proof::{
-    Change, Configuration, HttpSettings, Member, Membership, ReplicaId, Seat, SuccessionError,
+    Change, Configuration, HttpSettings, Member, Membership, ReplicaId, Schedules, Seat,
+    SuccessionError,
 };
-use byzantine_resource::Http;
+use byzantine_resource::{Http, Schedule};
 
 use super::{Situation, legacy};
 use crate::enrolment::Candidate;
@@ -25,6 +26,8 @@ pub(crate) enum Intent {
     Rotate(u64),
     /// The HTTP settings differ.
     Http,
+    /// The schedules differ.
+    Schedules,
 }
 
 /// Why no successor can be approved yet.
@@ -103,7 +106,22 @@ fn intents(situation: &Situation<'_>) -> Vec<Intent> {
     if situation.has_served() && http_differs(situation) {
         intents.push(Intent::Http);
     }
+    if situation.has_served() && schedules_differ(situation) {
+        intents.push(Intent::Schedules);
+    }
     intents
+}
+
+/// The schedules of the spec; `None` if it is invalid, so that a mistake removes none.
+fn schedules(situation: &Situation<'_>) -> Option<Schedules> {
+    Schedule::agreed(&situation.observed.service.additions().schedules).ok()
+}
+
+fn schedules_differ(situation: &Situation<'_>) -> bool {
+    schedules(situation).is_some_and(|wanted| match &situation.pinned.configuration {
+        Some(current) => wanted != *current.schedules(),
+        None => !wanted.is_empty() && situation.old_sidecar().is_some(),
+    })
 }
 
 fn http_differs(situation: &Situation<'_>) -> bool {
@@ -148,6 +166,9 @@ fn successor(
         Intent::Resize(sizes) => draft.resize(sizes),
         Intent::Rotate(_) => draft.rotate(),
         Intent::Http => Ok(Change::Http(http_settings(&spec.http, current.http()))),
+        Intent::Schedules => schedules(situation)
+            .map(Change::Schedules)
+            .ok_or(Blocker::Invalid(SuccessionError::Unchanged)),
     };
     let next = change.and_then(|change| current.successor(change).map_err(Blocker::Invalid));
     match next {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::Field;
 
 /// The fields that the operator applies by a reconfiguration. The API server does not know this.
-const RECONFIGURED: [&str; 14] = [
+const RECONFIGURED: [&str; 15] = [
     "consensus.replyQuorum",
     "faultTolerance",
     "http.behavior",
@@ -26,6 +26,7 @@ const RECONFIGURED: [&str; 14] = [
     "members[].keys",
     "overrides[].incarnation",
     "replicas",
+    "schedules",
 ];
 
 /// The settings of an app version that are no part of its `AppVersion`.

@@ -145,6 +145,21 @@ fn one_old_sidecar_or_a_pause_holds_a_change_back() {
 }
 
 #[test]
+fn schedules_are_added_and_removed_without_replacing_a_pod() {
+    let mut world = world();
+    let job = byzantine_resource::Schedule::new("job", "0 3 * * *", "/job");
+    for (number, schedules) in [(1, vec![job]), (2, Vec::new())] {
+        let mut additions = world.observed.service.additions();
+        additions.schedules.clone_from(&schedules);
+        world.observed.service.set_additions(&additions);
+        world.settle();
+        assert_eq!(world.current().number(), number);
+        assert_eq!(world.current().schedules().iter().count(), schedules.len());
+    }
+    assert!(world.deleted_pods.is_empty());
+}
+
+#[test]
 fn one_replica_does_not_decide_the_configuration() {
     let mut world = world();
     let settings = HttpSettings {
