@@ -39,6 +39,7 @@ mod recovery;
 mod replays;
 mod run_switch;
 mod saving;
+mod schedules;
 mod sidecars;
 mod signatures;
 mod single;
