@@ -6,10 +6,11 @@ use std::path::Path;
 use byzantine_consensus::limits::{
     BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, BODY_BYTES as LONGEST_BODY, EXTENDED_FIELD_BYTES,
     EXTENDED_REQUEST_BYTES, GATEWAY_READS, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME,
-    PROMISE_FRAME, READ_BYTES, READ_RESPONSE_BYTES, REQUEST_BYTES, SEQUENCES,
+    MISSED_TICKS, PROMISE_FRAME, READ_BYTES, READ_RESPONSE_BYTES, REQUEST_BYTES, SEQUENCES,
     UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
+use byzantine_proof::MAX_SCHEDULES;
 use byzantine_recovery::{CERTIFIED_SNAPSHOTS, MAX_VOTED_CALLS, UNCERTIFIED_SNAPSHOTS};
 
 use super::*;
@@ -175,9 +176,18 @@ fn page() -> String {
         + &reads()
         + &history()
         + &reconfiguration()
+        + &schedules()
         + &voiding()
         + &evidence()
         + &directories()
+}
+
+fn schedules() -> String {
+    format!(
+        "\n## Schedules\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | [schedules](../guides/schedules.md) of one service | {MAX_SCHEDULES} | the change is refused |\n\
+         | ticks of one schedule that one outage counts as missed | {MISSED_TICKS} | further ones are not counted |\n"
+    )
 }
 
 fn reads() -> String {
