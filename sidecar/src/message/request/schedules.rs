@@ -67,6 +67,15 @@ mod tests {
     }
 
     #[test]
+    fn the_refusals_keep_the_words_that_leaves_hash() {
+        let detail = |target, field| sent(&scheduled(), target, field).unwrap_err().detail;
+        let path = "The path belongs to a scheduled job, which only the replicas can start.";
+        assert_eq!(detail("/jobs/a", "x"), path);
+        let field = "A header field could be read as `Byzantine-Schedule`.";
+        assert_eq!(detail("/other", "byzantine.schedule"), field);
+    }
+
+    #[test]
     fn a_service_without_schedules_refuses_neither() {
         let request = sent(&unscheduled(), "/jobs/a", "byzantine.schedule").unwrap();
         assert_eq!(request.fields().len(), 1);
