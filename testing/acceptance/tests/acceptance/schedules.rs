@@ -9,6 +9,7 @@ use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::message::Message;
 use byzantine_harness::programs::byz;
+use byzantine_harness::reconfigure::for_all;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::Value;
@@ -77,7 +78,16 @@ async fn each_tick_runs_once_across_a_view_change_and_a_restart() {
         (job["missedTicks"] == 1 && job["lastTickMs"] == (first + 3 * HOUR) * 1000).then_some(())
     })
     .await;
+    removal_opens_the_path(&service).await;
     service.stop().await;
+}
+
+async fn removal_opens_the_path(service: &Service) {
+    let removed = for_all(service, &["apply", "--no-schedules"]).await;
+    assert_eq!(removed.code, Some(0), "{}", removed.errors);
+    let to = service.gateway_address(0);
+    let status = async || Message::request("GET", "/job", to).send(to).status();
+    until("clients reach the path", status, |it| *it == 200).await;
 }
 
 /// The ticks that the apps have received, once there are at least so many.
