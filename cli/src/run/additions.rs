@@ -47,7 +47,7 @@ pub(super) struct AdditionOptions {
     #[arg(long = "schedule", value_name = "JOB")]
     #[allow(rustdoc::broken_intra_doc_links, reason = "it is a help text")]
     pub(super) schedules: Vec<Schedule>,
-    /// Remove the schedules of an earlier run or of the manifest
+    /// Remove all schedules, also those of the manifest and of byz reconfigure
     #[arg(long, conflicts_with = "schedules")]
     pub(super) no_schedules: bool,
 }
@@ -66,10 +66,10 @@ pub(super) enum HistoryOption {
 pub(super) struct LastRun {
     pub(super) additions: Additions,
     archive: Option<PathBuf>,
-    /// The schedules that a run has last put into effect. Those in `additions` may have been
-    /// interrupted on their way.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) scheduled: Vec<Schedule>,
+    /// Whether the schedules in `additions` have yet to be put into effect.
+    #[serde(default, rename = "schedulesPending")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) schedules_pending: bool,
 }
 
 impl AdditionOptions {
@@ -175,19 +175,26 @@ impl LastRun {
         self.archive.as_deref()
     }
 
+    /// Only `--no-schedules`, or schedules that differ from the last run's, ask for a change. So a
+    /// restart does not undo `byz reconfigure`.
     pub(super) fn write(
         directory: &Path,
         additions: &Additions,
         archive: Option<&Path>,
+        no_schedules: bool,
     ) -> Result<(), CliError> {
-        let path = directory.join(LAST_RUN_FILE);
-        if additions.is_empty() && archive.is_none() && !path.exists() {
+        let before = Self::read(directory, false)?;
+        let schedules_pending = no_schedules
+            || before.schedules_pending
+            || before.additions.schedules != additions.schedules;
+        let is_empty = additions.is_empty() && archive.is_none() && !schedules_pending;
+        if is_empty && !directory.join(LAST_RUN_FILE).exists() {
             return Ok(());
         }
         let last = Self {
             additions: additions.clone(),
             archive: archive.map(Path::to_owned),
-            scheduled: Self::read(directory, false)?.scheduled,
+            schedules_pending,
         };
         last.store(directory)
     }
@@ -197,5 +204,29 @@ impl LastRun {
         let text = serde_json::to_vec_pretty(self);
         let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
         Ok(files::write_atomically(&path, &text)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The earlier run may have ordered its schedule just before it was killed.
+    #[test]
+    fn a_change_of_schedules_is_pending_until_a_run_has_completed_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let run = |additions: &Additions, no_schedules| {
+            LastRun::write(directory.path(), additions, None, no_schedules).unwrap();
+            LastRun::read(directory.path(), false).unwrap()
+        };
+        let (none, mut one) = (Additions::default(), Additions::default());
+        one.schedules.push(Schedule::new("a", "0 3 * * *", "/a"));
+        assert!(!run(&none, false).schedules_pending);
+        for additions in [&one, &one, &none, &none] {
+            assert!(run(additions, false).schedules_pending);
+        }
+        LastRun::default().store(directory.path()).unwrap();
+        assert!(!run(&none, false).schedules_pending);
+        assert!(run(&none, true).schedules_pending);
     }
 }

@@ -126,7 +126,8 @@ impl Claim {
         super::archive::mark(plan)?;
         let scan = creation::record(&plan.service, &plan.project, &path)?;
         record.write(&path)?;
-        super::additions::LastRun::write(&path, plan.service.additions(), plan.archive.as_deref())?;
+        let (additions, archive) = (plan.service.additions(), plan.archive.as_deref());
+        super::additions::LastRun::write(&path, additions, archive, plan.no_schedules)?;
         for replica in 0..plan.replicas() {
             let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;

@@ -30,6 +30,7 @@ pub(super) struct Plan {
     pub(super) directory: PathBuf,
     /// `--archive`, of this run or an earlier one.
     pub(super) archive: Option<PathBuf>,
+    pub(super) no_schedules: bool,
     pub(super) project: ProjectArguments,
     pub(super) has_manifest: bool,
     pub(super) fresh: bool,
@@ -82,6 +83,7 @@ impl Plan {
         let plan = Self {
             command,
             archive,
+            no_schedules: arguments.service.additions.no_schedules,
             directory: std::path::absolute(&directory).unwrap_or(directory),
             project: arguments.project.clone(),
             has_manifest: arguments.file.is_some(),

@@ -129,22 +129,19 @@ impl Reconciler {
         self.update_record(|record| record.identity.http = text)
     }
 
-    /// Only options that differ from those last put into effect ask for a change, so a restart does
-    /// not undo `byz reconfigure`.
     async fn change_schedules(&mut self) -> Result<(), CliError> {
-        let wanted = self.serving.plan.service.additions().schedules.clone();
         let mut last = LastRun::read(self.local.path(), false)?;
-        if last.scheduled == wanted {
+        if !last.schedules_pending {
             return Ok(());
         }
-        let change = reconfiguration::change_of_schedules(&wanted)?;
+        let change = reconfiguration::change_of_schedules(&last.additions.schedules)?;
         let mut current = self.settled().await?;
         // Another change may take the number for which this one was approved.
         while Change::Schedules(current.schedules().clone()) != change {
             self.order(&current, change.clone()).await?;
             current = self.settled().await?;
         }
-        last.scheduled = wanted;
+        last.schedules_pending = false;
         last.store(self.local.path())
     }
 
