@@ -15,7 +15,7 @@ use byzantine_consensus::{
     Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
 };
 use byzantine_proof::{
-    Cosignature, MAX_CONFIGURATION_BYTES, MAX_MEMBERS, Reconfiguration, Signature,
+    Cosignature, Cron, MAX_CONFIGURATION_BYTES, MAX_MEMBERS, Reconfiguration, Schedule, Signature,
 };
 use proptest::prelude::*;
 
@@ -40,7 +40,8 @@ fn every_kind_has_its_recorded_bytes() {
         .chain(records)
         .chain(batches)
         .chain(requests())
-        .chain(digests());
+        .chain(digests())
+        .chain(tick());
     recorded::compare(&recorded::path("golden/wire.txt"), |_| {
         all.map(line).collect()
     });
@@ -200,6 +201,16 @@ fn requests() -> [(&'static str, Bytes); 2] {
         ..request.clone()
     };
     [("request", request.encode()), ("upload", upload.encode())]
+}
+
+/// A tick, and what it is remembered under.
+fn tick() -> [(&'static str, Bytes); 2] {
+    let job = Cron::parse("0 3 * * *").and_then(|cron| Schedule::new("job", cron, "/job"));
+    let job = job.expect("it is valid");
+    let tick = job.tick(1_798_772_400_000).expect("it is three o'clock");
+    let key = Bytes::copy_from_slice(tick.key_hash().as_bytes());
+    let request = Request::of_tick(&job, &tick);
+    [("tick", request.encode()), ("tick-key", key)]
 }
 
 /// Names, and what each kind of message has a key sign: a test's signature begins with that.
