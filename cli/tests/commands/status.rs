@@ -4,14 +4,14 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
 use byzantine_status::{Differs, Divergence, Status};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::stand_in::{Cluster, resource};
 
 /// Serves one replica's status once. Returns the admin address.
-fn admin(status: &Status) -> String {
+fn admin(status: &Value) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, body) = (listener.local_addr().unwrap(), json!(status).to_string());
+    let (address, body) = (listener.local_addr().unwrap(), status.to_string());
     std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         let mut head = BufReader::new(&stream).lines();
@@ -28,6 +28,14 @@ fn admin(status: &Status) -> String {
 
 /// The output for four replicas, whose reports `change` completes.
 fn status(code: i32, change: impl Fn(&mut Status)) -> String {
+    whole_status(code, |status| {
+        change(status);
+        json!(status)
+    })
+}
+
+/// The same for reports that have more members than [`Status`].
+fn whole_status(code: i32, report: impl Fn(&mut Status) -> Value) -> String {
     let admins = [0, 1, 2, 3].map(|replica| {
         let mut status = Status {
             replica,
@@ -36,8 +44,7 @@ fn status(code: i32, change: impl Fn(&mut Status)) -> String {
             ready: true,
             ..Status::default()
         };
-        change(&mut status);
-        admin(&status)
+        admin(&report(&mut status))
     });
     Cluster::new().check(&format!("status --admin {}", admins.join(" ")), code, "")
 }
@@ -116,5 +123,31 @@ fn an_invalid_name_is_answered_only_with_options_that_the_command_has() {
         ("replace Wallet 2", "digits and dashes\n"),
     ] {
         Cluster::new().check(line, 2, advice);
+    }
+}
+
+#[test]
+fn a_replica_that_reports_other_ticks_gets_a_line_of_its_own() {
+    let text = whole_status(0, |status| {
+        let mut job = json!({"name": "job", "cron": "0 3 * * *", "method": "POST", "path": "/job"});
+        job["nextTickMs"] = json!(1_798_858_800_000_u64);
+        match status.replica {
+            3 => job["missedTicks"] = json!(2),
+            _ => job["lastTickMs"] = json!(1_798_772_400_000_u64),
+        }
+        let mut report = json!(status);
+        report["schedules"] = json!([job]);
+        report
+    });
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let (job, next) = (
+        "job: POST /job at \"0 3 * * *\"",
+        "2027-01-02T03:00:00.000Z",
+    );
+    for line in [
+        format!("{job}; last 2027-01-01T03:00:00.000Z, next {next}, 0 missed (replicas 0, 1, 2)"),
+        format!("{job}; last unknown, next {next}, 2 missed (replica 3)"),
+    ] {
+        assert!(words.contains(&line), "{text}");
     }
 }
