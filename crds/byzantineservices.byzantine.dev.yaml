@@ -1049,6 +1049,63 @@ spec:
                     - message: write a duration from 1s to 8784h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1s') && duration(self.replace(' ', '')) <= duration('8784h')
                 type: object
+              schedules:
+                description: |-
+                  Requests that the replicas send to the app at agreed times, each of which runs at most once.
+                  A change is applied by a reconfiguration.
+                items:
+                  description: 'An element of `spec.schedules`: a request that the replicas send to the app at agreed times.'
+                  properties:
+                    cron:
+                      description: Minute, hour, day of the month, month and day of the week, in UTC, such as `0 3 * * *`.
+                      maxLength: 128
+                      type: string
+                      x-kubernetes-validations:
+                      - message: it is not a cron expression of five fields; write minute, hour, day of the month, month and day of the week, such as `0 3 * * MON-FRI`
+                        rule: self.matches('^ *[-0-9*,/]+( +[-0-9*,/]+){2}( +[-0-9A-Za-z*,/]+){2} *$')
+                    deadline:
+                      default: 1h
+                      description: How long after its time a tick may still run, for example after an outage.
+                      maxLength: 32
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a duration from 1m to 24h, in whole ms, s, m or h
+                        rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1m') && duration(self.replace(' ', '')) <= duration('8784h')
+                      - message: the duration cannot be changed to more than 24h
+                        rule: self == oldSelf || !self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') || duration(self.replace(' ', '')) <= duration('24h')
+                    method:
+                      default: POST
+                      description: The method of the request, which has no body.
+                      enum:
+                      - POST
+                      - PUT
+                      - PATCH
+                      - DELETE
+                      type: string
+                    name:
+                      description: The name that the app gets in `Byzantine-Schedule`.
+                      maxLength: 40
+                      type: string
+                      x-kubernetes-validations:
+                      - message: a name must have 1 to 40 characters from a-z, 0-9 and -, start with a letter and end with a letter or digit; use a name such as `wallet`
+                        rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                    path:
+                      description: The path of the request. Clients can no longer reach it, or anything below it.
+                      maxLength: 200
+                      type: string
+                      x-kubernetes-validations:
+                      - message: the path of a job must be absolute and not `/`, and have only letters, digits and `/-._~`, without dot segments; write a path such as `/jobs/invoices`
+                        rule: self.matches('^(/[-A-Za-z0-9._~]+)+/?$') && !self.matches('/[.][.]?(/|$)')
+                  required:
+                  - cron
+                  - name
+                  - path
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               service:
                 default:
                   port: 80

@@ -11,7 +11,7 @@ fn the_metrics_are_those_of_the_golden_file() {
     let members = Members::new(directory.path());
     let telemetry = Telemetry::new(&members.membership).unwrap();
     let mut schedule = ScheduleStatus::default();
-    schedule.name.push_str("invoices");
+    schedule.name.push_str("NAME");
     telemetry.set_schedules(vec![schedule]);
     let text = String::from_utf8(telemetry.metrics().to_text().unwrap()).unwrap();
     let series = text.lines().filter(|line| !line.contains("_bucket{"));

@@ -110,12 +110,13 @@ impl Restrictions {
         table
     }
 
-    /// A field stands for its descendants if none of them is restricted.
+    /// A field stands for its descendants if it is reconfigured, or if none of them is restricted.
     fn rows(&self, field: &Field<'_>) -> Vec<(String, Verdict)> {
         let own = self.verdict(&field.path);
         let children = field.children(&field.prefix());
         let mut rows: Vec<_> = children.iter().flat_map(|it| self.rows(it)).collect();
-        if rows.iter().all(|(_, (change, _))| *change == Change::Free) {
+        let are_free = rows.iter().all(|(_, (change, _))| *change == Change::Free);
+        if are_free || own.0 == Change::ByReconfiguration {
             return vec![(field.path.clone(), own)];
         }
         if own.0 != Change::Free {
