@@ -16,6 +16,7 @@ pub(crate) mod options;
 pub(crate) mod outbound;
 pub(crate) mod process;
 mod process_group;
+pub(crate) mod process_table;
 pub(crate) mod shared_files;
 pub(crate) mod shared_port;
 pub(crate) mod transcript;

@@ -4,7 +4,6 @@
 //! its own, so all that outlive an instance become its children.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::time::{Duration, Instant};
 
 use nix::sys::prctl::set_child_subreaper;
@@ -12,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
+use crate::app::process_table;
 use crate::error::CliError;
 use crate::output;
 
@@ -66,15 +66,6 @@ impl Drop for Orphans {
 }
 
 fn children() -> BTreeSet<Pid> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok().map(Pid::from_raw));
-    ids.filter(|id| parent(*id) == Some(Pid::this())).collect()
-}
-
-fn parent(id: Pid) -> Option<Pid> {
-    let bytes = fs::read(format!("/proc/{id}/stat")).ok()?;
-    let text = String::from_utf8_lossy(&bytes);
-    // The name before the state and the parent may contain anything.
-    let field = text.rsplit_once(") ")?.1.split(' ').nth(1)?;
-    field.parse().ok().map(Pid::from_raw)
+    let own = process_table::all().filter(|it| it.parent == Pid::this());
+    own.map(|it| it.id).collect()
 }
