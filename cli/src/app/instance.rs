@@ -13,8 +13,11 @@ use super::transcript::Transcript;
 use crate::console::Console;
 use crate::output;
 
-/// How long an app may take to listen.
+/// How long an app may take to listen. It gets as long again whenever it has computed for
+/// [`BUSY`] meanwhile, up to [`LONGEST_START`].
 const START: Duration = Duration::from_secs(20);
+const BUSY: Duration = Duration::from_secs(1);
+const LONGEST_START: Duration = Duration::from_mins(5);
 
 /// Between two tries to connect; there is no event for another process's listening.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -102,7 +105,8 @@ impl Instance {
     }
 
     async fn listening(&mut self) -> Result<(), Failure> {
-        let until = Instant::now() + START;
+        let started = Instant::now();
+        let (mut allowed, mut used) = (START, Duration::ZERO);
         while TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
             .await
             .is_err()
@@ -111,8 +115,15 @@ impl Instance {
                 status = self.process.ended() => return Err(Failure::Ended(describe_exit(&status))),
                 () = sleep(PAUSE) => {}
             }
-            if Instant::now() > until {
-                return Err(Failure::Silent);
+            if started.elapsed() > allowed {
+                let before = std::mem::replace(&mut used, self.process.processor_time());
+                if used < before + BUSY || allowed >= LONGEST_START {
+                    return Err(Failure::Silent(allowed));
+                }
+                if allowed == START {
+                    output::note("waiting for the app, which is still starting");
+                }
+                allowed += START;
             }
         }
         Ok(())
@@ -122,7 +133,8 @@ impl Instance {
 /// Why an app has not come to listen.
 enum Failure {
     Ended(String),
-    Silent,
+    /// After this time.
+    Silent(Duration),
 }
 
 impl Failure {
@@ -135,10 +147,10 @@ impl Failure {
                 stderr,
                 next: "run the command by hand to see why it does not keep running",
             },
-            Self::Silent => AppError::Unhealthy {
+            Self::Silent(waited) => AppError::Unhealthy {
                 what,
                 port,
-                waited: START,
+                waited,
                 stderr,
                 next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
             },

@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 
 use super::AppError;
 use super::log_file::LogFile;
+use super::process_table;
 use super::shared_port::SharedPort;
 use super::transcript::Transcript;
 use crate::console::{Console, Label};
@@ -134,6 +135,12 @@ impl Process {
     /// Shows the output that was withheld, and all further output.
     pub(crate) fn show_output(&self) {
         lock(&self.sink).release();
+    }
+
+    /// The processor time that its process group has used.
+    pub(super) fn processor_time(&self) -> Duration {
+        let members = process_table::all().filter(|it| it.group == self.group);
+        Duration::from_millis(10 * members.map(|it| it.ticks).sum::<u64>())
     }
 
     /// Waits for its end; dropping this future changes nothing.
