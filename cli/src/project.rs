@@ -8,6 +8,7 @@
 mod arguments;
 mod base;
 mod error;
+pub(crate) mod home;
 mod mounts;
 mod progress;
 mod relocation;
@@ -33,7 +34,7 @@ pub(crate) use arguments::ProjectArguments;
 pub(crate) use base::{AuditBase, Base, RecordedBase};
 pub(crate) use base::{Layout, Scan, Stage};
 pub(crate) use error::ProjectError;
-pub(crate) use mounts::Mounts;
+pub(crate) use mounts::{Mounts, enter_namespace, probe_guard};
 pub(crate) use store::digest_of;
 
 /// What `{data}` names, and the working directory of a command without `{data}`.
@@ -52,7 +53,7 @@ const PRISTINE: &str = "pristine";
 const APPLIED: &str = "applied.json";
 
 /// All that belongs to one version of the app in a replica's directory.
-pub(crate) const APP_FILES: [&str; 4] = [DATA, PROJECT, LAYERS, APPLIED];
+pub(crate) const APP_FILES: [&str; 5] = [DATA, PROJECT, home::LAYER, LAYERS, APPLIED];
 
 /// The directories of one replica's app.
 #[derive(Clone)]
@@ -79,6 +80,9 @@ impl ProjectCopy {
         self.discard_layers()?;
         self.displace(DATA)?;
         self.displace(PROJECT)?;
+        // This only saves the space of the caches.
+        let _ = home::pack(&self.directory);
+        self.displace(home::LAYER)?;
         self.fill_empty_directories()
     }
 
@@ -99,7 +103,8 @@ impl ProjectCopy {
                 .check_out(tree, &self.placement(&path), &base)?;
             Ok(StateRoot::new(name, path, Some(base)))
         };
-        self.trees().map(root).collect()
+        let home = StateRoot::new(home::LAYER, self.home_layer(), None);
+        self.trees().map(root).chain([Ok(home)]).collect()
     }
 
     /// Brings edited project files into the view and keeps all that the app wrote. Returns the
@@ -135,6 +140,21 @@ impl ProjectCopy {
     /// Where `{data}` is stored.
     pub(crate) fn data_directory(&self) -> PathBuf {
         self.directory.join(DATA)
+    }
+
+    /// Where the app's writes to a private home directory are stored.
+    pub(crate) fn home_layer(&self) -> PathBuf {
+        self.directory.join(home::LAYER)
+    }
+
+    /// The project's canonical path, if there is a project.
+    pub(crate) fn project(&self) -> Option<&Path> {
+        self.base.project()
+    }
+
+    /// Whether the app may run in namespaces of its own.
+    pub(crate) fn allows_namespaces(&self) -> bool {
+        self.base.allows_namespaces()
     }
 
     /// What the app's guard mounts, if the view is mounted.

@@ -19,7 +19,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::sleep;
 
+use crate::output;
 use crate::paths::ReplicaDirectory;
+use crate::project::home;
 
 /// The pause between attempts to reach the sidecar.
 const CONNECT_PAUSE: Duration = Duration::from_millis(50);
@@ -31,6 +33,7 @@ const EXIT_PAUSE: Duration = Duration::from_millis(5);
 pub(crate) struct Control {
     socket: PathBuf,
     lock: PathBuf,
+    replica: PathBuf,
 }
 
 /// The connection for one start of the app.
@@ -53,6 +56,7 @@ impl Control {
         Self {
             socket: replica.0.join("control.sock"),
             lock: replica.0.join("app.lock"),
+            replica: replica.0.clone(),
         }
     }
 
@@ -70,6 +74,8 @@ impl Control {
             self.kill_lock_holders();
             sleep(EXIT_PAUSE).await;
         }
+        // The files of a crash-safe app count however it has ended.
+        self.settle_files();
         loop {
             if let Ok(mut stream) = unix_socket::connect(&self.socket).await
                 && stream.read_u8().await.is_ok_and(|byte| byte == START_APP)
@@ -85,6 +91,16 @@ impl Control {
         while self.is_app_alive() {
             sleep(EXIT_PAUSE).await;
         }
+    }
+
+    /// Makes the files of an app that has ended fit for a snapshot. Returns whether they are.
+    pub(crate) fn settle_files(&self) -> bool {
+        let tell = |error: &_| {
+            output::warn(format_args!(
+                "no snapshot can hold the app's changes to its home directory: {error}"
+            ));
+        };
+        home::pack(&self.replica).inspect_err(tell).is_ok()
     }
 
     fn is_app_alive(&self) -> bool {

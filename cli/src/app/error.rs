@@ -45,8 +45,15 @@ pub(crate) enum AppError {
              {{replica}} or {{data}}; write {{{{ and }}}} for literal braces"
     )]
     Placeholder { name: String },
-    #[error("cannot mount the replica's view of the project: {source}\n  next: use --view copy")]
+    #[error("cannot set up the app's namespaces: {source}\n  next: use --view copy")]
     Mount { source: io::Error },
+    #[error(
+        "the app has stored ~/{} in its private home directory, which it would not get now\n  next: \
+         run it as before: with HOME set, where namespaces are allowed, and without --view copy or \
+         BYZANTINE_SHARED_HOME",
+        .file.display()
+    )]
+    HomeUnavailable { file: PathBuf },
     #[error("cannot start {what}: {source}\n  next: check the limits on processes and memory")]
     Spawn { what: String, source: io::Error },
     #[error("{what} {how}\n{stderr}  next: {next}")]
@@ -82,6 +89,7 @@ impl AppError {
             | Self::Placeholder { .. } => 2,
             Self::Runtime { .. }
             | Self::Mount { .. }
+            | Self::HomeUnavailable { .. }
             | Self::Spawn { .. }
             | Self::Ended { .. }
             | Self::Unhealthy { .. } => 1,

@@ -3,7 +3,8 @@
 //! The guard leads a process group in which the app runs. When its standard input ends, because
 //! `byz run` stops or was killed, it sends the app SIGTERM, waits, and kills the whole group. When
 //! the guard itself is killed, `byz run` kills the group. Only an app that leaves its process
-//! group (setsid), or a SIGKILL for both of them, can leave something running.
+//! group (setsid), or a SIGKILL for both of them, can leave something running, and neither can in a
+//! [PID namespace](super::pid_namespace).
 
 use std::ffi::OsString;
 use std::io::Read as _;
@@ -24,18 +25,21 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::AppError;
 use super::control;
 use super::launcher;
+use super::pid_namespace::{self, Init};
 use super::process::is_orderly;
 use super::wrappers;
 use crate::files;
 use crate::files::FileError;
 use crate::output;
-use crate::project::Mounts;
+use crate::project::home::{self, Home};
+use crate::project::{Mounts, enter_namespace};
 
 /// How long an app may take to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Arguments of `byz guard`.
 #[derive(Debug, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct GuardArguments {
     /// Receives the app's process id
     #[arg(long)]
@@ -49,7 +53,22 @@ pub(crate) struct GuardArguments {
     /// A file that stays locked while a process of the app is alive
     #[arg(long)]
     lock: Option<PathBuf>,
-    /// Only try the mounts, and print why they fail
+    /// The app's private home directory, as JSON
+    #[arg(long)]
+    home: Option<String>,
+    /// The layer of a private home directory that the app does not get; it must hold no data
+    #[arg(long)]
+    unused_home: Option<PathBuf>,
+    /// Start the app in a new PID namespace
+    #[arg(long)]
+    new_pids: bool,
+    /// Be process 1 of that namespace
+    #[arg(long)]
+    init: bool,
+    /// Let the daemons in that namespace save their data when the app ends
+    #[arg(long)]
+    durable: bool,
+    /// Only try the namespaces, and print why they fail
     #[arg(long)]
     probe: bool,
     /// The app's command
@@ -62,51 +81,127 @@ enum Event {
     Abandoned,
 }
 
+/// What this guard does, once its namespaces are set up.
+enum Role {
+    /// It starts the app, as process 1 or without a PID namespace.
+    Parent(Option<Init>),
+    /// It runs this guard, which becomes process 1.
+    Outside(Box<Command>),
+}
+
 pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, AppError> {
-    let mounted = Mounts::parse(&arguments.mounts)
-        .and_then(|mounts| mounts.map_or(Ok(()), |mounts| mounts.enter()));
-    match mounted {
-        Ok(()) if arguments.probe => return Ok(ExitCode::SUCCESS),
+    let role = match isolate(arguments) {
+        Ok(Role::Parent(_)) if arguments.probe => return Ok(ExitCode::SUCCESS),
         Err(error) if arguments.probe => {
             output::print(error);
             return Ok(ExitCode::FAILURE);
         }
-        mounted => mounted.map_err(|source| AppError::Mount { source })?,
+        role => role.map_err(|source| AppError::Mount { source })?,
+    };
+    if let Some(file) = arguments.unused_home.as_deref().and_then(home::kept_file) {
+        return Err(AppError::HomeUnavailable { file });
     }
-    let app = start(arguments)?;
-    let id = Pid::from_raw(i32::try_from(app.id()).expect("process ids are positive"));
-    files::write_atomically(&arguments.pid_file, format!("{id}\n").as_bytes())?;
-    let (events, received) = mpsc::channel();
-    let is_stopping = Arc::new(AtomicBool::new(false));
-    if arguments.lock.is_some() {
-        watch_group(id, Arc::clone(&is_stopping), events.clone());
-    } else {
-        watch_app(app, events.clone());
-    }
-    watch_input(is_stopping, events);
-    // Both senders live until their event.
-    match received.recv() {
-        Ok(Event::Ended(status)) => Ok(code(status)),
-        Ok(Event::Abandoned) | Err(_) => {
-            // It may have ended in this moment.
-            let _ = kill(id, Signal::SIGTERM);
-            let _ = received.recv_timeout(STOP_TIMEOUT);
-            // This ends the guard, too.
-            let _ = killpg(getpgrp(), Signal::SIGKILL);
-            Ok(ExitCode::FAILURE)
+    match role {
+        Role::Parent(init) => supervise(arguments, init.map(Arc::new)),
+        Role::Outside(mut inner) => {
+            if arguments.lock.is_some() {
+                outlive_termination().map_err(|source| AppError::Runtime { source })?;
+            }
+            Ok(code(inner.status()))
         }
     }
 }
 
-fn start(arguments: &GuardArguments) -> Result<Child, AppError> {
+fn isolate(arguments: &GuardArguments) -> std::io::Result<Role> {
+    if arguments.init {
+        return Ok(Role::Parent(Some(Init::begin()?)));
+    }
+    let mounts = Mounts::parse(&arguments.mounts)?;
+    let home = arguments.home.as_deref().map(serde_json::from_str::<Home>);
+    if mounts.is_some() || home.is_some() || arguments.new_pids {
+        enter_namespace()?;
+    }
+    mounts.map_or(Ok(()), |it| it.enter())?;
+    home.transpose()?.map_or(Ok(()), |it| it.mount())?;
+    if !arguments.new_pids {
+        return Ok(Role::Parent(None));
+    }
+    // This starts processes, whose ids the app must not depend on.
+    let app = app_command(arguments);
+    let mut inner = pid_namespace::create()?;
+    inner
+        .args(["guard", "--init", "--pid-file"])
+        .arg(&arguments.pid_file);
+    inner.args(
+        arguments
+            .variables
+            .iter()
+            .map(|it| format!("--variable={it}")),
+    );
+    if let Some(lock) = &arguments.lock {
+        inner.arg("--lock").arg(lock);
+    }
+    inner.args(arguments.durable.then_some("--durable"));
+    inner.args(arguments.probe.then_some("--probe"));
+    inner.arg("--").arg(app.get_program()).args(app.get_args());
+    Ok(Role::Outside(Box::new(inner)))
+}
+
+fn supervise(arguments: &GuardArguments, init: Option<Arc<Init>>) -> Result<ExitCode, AppError> {
+    let app = start(arguments)?;
+    let id = Pid::from_raw(i32::try_from(app.id()).expect("process ids are positive"));
+    let outer_id = init.as_ref().map_or(Ok(id.to_string()), |it| it.outer_id());
+    let outer_id = outer_id.map_err(|source| AppError::Runtime { source })?;
+    files::write_atomically(&arguments.pid_file, format!("{outer_id}\n").as_bytes())?;
+    let (events, received) = mpsc::channel();
+    let is_stopping = Arc::new(AtomicBool::new(false));
+    if arguments.lock.is_some() || init.is_some() {
+        // 0 selects the children in this process group. Either way they are those that get SIGTERM.
+        let stopped = Pid::from_raw(if init.is_some() { -1 } else { 0 });
+        watch_group(id, stopped, Arc::clone(&is_stopping), events.clone());
+    } else {
+        watch_app(app, events.clone());
+    }
+    watch_input(init.clone(), is_stopping, events);
+    // Both senders live until their event.
+    let status = match received.recv() {
+        Ok(Event::Ended(status)) => Some(status),
+        Ok(Event::Abandoned) | Err(_) => {
+            // It may have ended in this moment.
+            let _ = kill(id, Signal::SIGTERM);
+            let _ = received.recv_timeout(STOP_TIMEOUT);
+            None
+        }
+    };
+    if let Some(init) = init.filter(|_| arguments.durable) {
+        init.end_daemons(STOP_TIMEOUT);
+    }
+    Ok(status.map_or_else(
+        || {
+            // This ends the guard too, unless it is process 1.
+            let _ = killpg(getpgrp(), Signal::SIGKILL);
+            ExitCode::FAILURE
+        },
+        code,
+    ))
+}
+
+/// The app's command, through the launcher if it needs that and the outer guard has not added it.
+fn app_command(arguments: &GuardArguments) -> Command {
     let program = &arguments.command[0];
     let mut variables = arguments.variables.iter();
     let path = variables.find_map(|one| one.strip_prefix(launcher::VARIABLE)?.strip_prefix('='));
-    let mut command = match path {
+    let mut command = match path.filter(|_| !arguments.init) {
         Some(path) => launcher::command(path.as_ref(), program.as_ref()),
         None => Command::new(program),
     };
-    command.args(&arguments.command[1..]).stdin(Stdio::null());
+    command.args(&arguments.command[1..]);
+    command
+}
+
+fn start(arguments: &GuardArguments) -> Result<Child, AppError> {
+    let mut command = app_command(arguments);
+    command.stdin(Stdio::null());
     if let Some(lock) = &arguments.lock {
         let input = control::locked_input(lock).map_err(|source| FileError::Write {
             path: lock.clone(),
@@ -145,21 +240,21 @@ fn outlive_termination() -> std::io::Result<()> {
     handler
 }
 
-fn watch_group(app: Pid, is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
+fn watch_group(app: Pid, stopped: Pid, is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
     std::thread::spawn(move || {
-        let status = group_status(app, &is_stopping).map_err(std::io::Error::from);
+        let status = group_status(app, stopped, &is_stopping).map_err(std::io::Error::from);
         // The receiver is gone only when this process ends.
         let _ = events.send(Event::Ended(status));
     });
 }
 
 /// The status of the app's first process. After SIGTERM, the processes that it leaves behind count
-/// too: a shell dies of the signal at once, while the real app is still saving.
-fn group_status(app: Pid, is_stopping: &AtomicBool) -> nix::Result<ExitStatus> {
+/// too: a shell dies of the signal at once, while the real app is still saving. `stopped`
+/// selects them, as for `waitpid`.
+fn group_status(app: Pid, stopped: Pid, is_stopping: &AtomicBool) -> nix::Result<ExitStatus> {
     let (mut first, mut has_failed) = (None, false);
     while first.is_none() || is_stopping.load(Ordering::SeqCst) {
-        // 0 selects the children in this process group, which are those that got the signal.
-        let (id, status) = match waitpid(first.map(|_| Pid::from_raw(0)), None) {
+        let (id, status) = match waitpid(first.map(|_| stopped), None) {
             Ok(WaitStatus::Exited(id, code)) => (id, ExitStatus::from_raw(code << 8)),
             Ok(WaitStatus::Signaled(id, signal, _)) => (id, ExitStatus::from_raw(signal as i32)),
             Ok(_) | Err(Errno::EINTR) => continue,
@@ -183,9 +278,9 @@ fn watch_app(mut app: Child, events: mpsc::Sender<Event>) {
     });
 }
 
-/// A byte asks for SIGTERM to the whole group. The guard sends it, so that it knows of the stop
-/// before any process ends.
-fn watch_input(is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
+/// A byte asks for SIGTERM to the whole group, or to the whole namespace. The guard sends it, so that
+/// it knows of the stop before any process ends.
+fn watch_input(init: Option<Arc<Init>>, is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
     std::thread::spawn(move || {
         let mut byte = [0];
         while std::io::stdin()
@@ -194,9 +289,12 @@ fn watch_input(is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
             .is_ok_and(|count| count > 0)
         {
             is_stopping.store(true, Ordering::SeqCst);
-            wrappers::end();
-            // A process may always signal its own group.
-            let _ = killpg(getpgrp(), Signal::SIGTERM);
+            wrappers::end(init.is_some());
+            match &init {
+                Some(init) => init.signal_all(Signal::SIGTERM),
+                // A process may always signal its own group.
+                None => drop(killpg(getpgrp(), Signal::SIGTERM)),
+            }
         }
         let _ = events.send(Event::Abandoned);
     });

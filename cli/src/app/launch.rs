@@ -6,6 +6,7 @@
 //! - its command, with `{port}`, `{replica}` and `{data}` filled in, where the port is the
 //!   [shared one](super::shared_port) if possible;
 //! - the project copy as its working directory;
+//! - the [process id and home directory](super::identity) that all replicas' apps have, if possible;
 //! - these variables, of which later ones win: those that `byz` inherited, the manifest's, `PORT` and
 //!   `BYZANTINE_REPLICA`, and those of the preloaded library.
 //!
@@ -23,7 +24,7 @@ use super::command::{Template, Values};
 use super::control::Control;
 use super::process::Launch;
 use super::shared_port::{SHARED_PORT, SharedPort};
-use super::{AppError, launcher, write_log};
+use super::{AppError, identity, launcher, write_log};
 use crate::console::Label;
 use crate::executable;
 use crate::files::{self, FileError};
@@ -63,6 +64,7 @@ pub(crate) struct AppLaunch<'a> {
     variables: &'a [(String, String)],
     preload: Option<Preload>,
     has_restart_points: bool,
+    is_durable: bool,
 }
 
 impl<'a> AppLaunch<'a> {
@@ -82,6 +84,7 @@ impl<'a> AppLaunch<'a> {
             variables: &[],
             preload: None,
             has_restart_points: false,
+            is_durable: false,
         }
     }
 
@@ -108,14 +111,15 @@ impl<'a> AppLaunch<'a> {
         }
     }
 
+    /// Says that the app's own files must survive a crash, as those of a `Durable` app must.
+    pub(crate) fn durable(self, is_durable: bool) -> Self {
+        Self { is_durable, ..self }
+    }
+
     /// Also empties the app's write log.
     pub(crate) fn build(self) -> Result<Launch, AppError> {
         let mut launch = self.build_with(self.port)?;
-        if self
-            .preload
-            .as_ref()
-            .is_some_and(|it| it.behavior >= Behavior::V3)
-        {
+        if self.has_one_identity() {
             let mut shared = self.build_with(SHARED_PORT)?;
             shared.environment.push(SharedPort::variable(self.port));
             let (directory, fallback) = (self.workspace.directory(), self.command.port_fallback());
@@ -123,6 +127,11 @@ impl<'a> AppLaunch<'a> {
             launch.shared_port = Some((Arc::new(shared), port));
         }
         Ok(launch)
+    }
+
+    fn has_one_identity(&self) -> bool {
+        let behavior = self.preload.as_ref().map(|it| it.behavior);
+        behavior >= Some(Behavior::V3)
     }
 
     /// `port` is the one that the app sees.
@@ -161,6 +170,14 @@ impl<'a> AppLaunch<'a> {
         if let Workspace::Project(copy) = workspace {
             let mounts = copy.mounts().map(|mounts| mounts.arguments());
             options.extend(mounts.into_iter().flatten().map(OsString::from));
+            if self.has_one_identity() {
+                let replica = workspace.path(copy.directory());
+                options.extend(identity::guard_options(
+                    copy,
+                    replica.as_ref(),
+                    self.is_durable,
+                ));
+            }
             app_only.push(write_log::create(copy.directory())?);
         }
         options.extend([

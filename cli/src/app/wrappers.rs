@@ -15,9 +15,10 @@ use super::process_table::{self, Entry};
 /// How long a process may take to die of a signal.
 const DYING: Duration = Duration::from_secs(1);
 
-/// Sends SIGTERM to each parent in this process group that dies of it, and waits until it has.
-pub(super) fn end() {
-    let is_member = |it: &Entry| it.group == getpgrp();
+/// Sends SIGTERM to each parent in the app that dies of it, and waits until it has. The app is this
+/// process group, or every process if it `has_namespace`.
+pub(super) fn end(has_namespace: bool) {
+    let is_member = |it: &Entry| has_namespace || it.group == getpgrp();
     let member = |id| Entry::read(id).filter(is_member);
     let members = process_table::all().filter(is_member);
     let parents: BTreeSet<_> = members.map(|it| it.parent).collect();

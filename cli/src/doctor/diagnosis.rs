@@ -11,7 +11,7 @@ use super::choice::Choice;
 use super::comparison::Comparison;
 use super::examination::{Examination, Pair};
 use super::finding::{Finding, Kind};
-use super::instances::{Activity, Series};
+use super::instances::{Activity, HOME_PREFIX, Series};
 use super::settings::Settings;
 use super::warning::Warning;
 use crate::app::options::StateOption;
@@ -218,6 +218,8 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
         .chain(&examination.own.left_outside);
     let left: BTreeSet<_> = left.filter(|path| !shared.contains(*path)).collect();
     warnings.extend(left.into_iter().map(|path| Warning::outside_file(path)));
+    let in_home = pair.written.iter().find(|it| it.starts_with(HOME_PREFIX));
+    warnings.extend(in_home.map(|path| Warning::home_file(path)));
     // What only one instance did is more likely a delay on a busy machine.
     let late = pair.series[0].late.intersection(&pair.series[1].late);
     let exchanges = &settings.exchanges;

@@ -1,6 +1,6 @@
 //! Runs the instances and records what they do.
 //!
-//! Two instances run side by side as two replicas would, with different process ids, ports and
+//! Two instances run side by side as two replicas would, in different
 //! directories: once with their own clock and randomness, once with the agreed ones. The first is
 //! then restarted and gets the same requests without pauses, as in a replay. An app that is never
 //! replayed is instead restarted before the last round, with the files that it has by then.

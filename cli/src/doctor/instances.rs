@@ -23,10 +23,13 @@ use crate::app::options::StateOption;
 use crate::error::CliError;
 use crate::exchange::Exchange;
 use crate::paths::ReplicaDirectory;
-use crate::project::{ProjectCopy, digest_of};
+use crate::project::{ProjectCopy, digest_of, home};
 
 /// How reports name the app's data directory.
 const DATA_PREFIX: &str = "{data}";
+
+/// The same for the private home directory.
+pub(super) const HOME_PREFIX: &str = "~";
 
 /// Every request is sent so often to each instance: what is random may be equal once.
 pub(super) const ROUNDS: usize = 3;
@@ -363,7 +366,7 @@ impl<'a> Subject<'a> {
     /// Stops a `Directory` app as at a restart point. Returns whether it exited cleanly.
     pub(super) async fn terminate(self) -> bool {
         let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
-        self.instance.terminate(control.wait_for_exit()).await
+        self.instance.terminate(control.wait_for_exit()).await && control.settle_files()
     }
 
     /// What the app does during one pause.
@@ -418,6 +421,7 @@ fn listing(copy: &ProjectCopy) -> Listing {
     if data != working {
         listing.add(&data, DATA_PREFIX);
     }
+    listing.add_except(&copy.home_layer(), HOME_PREFIX, home::is_cache);
     listing
 }
 
@@ -438,8 +442,12 @@ pub(super) fn log_patterns(
     written: &[PathBuf],
     differing: &[PathBuf],
 ) -> BTreeSet<String> {
-    // A pattern applies in both directories, and the other file of that name may be data.
-    let roots = BTreeSet::from([copy.working_directory(), copy.data_directory()]);
+    // A pattern applies in all directories, and another file of that name may be data.
+    let roots = BTreeSet::from([
+        copy.working_directory(),
+        copy.data_directory(),
+        copy.home_layer(),
+    ]);
     let is_unique = |path: &Path| roots.iter().filter(|it| it.join(path).exists()).count() == 1;
     let of_server = written.iter().filter(|it| it.ends_with("access.log"));
     let places = differing
@@ -460,9 +468,10 @@ pub(super) fn is_log(copy: &ProjectCopy, name: &Path) -> bool {
 
 /// The directory that holds a file of [`listing`], and its path there.
 fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
-    match name.strip_prefix(DATA_PREFIX) {
-        Ok(inside) => (copy.data_directory(), inside),
-        Err(_) => (copy.working_directory(), name),
+    match [DATA_PREFIX, HOME_PREFIX].map(|it| name.strip_prefix(it)) {
+        [Ok(inside), _] => (copy.data_directory(), inside),
+        [_, Ok(inside)] => (copy.home_layer(), inside),
+        _ => (copy.working_directory(), name),
     }
 }
 

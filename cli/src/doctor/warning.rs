@@ -46,6 +46,13 @@ impl Warning {
         Self::new("outside-file", message, KEEP_PRIVATE).about(path)
     }
 
+    pub(super) fn home_file(path: &Path) -> Self {
+        let message = format!("the app writes {}, in its home directory", path.display());
+        let advice = "`byz run` gives each replica its own. In a pod it is read-only: set HOME in \
+            spec.app.env to spec.app.state.path";
+        Self::new("home-file", message, advice).about(path)
+    }
+
     pub(super) fn outbound_call(address: &str) -> Self {
         let message =
             format!("the app connects to {address}, so every replica would make each call");

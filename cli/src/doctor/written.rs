@@ -20,8 +20,19 @@ pub(super) struct Listing(BTreeMap<PathBuf, (u64, u64, i64, i64)>);
 impl Listing {
     /// Adds the files under `root`, with `prefix` in its place.
     pub(super) fn add(&mut self, root: &Path, prefix: impl AsRef<Path>) {
-        let walk = WalkDir::new(root).into_iter();
-        let entries = walk.filter_entry(|entry| entry.file_name() != BYTECODE);
+        self.add_except(root, prefix, |_| false);
+    }
+
+    /// The same without the paths, relative to `root`, that `is_left_out` accepts.
+    pub(super) fn add_except(
+        &mut self,
+        root: &Path,
+        prefix: impl AsRef<Path>,
+        is_left_out: fn(&Path) -> bool,
+    ) {
+        let entries = WalkDir::new(root).into_iter().filter_entry(|entry| {
+            entry.file_name() != BYTECODE && !entry.path().strip_prefix(root).is_ok_and(is_left_out)
+        });
         // A file may vanish while the directory is read.
         let entries = entries.take(MAX_ENTRIES).flatten();
         let files = entries.filter(|entry| entry.file_type().is_file());

@@ -47,6 +47,8 @@ pub(crate) struct Base {
     store: Store,
     project: Option<PathBuf>,
     mount_point: Option<MountPoint>,
+    /// False with `--view copy`.
+    allows_namespaces: bool,
     working: Tree,
     /// The contents of `{data}`, where that is not the working directory.
     data: Option<Tree>,
@@ -163,6 +165,7 @@ impl Base {
         Ok(Arc::new(Self {
             directory: directory.to_owned(),
             mount_point: mount_point(arguments, project.as_deref(), directory)?,
+            allows_namespaces: !arguments.wants_copy(),
             linked: linked.map(|(path, _)| path.to_owned()).collect(),
             store: Store::open(directory.join(STORE_DIRECTORY))?,
             project,
@@ -200,6 +203,10 @@ impl Base {
 
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    pub(super) fn allows_namespaces(&self) -> bool {
+        self.allows_namespaces
     }
 
     pub(super) fn store(&self) -> &Store {

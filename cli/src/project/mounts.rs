@@ -74,11 +74,8 @@ impl Mounts {
         }))
     }
 
-    /// Moves this process, which must have one thread, into a new namespace and into the view.
+    /// Moves this process, which has called [`enter_namespace`], into the view.
     pub(crate) fn enter(&self) -> io::Result<()> {
-        enter_namespace()?;
-        let receive_only = MsFlags::MS_REC | MsFlags::MS_SLAVE;
-        mount(NOTHING, "/", NOTHING, receive_only, NOTHING)?;
         bind(&self.replica, &self.point)?;
         for layer in &self.layers {
             let (lower, target) = (self.project.join(&layer.path), self.view.join(&layer.path));
@@ -116,15 +113,7 @@ impl MountPoint {
             point: point.path.clone(),
             layers: Vec::new(),
         };
-        let mut guard = Command::new(executable::path());
-        guard.arg("guard").args(trial.arguments());
-        guard.args(["--probe", "--pid-file", "-", "--", "-"]);
-        let output = guard.stdin(Stdio::null()).output()?;
-        if output.status.success() {
-            return Ok(point);
-        }
-        let reason = String::from_utf8_lossy(&output.stdout);
-        Err(io::Error::other(reason.trim().to_owned()))
+        probe_guard(&trial.arguments()).map(|()| point)
     }
 
     fn create() -> io::Result<Self> {
@@ -143,8 +132,28 @@ impl MountPoint {
     }
 }
 
+/// Checks in a child process that a guard can set up the namespaces that `options` describe.
+pub(crate) fn probe_guard(options: &[String]) -> io::Result<()> {
+    let mut guard = Command::new(executable::path());
+    guard.arg("guard").args(options);
+    guard.args(["--probe", "--pid-file", "-", "--", "-"]);
+    let output = guard.stdin(Stdio::null()).output()?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let reason = String::from_utf8_lossy(&output.stdout);
+    Err(io::Error::other(reason.trim().to_owned()))
+}
+
+/// Moves this process, which must have one thread, into a new mount namespace.
+pub(crate) fn enter_namespace() -> io::Result<()> {
+    unshare_mounts()?;
+    let receive_only = MsFlags::MS_REC | MsFlags::MS_SLAVE;
+    Ok(mount(NOTHING, "/", NOTHING, receive_only, NOTHING)?)
+}
+
 /// Root needs no user namespace, and in one its app could not switch to another user.
-fn enter_namespace() -> io::Result<()> {
+fn unshare_mounts() -> io::Result<()> {
     if unshare(CloneFlags::CLONE_NEWNS).is_ok() {
         return Ok(());
     }
@@ -155,7 +164,7 @@ fn enter_namespace() -> io::Result<()> {
     fs::write("/proc/self/gid_map", format!("{group} {group} 1"))
 }
 
-fn bind(source: &Path, target: &Path) -> io::Result<()> {
+pub(super) fn bind(source: &Path, target: &Path) -> io::Result<()> {
     let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
     Ok(mount(Some(source), target, NOTHING, flags, NOTHING)?)
 }
@@ -170,12 +179,34 @@ fn overlay(lower: &Path, storage: &Path, target: &Path) -> io::Result<()> {
     let recorded = fs::metadata(target)?;
     fs::set_permissions(&upper, recorded.permissions())?;
     byzantine_files::set_times(&upper, recorded.mtime(), recorded.mtime_nsec())?;
+    mount_overlay([lower, &upper, &work], target, Writes::Volatile)
+}
+
+/// What `fsync` does on an overlay.
+#[derive(Clone, Copy)]
+pub(super) enum Writes {
+    /// Nothing.
+    Volatile,
+    /// It works, and every exit of the app syncs the whole file system.
+    Synced,
+}
+
+/// Takes the lower, the upper and the work directory.
+pub(super) fn mount_overlay(parts: [&Path; 3], target: &Path, writes: Writes) -> io::Result<()> {
+    let [lower, upper, work] = parts.map(File::open);
     // Descriptors avoid escaping commas and colons in the paths.
-    let opened = [File::open(lower)?, File::open(&upper)?, File::open(&work)?];
-    let path = |file: &File| format!("/proc/self/fd/{}", file.as_raw_fd());
-    let [lower, upper, work] = opened.each_ref().map(path);
-    // Without `volatile`, every exit of the app would sync the whole file system.
-    let options = format!("lowerdir={lower},upperdir={upper},workdir={work},userxattr,volatile");
+    let opened = [lower?, upper?, work?];
+    let [lower, upper, work] = opened.each_ref().map(descriptor_path);
+    // An index would tie the upper directory to one lower directory, and to one mount at a time.
+    let mut options =
+        format!("lowerdir={lower},upperdir={upper},workdir={work},userxattr,index=off");
+    if matches!(writes, Writes::Volatile) {
+        options.push_str(",volatile");
+    }
     let (kind, flags) = (Some("overlay"), MsFlags::empty());
     Ok(mount(kind, target, kind, flags, Some(options.as_str()))?)
+}
+
+pub(super) fn descriptor_path(file: &File) -> String {
+    format!("/proc/self/fd/{}", file.as_raw_fd())
 }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use byzantine_resource::Determinism;
+use byzantine_resource::{Determinism, StateType};
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
 
 use super::directory::RunDirectory;
@@ -35,6 +35,7 @@ pub(super) fn app(
         .variables(&variables(plan, replica))
         .preload(preload(plan, run, replica)?)
         .restart_points(plan.has_directory_state())
+        .durable(plan.service.spec.app.state.kind == StateType::Durable)
         .build()?;
     Ok(launch)
 }

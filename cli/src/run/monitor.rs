@@ -317,13 +317,17 @@ impl ProcessMonitor {
             _ = session.stop_wanted() => None,
         };
         process.reap().await;
+        let has_exited = matches!(&exit, Some(Ok(status)) if !was_killed(status));
+        let is_settled = has_exited && block_in_place(|| control.settle_files());
         let what = &self.launch.what;
         match exit {
             Some(Ok(status)) if was_killed(&status) => {
                 let text = format!("{what} was killed while it shut down; restarting it");
                 self.shared.console.announce(text).await;
             }
-            Some(Ok(Ok(status))) if is_orderly(status) => session.reply(APP_TERMINATED).await,
+            Some(Ok(Ok(status))) if is_orderly(status) && is_settled => {
+                session.reply(APP_TERMINATED).await;
+            }
             Some(Ok(_)) => session.reply(APP_FAILED).await,
             Some(Err(_)) => session.reply(APP_OVERDUE).await,
             None => {}

@@ -56,8 +56,12 @@ impl Project {
     }
 
     pub(crate) fn run_in(&self, data: &str, options: &str) -> Run {
+        self.start(self.command(&format!("run --data ../{data} {options}")))
+    }
+
+    /// Starts a `command` that is a `byz run`.
+    pub(crate) fn start(&self, mut command: Command) -> Run {
         let log = File::create(self.root.join("run.log")).unwrap();
-        let mut command = self.command(&format!("run --data ../{data} {options}"));
         let mut run = Run(command
             .stdout(log.try_clone().unwrap())
             .stderr(log)

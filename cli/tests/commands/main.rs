@@ -20,6 +20,8 @@ mod evidence;
 mod guard;
 mod https;
 #[cfg(target_os = "linux")]
+mod identity;
+#[cfg(target_os = "linux")]
 mod kubernetes;
 mod large_bodies;
 #[cfg(target_os = "linux")]

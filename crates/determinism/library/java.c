@@ -157,12 +157,14 @@ static int add_temporary_directory(char out[OPTION_BYTES]) {
 
 static int create(void *machine, void *java, struct arguments *given) {
     static char agent[OPTION_BYTES], temporary[OPTION_BYTES];
-    struct option options[given->count + 2];
+    struct option options[given->count + 3];
     struct arguments all = {given->version, 0, options, given->ignores_unknown};
     // In this option, an equals sign would end the path.
     if (join(agent, "-agentpath:", own_path()) && !strchr(agent, '='))
         options[all.count++] = (struct option){agent, NULL};
     if (add_temporary_directory(temporary)) options[all.count++] = (struct option){temporary, NULL};
+    // Its counters would be in a file in /tmp that is named after the process ID, which replicas share.
+    options[all.count++] = (struct option){"-XX:+PerfDisableSharedMem", NULL};
     for (int i = 0; i < given->count; i++) options[all.count++] = given->options[i];
     // `main` runs on the thread that creates the JVM, which is not the process's first.
     become_main_thread();

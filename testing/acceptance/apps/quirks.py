@@ -48,8 +48,8 @@ class Quirks(BaseHTTPRequestHandler):
             self.stream()
         elif self.path == "/events":
             self.reply(200, "data: all\n\n", {"Content-Type": "text/event-stream"})
-        elif self.path in ("/pid", "/debug-page"):
-            self.reply(200 if self.path == "/pid" else 500, str(os.getpid()))
+        elif self.path in ("/replica", "/debug-page"):
+            self.reply(200 if self.path == "/replica" else 500, os.environ["BYZANTINE_REPLICA"])
         else:
             fields = {name.lower(): value for name, value in self.headers.items()}
             seen = {"site": site, "requests": requests, "writes": writes, "fields": fields}

@@ -67,7 +67,7 @@ class Troubled(BaseHTTPRequestHandler):
         elif self.path == "/seen":
             self.respond(200, str(len(seen)))
         elif self.path == "/named-host" and host != "shop.example":
-            self.respond(400, f"Invalid HTTP_HOST header: '{host}' in process {os.getpid()}")
+            self.respond(400, f"Invalid HTTP_HOST header: '{host}' at {time.monotonic()}")
         elif self.path == "/silent-host" and host != "localhost":
             self.respond(403, "Forbidden")
         elif self.path == "/bad":

@@ -111,6 +111,7 @@ impl AuditedApp {
         if let Some(instance) = self.instance.take() {
             let control = Control::of(&self.directory);
             instance.terminate(control.wait_for_exit()).await;
+            control.settle_files();
         }
     }
 

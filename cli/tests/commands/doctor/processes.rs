@@ -10,6 +10,7 @@ use crate::local::Project;
 use crate::stand_in::until;
 
 /// Starts a worker, and a daemon with a child. All ignore SIGTERM, and note their ids in `$1`.
+/// Only without a PID namespace are those the real ones, and can the processes outlive the app.
 const FORKING: &str = r#"
 (trap '' TERM; exec sleep 120) <&- >&- 2>&- &
 echo $! >>"$1"
@@ -23,6 +24,7 @@ fn start(project: &Project, options: &str, request: &str, rest: &str) -> Child {
     let (script, ids) = (format!("{FORKING}{rest}"), project.root.join("ids"));
     let app = ["sh", "-c", &script, "-", ids.to_str().unwrap()];
     let mut doctor = doctor(project, options, &[request], &app);
+    doctor.env("BYZANTINE_OWN_PIDS", "1");
     doctor.stdout(Stdio::null()).stderr(Stdio::null());
     doctor.spawn().unwrap()
 }

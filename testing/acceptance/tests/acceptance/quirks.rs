@@ -34,7 +34,7 @@ async fn a_failing_request_costs_its_own_client_only() {
         ("POST", "/throw", 502, "no-response"),
         ("GET", "/stream", 405, "event-stream"),
         ("GET", "/debug-page", 502, "application-error"),
-        ("GET", "/pid", 502, "replicas-differ"),
+        ("GET", "/replica", 502, "replicas-differ"),
     ] {
         assert_problem(&service, (method, target), status, cause);
     }

@@ -63,7 +63,7 @@ def shut_down(number: int, frame: FrameType | None) -> None:
 
 if "LOG" in os.environ:
     with Path("app.log").open("a") as log:
-        print(os.getpid(), file=log)
+        print(os.environ["BYZANTINE_REPLICA"], time.monotonic(), file=log)
 signal.signal(signal.SIGTERM, shut_down)
 server = HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Rows)
 MARK.unlink(missing_ok=True)

@@ -1,0 +1,245 @@
+//! Every replica's app has the same process id, and a home directory of its own.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::local::{Project, Run, free_ports};
+use crate::stand_in::until;
+
+const APP: &str = "-- /bin/sh start.sh";
+const DIRECTORY: &str = "--state directory --restart-every 10";
+
+/// The project and the data directory lie in the home directory, as they do for most users.
+struct Service {
+    project: Project,
+    port: u16,
+}
+
+impl Service {
+    /// `start` precedes the app in its script.
+    fn new(start: &str) -> Self {
+        let (project, port) = (Project::new(), free_ports());
+        project.write("project/shell.py", include_str!("shell.py"));
+        let script = format!("{start}\nexec python3 -S shell.py");
+        project.write("project/start.sh", &script);
+        Self { project, port }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = self.project.command(line);
+        command.env("HOME", &self.project.root);
+        command
+    }
+
+    fn run_command(&self, options: &str) -> Command {
+        let port = self.port;
+        self.command(&format!("run --data ../data --port {port} {options} {APP}"))
+    }
+
+    fn run(&self, options: &str) -> Run {
+        self.project.start(self.run_command(options))
+    }
+
+    /// The output of a script, on which a quorum has agreed.
+    fn ask(&self, script: &str) -> String {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        let length = script.len();
+        let head = format!("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}");
+        write!(stream, "{head}\r\nConnection: close\r\n\r\n{script}").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let log = self.project.read("run.log");
+        assert!(response.starts_with("HTTP/1.1 200"), "{response}\n{log}");
+        response.split_once("\r\n\r\n").unwrap().1.to_owned()
+    }
+
+    /// Passes the first restart point, and waits until its snapshot is certified.
+    fn certify(&self) {
+        for _ in 0..11 {
+            self.ask("true");
+        }
+        until("a certified snapshot", || {
+            let (_, status) = self.project.byz("status --data ../data --output json");
+            status.matches("\"certifiedOrdinal\": 10").count() == 4
+        });
+    }
+
+    fn app(&self, replica: u8) -> Pid {
+        let text = self
+            .project
+            .read(&format!("data/replica-{replica}/app.pid"));
+        Pid::from_raw(text.trim().parse().unwrap())
+    }
+}
+
+#[test]
+fn the_process_id_is_equal_and_the_pid_file_names_the_real_one() {
+    let service = Service::new("");
+    let run = service.run("");
+    let script = "echo $PPID; tr '\\0' ' ' < /proc/$PPID/cmdline | grep -o shell.py";
+    assert_eq!(service.ask(script), "2\nshell.py\n");
+    for replica in 0..4 {
+        let app = service.app(replica);
+        until("the app's own process", || {
+            let command = fs::read_to_string(format!("/proc/{app}/cmdline"));
+            command.is_ok_and(|it| it.contains("shell.py"))
+        });
+    }
+    let killed = service.app(1);
+    kill(killed, Signal::SIGKILL).unwrap();
+    until("a new app", || service.app(1) != killed);
+    drop(run);
+
+    let _run = service.run("");
+    assert_eq!(service.ask("echo $PPID"), "2\n");
+    let log = service.project.read("run.log");
+    assert!(!log.contains("differ"), "{log}");
+}
+
+#[test]
+fn a_user_without_privileges_gets_the_same_id_and_the_app_gains_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut guard = Command::new("unshare")
+        .args([
+            "--map-user=1000",
+            "--map-group=1000",
+            env!("CARGO_BIN_EXE_byz"),
+        ])
+        .args(["guard", "--new-pids", "--pid-file", "pid", "--", "sh", "-c"])
+        .arg("echo $$; grep -E '^Cap(Inh|Prm|Eff|Amb)' /proc/2/status | cut -f2 | sort -u")
+        .current_dir(&directory)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    // The end of its input would end the app.
+    let _input = guard.stdin.take();
+    let printed = guard.wait_with_output().unwrap().stdout;
+    assert_eq!(String::from_utf8_lossy(&printed), "2\n0000000000000000\n");
+}
+
+const CHANGE_HOME: &str = "set -e; cd
+echo new >> edited; echo new >> created; rm gone kept/gone
+rm -r remade; mkdir -p remade/inner .cache; echo new > remade/created
+echo $BYZANTINE_REPLICA > .cache/own
+mkdir untouched/__pycache__; test $BYZANTINE_REPLICA != 0 || touch quiet/brief; rm -f quiet/brief";
+
+const SHOW_HOME: &str = "cd; grep -rs . edited created gone kept remade | sort";
+
+#[test]
+fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
+    let service = Service::new("");
+    let project = &service.project;
+    for directory in ["kept", "remade/inner", "untouched", "quiet"] {
+        fs::create_dir_all(project.root.join(directory)).unwrap();
+    }
+    let old = [
+        "edited",
+        "gone",
+        "kept/gone",
+        "kept/old",
+        "remade/old",
+        "remade/inner/old",
+    ];
+    for name in old {
+        project.write(name, "old\n");
+    }
+    let expected = "created:new\nedited:new\nedited:old\nkept/old:old\nremade/created:new\n";
+    let run = service.run(DIRECTORY);
+    service.ask(CHANGE_HOME);
+    assert_eq!(service.ask(SHOW_HOME), expected);
+    service.certify();
+    assert_eq!(service.ask(SHOW_HOME), expected);
+    drop(run);
+
+    for replica in 0..4 {
+        fs::remove_dir_all(project.root.join(format!("data/replica-{replica}/home"))).unwrap();
+    }
+    let run = service.run(DIRECTORY);
+    assert_eq!(service.ask(SHOW_HOME), expected);
+    drop(run);
+    assert!(old.iter().all(|name| project.read(name) == "old\n"));
+    assert!(!project.root.join("created").exists());
+    let audit = format!("audit --replay --data ../data {APP}");
+    let audited = service.command(&audit).output().unwrap();
+    assert!(audited.status.success(), "{audited:?}");
+
+    let mut shared = service.run_command(DIRECTORY);
+    let refused = shared.env("BYZANTINE_SHARED_HOME", "1").output().unwrap();
+    let printed = String::from_utf8([refused.stdout, refused.stderr].concat()).unwrap();
+    assert!(printed.contains("which it would not get now"), "{printed}");
+    assert!(!refused.status.success());
+}
+
+#[test]
+fn a_replay_begins_with_the_users_home_directory_also_without_a_project() {
+    let service = Service::new("");
+    let script = format!(
+        "cd {}/project; exec python3 -S shell.py",
+        service.project.root.display()
+    );
+    service.project.write("start.sh", &script);
+    let (port, root) = (service.port, service.project.root.display());
+    let line = format!("run --data ../data --port {port} --no-project -- /bin/sh {root}/start.sh");
+    for expected in ["1\n", "2\n"] {
+        let _run = service.project.start(service.command(&line));
+        assert_eq!(service.ask("echo >> ~/count; wc -l < ~/count"), expected);
+    }
+    assert!(!service.project.root.join("count").exists());
+}
+
+/// It leaves the app's process group and its input, and needs a moment to save.
+const DAEMON: &str = r#"setsid sh -c 'trap "sleep 0.5; echo saved >> saves; exit" TERM
+touch started; while :; do sleep 1 & wait; done' < /dev/null > /dev/null 2>&1 &
+until rm started 2> /dev/null; do sleep 0.05; done"#;
+
+#[test]
+fn a_daemon_saves_before_a_snapshot_is_taken() {
+    let service = Service::new(DAEMON);
+    let _run = service.run(DIRECTORY);
+    service.certify();
+    assert_eq!(service.ask("cat saves"), "saved\n");
+}
+
+#[test]
+fn the_daemon_of_a_durable_app_saves_when_the_app_ends() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut guard = Command::new(env!("CARGO_BIN_EXE_byz"))
+        .args([
+            "guard",
+            "--new-pids",
+            "--durable",
+            "--pid-file",
+            "pid",
+            "--",
+            "sh",
+            "-c",
+        ])
+        .arg(format!("{DAEMON}; exit 3"))
+        .current_dir(&directory)
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let _input = guard.stdin.take();
+    assert_eq!(guard.wait().unwrap().code(), Some(3));
+    let saves = fs::read_to_string(directory.path().join("saves"));
+    assert_eq!(saves.unwrap(), "saved\n");
+}
+
+#[test]
+fn the_doctor_names_a_file_in_the_home_directory() {
+    let service = Service::new("");
+    let mut doctor = service.command("doctor --pause=0s --idle=0s --output=json");
+    let script = "mkdir -p ~/.cache; echo >> ~/.cache/own; echo >> ~/notes; wc -l < ~/notes";
+    doctor.arg(format!("--request=POST / {script}"));
+    let ran = doctor.args(APP.split(' ')).output().unwrap();
+    let report: serde_json::Value = serde_json::from_slice(&ran.stdout).unwrap();
+    assert!(ran.status.success(), "{report:#}");
+    assert_eq!(report["files"], serde_json::json!(["~/notes"]));
+    assert_eq!(report["warnings"][0]["kind"], "home-file", "{report:#}");
+}
