@@ -13,6 +13,7 @@ mod diagnosis;
 mod examination;
 mod finding;
 mod first_bytes;
+mod generators;
 mod host;
 mod instances;
 mod linkage;

@@ -106,10 +106,20 @@ impl Diagnosis {
             logs: pair.logs.clone(),
             destinations: examination.destinations.clone(),
         };
+        if settings.determinism == Determinism::Provided {
+            diagnosis.add_generators(pair);
+        }
         diagnosis.add_outbound(&exchanges[0], examination);
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(examination);
         diagnosis
+    }
+
+    fn add_generators(&mut self, pair: &Pair) {
+        if pair.unreached.is_none() && self.findings.iter().any(Finding::is_random) {
+            let found = pair.code.generators().into_iter();
+            self.warnings.extend(found.map(|(path, it)| Warning::random_source(path, it)));
+        }
     }
 
     fn add_outbound(&mut self, first: &Exchange, examination: &Examination) {

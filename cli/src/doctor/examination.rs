@@ -17,7 +17,8 @@ use super::call::Outcome;
 use super::finding::Kind;
 use super::host;
 use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
-use super::linkage::Unreached;
+use super::generators::Code;
+use super::linkage::{self, Unreached};
 use super::orphans::Orphans;
 use super::outbound;
 use super::outside::Outside;
@@ -76,6 +77,8 @@ pub(super) struct Pair {
     /// By index of the request.
     pub(super) rejections: BTreeMap<usize, Rejection>,
     pub(super) unreached: Option<Unreached>,
+    /// What the first one's listening process has executed.
+    pub(super) code: Code,
     /// Whether the instances could not be run, so that nothing is known.
     pub(super) has_failed: bool,
 }
@@ -288,6 +291,7 @@ async fn inspect(
         return Ok(pair);
     }
     pair.unreached = first.unreached();
+    pair.code = linkage::listener(first.port()).map_or_else(Code::default, |it| Code::of(&it));
     for (index, exchange) in settings.exchanges.iter().enumerate() {
         let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();
         let rejection = host::rejection(first, exchange, &settings.host, &outcomes).await?;

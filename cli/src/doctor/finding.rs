@@ -168,6 +168,13 @@ impl Finding {
         pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
     }
 
+    /// Whether two values that look random differ between instances, or in a replay.
+    pub(super) fn is_random(&self) -> bool {
+        let values = [&self.differs.ours, &self.differs.theirs].map(|it| plain(it));
+        matches!(self.kind, Kind::Difference | Kind::Restart)
+            && values.into_iter().all(|it| is_random(it) && !is_time(it))
+    }
+
     /// `/id of POST /orders`.
     pub(super) fn place(&self) -> String {
         format!("{} of {}", self.differs.place(), self.request)
@@ -211,8 +218,8 @@ const DURABLE: &str = "a durable app gets no request again that it has stored: w
 
 /// The advice for work that no request causes.
 pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica, and a replay \
-    does not wait for them: turn off the app's scheduler, and let an outside one, such as cron, \
-    send a request that runs the job";
+    does not wait for them: turn off the app's scheduler, and let a request run the job, with \
+    --schedule in `byz run` or spec.schedules in a manifest";
 
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \

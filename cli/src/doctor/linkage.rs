@@ -50,7 +50,7 @@ impl Unreached {
 }
 
 /// The directory in `/proc` of a process that holds a socket listening on `port`.
-fn listener(port: u16) -> Option<PathBuf> {
+pub(super) fn listener(port: u16) -> Option<PathBuf> {
     let sockets = listeners::on(&[port]);
     let holds_one = |process: &PathBuf| {
         let descriptors = fs::read_dir(process.join("fd")).into_iter().flatten();

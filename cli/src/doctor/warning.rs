@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::finding::{FINISH_FIRST, NO_TIMERS};
+use super::generators::Generator;
 use super::instances::Activity;
 use super::linkage::Unreached;
 use crate::exchange::Exchange;
@@ -76,6 +77,12 @@ impl Warning {
             request: Some(request.to_owned()),
             ..Self::new("start-up-randomness", message.to_owned(), advice)
         }
+    }
+
+    pub(super) fn random_source(path: &Path, generator: Generator) -> Self {
+        let (name, (what, advice)) = (path.display(), generator.explain());
+        let message = format!("{name} has {what}; the value that differs may come from there");
+        Self::new("random-source", message, advice).about(path)
     }
 
     pub(super) fn timer(path: &Path) -> Self {

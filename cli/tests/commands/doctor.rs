@@ -1,5 +1,7 @@
 //! Runs `byz doctor` on `notes.py`.
 
+#[cfg(target_arch = "x86_64")]
+mod generators;
 mod idle;
 mod outbound;
 mod processes;
