@@ -53,7 +53,8 @@ const PRISTINE: &str = "pristine";
 const APPLIED: &str = "applied.json";
 
 /// All that belongs to one version of the app in a replica's directory.
-pub(crate) const APP_FILES: [&str; 5] = [DATA, PROJECT, home::LAYER, LAYERS, APPLIED];
+pub(crate) const APP_FILES: [&str; 6] =
+    [DATA, PROJECT, home::LAYER, home::MOUNTED, LAYERS, APPLIED];
 
 /// The directories of one replica's app.
 #[derive(Clone)]
@@ -80,7 +81,7 @@ impl ProjectCopy {
         self.discard_layers()?;
         self.displace(DATA)?;
         self.displace(PROJECT)?;
-        // This only saves the space of the caches.
+        // It notes that the layer was used before anything can fail, and then only saves space.
         let _ = home::pack(&self.directory);
         self.displace(home::LAYER)?;
         self.fill_empty_directories()

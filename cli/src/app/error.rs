@@ -50,7 +50,8 @@ pub(crate) enum AppError {
     #[error(
         "the app has stored ~/{} in its private home directory, which it would not get now\n  next: \
          run it as before: with HOME set, where namespaces are allowed, and without --view copy or \
-         BYZANTINE_SHARED_HOME",
+         BYZANTINE_SHARED_HOME. If the app needs nothing there, remove `home` and `home.used` from each \
+         replica's directory",
         .file.display()
     )]
     HomeUnavailable { file: PathBuf },

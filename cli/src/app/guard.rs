@@ -7,6 +7,7 @@
 //! [PID namespace](super::pid_namespace).
 
 use std::ffi::OsString;
+use std::fs::File;
 use std::io::Read as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
@@ -56,9 +57,9 @@ pub(crate) struct GuardArguments {
     /// The app's private home directory, as JSON
     #[arg(long)]
     home: Option<String>,
-    /// The layer of a private home directory that the app does not get; it must hold no data
+    /// The directory of a replica whose app gets no private home directory, and must not have used one
     #[arg(long)]
-    unused_home: Option<PathBuf>,
+    without_home: Option<PathBuf>,
     /// Start the app in a new PID namespace
     #[arg(long)]
     new_pids: bool,
@@ -90,15 +91,19 @@ enum Role {
 }
 
 pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, AppError> {
-    let role = match isolate(arguments) {
-        Ok(Role::Parent(_)) if arguments.probe => return Ok(ExitCode::SUCCESS),
+    let (role, _home_lock) = match isolate(arguments) {
+        Ok((Role::Parent(_), _)) if arguments.probe => return Ok(ExitCode::SUCCESS),
         Err(error) if arguments.probe => {
             output::print(error);
             return Ok(ExitCode::FAILURE);
         }
-        role => role.map_err(|source| AppError::Mount { source })?,
+        isolated => isolated.map_err(|source| AppError::Mount { source })?,
     };
-    if let Some(file) = arguments.unused_home.as_deref().and_then(home::kept_file) {
+    if let Some(file) = arguments
+        .without_home
+        .as_deref()
+        .and_then(home::stored_file)
+    {
         return Err(AppError::HomeUnavailable { file });
     }
     match role {
@@ -112,9 +117,10 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, AppError> 
     }
 }
 
-fn isolate(arguments: &GuardArguments) -> std::io::Result<Role> {
+/// Also returns the lock of the home directory.
+fn isolate(arguments: &GuardArguments) -> std::io::Result<(Role, Option<File>)> {
     if arguments.init {
-        return Ok(Role::Parent(Some(Init::begin()?)));
+        return Ok((Role::Parent(Some(Init::begin()?)), None));
     }
     let mounts = Mounts::parse(&arguments.mounts)?;
     let home = arguments.home.as_deref().map(serde_json::from_str::<Home>);
@@ -122,9 +128,9 @@ fn isolate(arguments: &GuardArguments) -> std::io::Result<Role> {
         enter_namespace()?;
     }
     mounts.map_or(Ok(()), |it| it.enter())?;
-    home.transpose()?.map_or(Ok(()), |it| it.mount())?;
+    let home_lock = home.transpose()?.map(|it| it.mount()).transpose()?;
     if !arguments.new_pids {
-        return Ok(Role::Parent(None));
+        return Ok((Role::Parent(None), home_lock));
     }
     // This starts processes, whose ids the app must not depend on.
     let app = app_command(arguments);
@@ -144,7 +150,7 @@ fn isolate(arguments: &GuardArguments) -> std::io::Result<Role> {
     inner.args(arguments.durable.then_some("--durable"));
     inner.args(arguments.probe.then_some("--probe"));
     inner.arg("--").arg(app.get_program()).args(app.get_args());
-    Ok(Role::Outside(Box::new(inner)))
+    Ok((Role::Outside(Box::new(inner)), home_lock))
 }
 
 fn supervise(arguments: &GuardArguments, init: Option<Arc<Init>>) -> Result<ExitCode, AppError> {

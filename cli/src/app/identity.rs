@@ -17,19 +17,16 @@ const SHARED_HOME: &str = "BYZANTINE_SHARED_HOME";
 
 const NEW_PIDS: &str = "--new-pids";
 
-/// The options for the guard of the app in `copy`, which reaches its replica's directory at `replica`.
-pub(super) fn guard_options(copy: &ProjectCopy, replica: &Path, is_durable: bool) -> Vec<OsString> {
-    let is_wanted = |opt_out| copy.allows_namespaces() && std::env::var_os(opt_out).is_none();
-    let mut options: Vec<OsString> = Vec::new();
-    if is_wanted(OWN_PIDS) && has_pid_namespaces() {
-        options.push(NEW_PIDS.into());
-    }
-    if is_durable {
-        options.push("--durable".into());
-    }
+/// The option for the guard of the app in `copy` that gives it the common process id, if it can.
+pub(super) fn pid_option(copy: &ProjectCopy) -> Option<OsString> {
+    (is_wanted(copy, OWN_PIDS) && has_pid_namespaces()).then(|| NEW_PIDS.into())
+}
+
+/// The same for the home directory. The guard reaches the replica's directory at `replica`.
+pub(super) fn home_options(copy: &ProjectCopy, replica: &Path, is_durable: bool) -> Vec<OsString> {
     // A home directory in the project is private already.
     let is_outside = |path: &PathBuf| copy.project().is_none_or(|it| !path.starts_with(it));
-    let path = home::of_user().filter(|it| is_wanted(SHARED_HOME) && is_outside(it));
+    let path = home::of_user().filter(|it| is_wanted(copy, SHARED_HOME) && is_outside(it));
     let path = path.filter(|it| can_overlay(it, copy.directory()));
     let mounted = copy.project().filter(|_| copy.mounts().is_some());
     let home = path.map(|path| Home {
@@ -39,10 +36,13 @@ pub(super) fn guard_options(copy: &ProjectCopy, replica: &Path, is_durable: bool
         is_durable,
     });
     match home.and_then(|it| option(&it).ok()) {
-        Some(option) => options.push(option.into()),
-        None => options.extend(["--unused-home".into(), replica.join(home::LAYER).into()]),
+        Some(option) => vec![option.into()],
+        None => vec!["--without-home".into(), replica.into()],
     }
-    options
+}
+
+fn is_wanted(copy: &ProjectCopy, opt_out: &str) -> bool {
+    copy.allows_namespaces() && std::env::var_os(opt_out).is_none()
 }
 
 fn option(home: &Home) -> serde_json::Result<String> {

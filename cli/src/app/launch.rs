@@ -65,6 +65,7 @@ pub(crate) struct AppLaunch<'a> {
     preload: Option<Preload>,
     has_restart_points: bool,
     is_durable: bool,
+    spares_home: bool,
 }
 
 impl<'a> AppLaunch<'a> {
@@ -85,6 +86,7 @@ impl<'a> AppLaunch<'a> {
             preload: None,
             has_restart_points: false,
             is_durable: false,
+            spares_home: false,
         }
     }
 
@@ -114,6 +116,15 @@ impl<'a> AppLaunch<'a> {
     /// Says that the app's own files must survive a crash, as those of a `Durable` app must.
     pub(crate) fn durable(self, is_durable: bool) -> Self {
         Self { is_durable, ..self }
+    }
+
+    /// Gives it a private home directory even without the agreed time and randomness, because the
+    /// user's own is what the replicas of a service start from.
+    pub(crate) fn sparing_home(self, spares_home: bool) -> Self {
+        Self {
+            spares_home,
+            ..self
+        }
     }
 
     /// Also empties the app's write log.
@@ -171,8 +182,12 @@ impl<'a> AppLaunch<'a> {
             let mounts = copy.mounts().map(|mounts| mounts.arguments());
             options.extend(mounts.into_iter().flatten().map(OsString::from));
             if self.has_one_identity() {
+                options.extend(identity::pid_option(copy));
+                options.extend(self.is_durable.then(|| "--durable".into()));
+            }
+            if self.has_one_identity() || self.spares_home {
                 let replica = workspace.path(copy.directory());
-                options.extend(identity::guard_options(
+                options.extend(identity::home_options(
                     copy,
                     replica.as_ref(),
                     self.is_durable,

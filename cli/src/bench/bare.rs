@@ -56,6 +56,7 @@ impl BareApp {
         };
         let launch = AppLaunch::new(&command, workspace, number, port)
             .variables(&variables)
+            .sparing_home(true)
             .build()?;
         Ok(Self {
             instance: Instance::start(&launch, port).await?,

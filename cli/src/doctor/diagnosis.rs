@@ -118,7 +118,8 @@ impl Diagnosis {
     fn add_generators(&mut self, pair: &Pair) {
         if pair.unreached.is_none() && self.findings.iter().any(Finding::is_random) {
             let found = pair.code.generators().into_iter();
-            self.warnings.extend(found.map(|(path, it)| Warning::random_source(path, it)));
+            self.warnings
+                .extend(found.map(|(path, it)| Warning::random_source(path, it)));
         }
     }
 

@@ -15,9 +15,9 @@ use byzantine_resource::Determinism;
 
 use super::call::Outcome;
 use super::finding::Kind;
+use super::generators::Code;
 use super::host;
 use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
-use super::generators::Code;
 use super::linkage::{self, Unreached};
 use super::orphans::Orphans;
 use super::outbound;

@@ -100,18 +100,26 @@ fn executable_mapping(line: &str) -> Option<(PathBuf, Range<usize>)> {
 fn generator(file: &[u8], code: &[Range<usize>]) -> Option<Generator> {
     let mut marks = MARKS.into_iter();
     let marked = marks.find(|(mark, _)| memmem::find(file, mark.as_bytes()).is_some());
-    let mut parts = code.iter().filter_map(|it| file.get(it.start..it.end.min(file.len())));
+    let mut parts = code
+        .iter()
+        .filter_map(|it| file.get(it.start..it.end.min(file.len())));
     match marked {
         Some((_, generator)) => Some(generator),
-        None if cfg!(target_arch = "x86_64") && parts.any(asks_processor) => Some(Generator::Processor),
+        None if cfg!(target_arch = "x86_64") && parts.any(asks_processor) => {
+            Some(Generator::Processor)
+        }
         None => None,
     }
 }
 
 /// Both instructions report a failure in the carry flag, so a test of that follows them.
 fn asks_processor(code: &[u8]) -> bool {
-    let tests_carry =
-        |it: &[u8]| matches!(it, [0x72 | 0x73, _] | [0x0f, 0x42 | 0x43 | 0x82 | 0x83 | 0x92 | 0x93]);
+    let tests_carry = |it: &[u8]| {
+        matches!(
+            it,
+            [0x72 | 0x73, _] | [0x0f, 0x42 | 0x43 | 0x82 | 0x83 | 0x92 | 0x93]
+        )
+    };
     memmem::find_iter(code, b"\x0f\xc7").any(|at| match &code[at + 2..] {
         // With 0xff, these bytes are usually part of a negative distance.
         [0xf0..=0xfe, rest @ ..] if rest.first() != Some(&0xff) => {

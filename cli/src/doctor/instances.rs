@@ -223,6 +223,7 @@ impl<'a> Subject<'a> {
         let port = free_port()?;
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .preload(agreed.as_ref().map(Agreed::preload))
+            .sparing_home(settings.determinism == Determinism::Provided)
             .restart_points(is_trial || settings.state == StateOption::Directory)
             .build()?;
         let instance = Instance::start(&launch, port).await?;
@@ -421,7 +422,7 @@ fn listing(copy: &ProjectCopy) -> Listing {
     if data != working {
         listing.add(&data, DATA_PREFIX);
     }
-    listing.add_except(&copy.home_layer(), HOME_PREFIX, home::is_cache);
+    listing.add_except(&copy.home_layer(), HOME_PREFIX, home::is_cached);
     listing
 }
 

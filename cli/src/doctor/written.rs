@@ -23,22 +23,25 @@ impl Listing {
         self.add_except(root, prefix, |_| false);
     }
 
-    /// The same without the paths, relative to `root`, that `is_left_out` accepts.
+    /// The same without the files, relative to `root`, that `is_left_out` accepts.
     pub(super) fn add_except(
         &mut self,
         root: &Path,
         prefix: impl AsRef<Path>,
         is_left_out: fn(&Path) -> bool,
     ) {
-        let entries = WalkDir::new(root).into_iter().filter_entry(|entry| {
-            entry.file_name() != BYTECODE && !entry.path().strip_prefix(root).is_ok_and(is_left_out)
-        });
+        let walk = WalkDir::new(root).into_iter();
+        let entries = walk.filter_entry(|entry| entry.file_name() != BYTECODE);
         // A file may vanish while the directory is read.
         let entries = entries.take(MAX_ENTRIES).flatten();
         let files = entries.filter(|entry| entry.file_type().is_file());
         let versions = files.filter_map(|entry| {
             let (path, file) = (
-                entry.path().strip_prefix(root).ok()?,
+                entry
+                    .path()
+                    .strip_prefix(root)
+                    .ok()
+                    .filter(|it| !is_left_out(it))?,
                 entry.metadata().ok()?,
             );
             let version = (file.ino(), file.len(), file.ctime(), file.ctime_nsec());

@@ -3,10 +3,10 @@
 //! The app's guard enters the namespace before it starts the app. No privilege is needed where
 //! the kernel allows user namespaces, and no process outside the namespace sees the mounts.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -204,7 +204,15 @@ pub(super) fn mount_overlay(parts: [&Path; 3], target: &Path, writes: Writes) ->
         options.push_str(",volatile");
     }
     let (kind, flags) = (Some("overlay"), MsFlags::empty());
-    Ok(mount(kind, target, kind, flags, Some(options.as_str()))?)
+    mount(kind, target, kind, flags, Some(options.as_str()))?;
+    // The kernel gives these no permissions, so their owner could not copy or remove the data directory.
+    let mut path = PathBuf::from(work);
+    for name in ["work", "incompat", "volatile", "dirty"] {
+        path.push(name);
+        // Not every mount has all of them.
+        let _ = fs::set_permissions(&path, Permissions::from_mode(0o700));
+    }
+    Ok(())
 }
 
 pub(super) fn descriptor_path(file: &File) -> String {

@@ -27,6 +27,7 @@ use crate::app::process::{Echo, Ending, Launch, Process, describe_exit, is_order
 use crate::app::shared_port::{FALLBACK, SharedPort};
 use crate::app::transcript::Transcript;
 use crate::error::CliError;
+use crate::files::is_empty;
 use crate::http_client::parse_url;
 use crate::output::summary;
 use crate::project::ProjectCopy;
@@ -282,16 +283,20 @@ impl ProcessMonitor {
         let now = wait_for_killing(self.phase.clone());
         process.stop(self.ending, RESTART_TIMEOUT, now).await;
         if let Some(app) = self.app.as_ref().filter(|_| without_data) {
-            let aside = match quarantine(&app.data, SystemTime::now()) {
-                Ok(aside) => aside,
-                // The sidecar refuses this data, and asks again.
-                Err(error) => return self.shared.console.warn(error.to_string()).await,
-            };
-            let text = format!("its data was moved to {}", aside.display());
-            self.shared.console.announce(text).await;
-            if let Err(error) = block_in_place(|| prune(&app.data)) {
-                let text = format!("cannot remove old data of {}: {error}", self.launch.what);
-                self.shared.console.warn(text).await;
+            let home = app.copy.as_ref().map(ProjectCopy::home_layer);
+            let home = home.filter(|it| !is_empty(it));
+            for data in home.iter().chain([&app.data]) {
+                let aside = match quarantine(data, SystemTime::now()) {
+                    Ok(aside) => aside,
+                    // The sidecar refuses this data, and asks again.
+                    Err(error) => return self.shared.console.warn(error.to_string()).await,
+                };
+                let text = format!("its data was moved to {}", aside.display());
+                self.shared.console.announce(text).await;
+                if let Err(error) = block_in_place(|| prune(data)) {
+                    let text = format!("cannot remove old data of {}: {error}", self.launch.what);
+                    self.shared.console.warn(text).await;
+                }
             }
         }
     }

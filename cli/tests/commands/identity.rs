@@ -3,10 +3,12 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use serde_json::json;
 
 use crate::local::{Project, Run, free_ports};
 use crate::stand_in::until;
@@ -101,35 +103,13 @@ fn the_process_id_is_equal_and_the_pid_file_names_the_real_one() {
     assert!(!log.contains("differ"), "{log}");
 }
 
-#[test]
-fn a_user_without_privileges_gets_the_same_id_and_the_app_gains_none() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut guard = Command::new("unshare")
-        .args([
-            "--map-user=1000",
-            "--map-group=1000",
-            env!("CARGO_BIN_EXE_byz"),
-        ])
-        .args(["guard", "--new-pids", "--pid-file", "pid", "--", "sh", "-c"])
-        .arg("echo $$; grep -E '^Cap(Inh|Prm|Eff|Amb)' /proc/2/status | cut -f2 | sort -u")
-        .current_dir(&directory)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    // The end of its input would end the app.
-    let _input = guard.stdin.take();
-    let printed = guard.wait_with_output().unwrap().stdout;
-    assert_eq!(String::from_utf8_lossy(&printed), "2\n0000000000000000\n");
-}
-
 const CHANGE_HOME: &str = "set -e; cd
 echo new >> edited; echo new >> created; rm gone kept/gone
-rm -r remade; mkdir -p remade/inner .cache; echo new > remade/created
-echo $BYZANTINE_REPLICA > .cache/own
+rm -r remade; mkdir -p remade/inner .cache/app; echo new > remade/created
+echo $BYZANTINE_REPLICA > .cache/own; echo new > .cache/app/a.db; echo new > kept/.byzantine-deleted.old
 mkdir untouched/__pycache__; test $BYZANTINE_REPLICA != 0 || touch quiet/brief; rm -f quiet/brief";
 
-const SHOW_HOME: &str = "cd; grep -rs . edited created gone kept remade | sort";
+const SHOW_HOME: &str = "cd; grep -rs . .cache/app edited created gone kept remade | sort";
 
 #[test]
 fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
@@ -149,7 +129,8 @@ fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
     for name in old {
         project.write(name, "old\n");
     }
-    let expected = "created:new\nedited:new\nedited:old\nkept/old:old\nremade/created:new\n";
+    let expected = ".cache/app/a.db:new\ncreated:new\nedited:new\nedited:old\n\
+        kept/.byzantine-deleted.old:new\nkept/old:old\nremade/created:new\n";
     let run = service.run(DIRECTORY);
     service.ask(CHANGE_HOME);
     assert_eq!(service.ask(SHOW_HOME), expected);
@@ -169,8 +150,11 @@ fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
     let audited = service.command(&audit).output().unwrap();
     assert!(audited.status.success(), "{audited:?}");
 
-    let mut shared = service.run_command(DIRECTORY);
-    let refused = shared.env("BYZANTINE_SHARED_HOME", "1").output().unwrap();
+    assert_refuses_a_shared_home(service.run_command(DIRECTORY));
+}
+
+fn assert_refuses_a_shared_home(mut run: Command) {
+    let refused = run.env("BYZANTINE_SHARED_HOME", "1").output().unwrap();
     let printed = String::from_utf8([refused.stdout, refused.stderr].concat()).unwrap();
     assert!(printed.contains("which it would not get now"), "{printed}");
     assert!(!refused.status.success());
@@ -190,7 +174,69 @@ fn a_replay_begins_with_the_users_home_directory_also_without_a_project() {
         let _run = service.project.start(service.command(&line));
         assert_eq!(service.ask("echo >> ~/count; wc -l < ~/count"), expected);
     }
+    assert_refuses_a_shared_home(service.command(&line));
     assert!(!service.project.root.join("count").exists());
+}
+
+/// A guard without privileges, whose app has a private home directory.
+fn guard_at_home(root: &Path, script: &str) -> Child {
+    let (path, replica) = (root.join("home"), root.join("replica"));
+    fs::create_dir_all(&path).unwrap();
+    let home = json!({"path": path, "replica": replica, "kept": replica, "is_durable": false});
+    let mut guard = Command::new("unshare");
+    guard.args([
+        "--map-user=1000",
+        "--map-group=1000",
+        env!("CARGO_BIN_EXE_byz"),
+    ]);
+    guard.args([
+        "guard",
+        "--new-pids",
+        "--pid-file",
+        "pid",
+        &format!("--home={home}"),
+    ]);
+    guard.args(["--", "sh", "-c", script]).current_dir(root);
+    guard
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap()
+}
+
+fn output(mut guard: Child) -> String {
+    // The end of its input would end the app.
+    let _input = guard.stdin.take();
+    String::from_utf8(guard.wait_with_output().unwrap().stdout).unwrap()
+}
+
+#[test]
+fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
+    let root = Project::new();
+    let script =
+        "touch home/a; echo $$; grep -E '^Cap(Inh|Prm|Eff|Amb)' /proc/2/status | cut -f2 | sort -u";
+    assert_eq!(
+        output(guard_at_home(&root.root, script)),
+        "2\n0000000000000000\n"
+    );
+    assert!(root.root.join("replica/home/a").exists());
+    let mut copy = Command::new("unshare");
+    copy.args([
+        "--map-user=1000",
+        "sh",
+        "-c",
+        "cp -r replica copy && rm -rf replica",
+    ]);
+    assert!(copy.current_dir(&root.root).status().unwrap().success());
+}
+
+#[test]
+fn an_app_waits_for_the_last_one_that_had_its_home_directory() {
+    let root = Project::new();
+    let earlier = guard_at_home(&root.root, "touch begun; sleep 1; echo saved > home/a");
+    until("the earlier app", || root.root.join("begun").exists());
+    assert_eq!(output(guard_at_home(&root.root, "cat home/a")), "saved\n");
+    output(earlier);
 }
 
 /// It leaves the app's process group and its input, and needs a moment to save.
@@ -240,6 +286,7 @@ fn the_doctor_names_a_file_in_the_home_directory() {
     let ran = doctor.args(APP.split(' ')).output().unwrap();
     let report: serde_json::Value = serde_json::from_slice(&ran.stdout).unwrap();
     assert!(ran.status.success(), "{report:#}");
-    assert_eq!(report["files"], serde_json::json!(["~/notes"]));
+    assert_eq!(report["files"], json!(["~/notes"]));
     assert_eq!(report["warnings"][0]["kind"], "home-file", "{report:#}");
+    assert!(!service.project.root.join("notes").exists());
 }

@@ -30,12 +30,17 @@ fn the_processors_instruction_is_named_only_where_it_explains_a_difference() {
     assert!(status.unwrap().success());
     let warnings = |request| {
         let (options, app) = ("--output=json --idle=0s", ["python3", "-S", "drawing.py"]);
-        let ran = doctor(&project, options, &[request], &app).output().unwrap();
+        let ran = doctor(&project, options, &[request], &app)
+            .output()
+            .unwrap();
         serde_json::from_slice::<Value>(&ran.stdout).unwrap()["warnings"].take()
     };
     assert_eq!(kinds(&warnings("GET /")), [""; 0]);
     let found = warnings("POST /login");
     assert_eq!(kinds(&found), ["random-source -"], "{found:#}");
     let message = found[0]["message"].as_str().unwrap();
-    assert!(message.contains("libdraw.so has the processor's"), "{message}");
+    assert!(
+        message.contains("libdraw.so has the processor's"),
+        "{message}"
+    );
 }
