@@ -7,13 +7,18 @@ from rounds import Items, expect, play, run, url
 CURL = ("curl", "--silent", "--show-error", "--max-time", "60")
 
 
+def curl(*arguments: str) -> str:
+    """The output of a request that must succeed."""
+    return run(*CURL, "--fail-with-body", *arguments)
+
+
 def read() -> Items:
-    listed = json.loads(run(*CURL, "--fail-with-body", f"{url()}/items"))
+    listed = json.loads(curl(f"{url()}/items"))
     return [(item["name"], item) for item in listed]
 
 
 def add(name: str) -> None:
-    run(*CURL, "--fail-with-body", "--json", json.dumps({"name": name}), f"{url()}/items")
+    curl("--json", json.dumps({"name": name}), f"{url()}/items")
 
 
 def expect_not_found(path: str) -> None:

@@ -3,12 +3,8 @@
 import json
 from pathlib import Path
 
-from items import CURL
-from rounds import Items, play, run, url
-
-
-def curl(*arguments: str) -> str:
-    return run(*CURL, "--fail-with-body", *arguments)
+from items import curl
+from rounds import Items, play, url
 
 
 def read() -> Items:
