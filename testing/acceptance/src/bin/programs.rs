@@ -58,7 +58,7 @@ const GO_COLUMNS: [&str; 6] = [
 /// The fourth shows how many responses of Go servers are certified, with one app killed in the middle.
 #[derive(Parser)]
 struct Arguments {
-    /// Which of them; all if none is named
+    /// Which of them; if none is named, all but those that are known not to work
     #[arg(value_parser = PossibleValuesParser::new(names()))]
     names: Vec<String>,
     /// text or json
@@ -91,6 +91,7 @@ fn main() -> ExitCode {
     let programs = ALL.into_iter().filter(|(name, ..)| !bare && chosen(name));
     let programs = programs.map(|(name, runtime, packages)| row(name, runtime, packages));
     let servers = SERVERS.iter().filter(|server| chosen(server.name));
+    let servers = servers.filter(|server| bare || !names.is_empty() || is_expected_to_work(server));
     let (with_files, servers): (Vec<Server>, _) = servers.partition(|it| it.has_files());
     let [servers, with_files] =
         [servers, with_files].map(|all| all.into_iter().map(|server| server_row(server, bare)));
@@ -107,6 +108,14 @@ fn main() -> ExitCode {
         println!("{:#}", Value::from(rows));
     }
     ExitCode::from(u8::from(!passed))
+}
+
+/// Names a server that is known to fail, so that a passed run does not seem to cover it.
+fn is_expected_to_work(server: &Server) -> bool {
+    if let Some(reason) = server.failure {
+        eprintln!("{} does not work, and is left out: {reason}", server.name);
+    }
+    server.failure.is_none()
 }
 
 /// Turns rows into JSON objects. With `text`, prints each row as soon as it is known.

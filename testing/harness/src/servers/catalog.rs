@@ -9,6 +9,10 @@ pub struct Server {
     pub(super) command: &'static str,
     /// Present for a server that runs with `Directory` state.
     pub(super) files: Option<Files>,
+    /// More options of `byz run`.
+    pub(super) options: &'static [&'static str],
+    /// Why it is known not to work. Such a server runs only if it is named, and then fails.
+    pub failure: Option<&'static str>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -20,6 +24,9 @@ pub(super) struct Files {
     /// The files that are known to keep snapshots from being certified.
     pub(super) differing: &'static [&'static str],
 }
+
+/// Part of every command that `byz doctor` prints.
+const BLOCK: &[&str] = &["--outbound-replays", "block"];
 
 pub const SERVERS: &[Server] = &[
     Server::new("fastapi-sql", "uvicorn main:app --port {port}"),
@@ -67,6 +74,37 @@ pub const SERVERS: &[Server] = &[
         "pocketbase serve --dir pb_data --http 127.0.0.1:{port}",
     )
     .with_files("/api/health", &["database:/pb_data/auxiliary.db"], &[]),
+    Server::new("apache-dav", "sh start.sh {port}")
+        .with_files("/", &["/logs/error.log"], &["locks/dav"])
+        .with_options(BLOCK),
+    Server::new("dokuwiki", "sh start.sh {port}")
+        .with_files("/VERSION", &[], &[])
+        .with_options(BLOCK),
+    Server::new(
+        "registry",
+        "REGISTRY_HTTP_ADDR=127.0.0.1:{port} docker-registry serve config.yml",
+    )
+    .with_files("/v2/", &[], &[])
+    .failing("Debian 12 builds it with Go 1.19, which the launcher does not support"),
+    Server::new(
+        "wiremock",
+        "java -jar wiremock-standalone.jar --port {port}",
+    )
+    .with_options(BLOCK),
+    Server::new("tiddlywiki", "tiddlywiki wiki --listen port={port}").with_options(BLOCK),
+    Server::new(
+        "node-red",
+        "node-red --userDir data --port {port} --no-telemetry",
+    )
+    .with_files("/flows", &[], &[])
+    .failing("it responds before its flows have started, and a replay does not wait for them"),
+    Server::new("kinto", "kinto start --port {port}").with_options(BLOCK),
+    Server::new(
+        "meilisearch",
+        "meilisearch --http-addr 127.0.0.1:{port} --no-analytics",
+    )
+    .with_files("/health", &[], &[])
+    .failing("it indexes documents after it has responded"),
 ];
 
 impl Server {
@@ -75,6 +113,8 @@ impl Server {
             name,
             command,
             files: None,
+            options: &[],
+            failure: None,
         }
     }
 
@@ -90,6 +130,15 @@ impl Server {
             differing,
         });
         Self { files, ..self }
+    }
+
+    const fn with_options(self, options: &'static [&'static str]) -> Self {
+        Self { options, ..self }
+    }
+
+    const fn failing(self, reason: &'static str) -> Self {
+        let failure = Some(reason);
+        Self { failure, ..self }
     }
 
     /// Whether it runs with `Directory` state.

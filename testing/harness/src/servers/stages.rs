@@ -81,7 +81,9 @@ impl Server {
         let command = workspace.server_command();
         let words: Vec<_> = command.iter().map(String::as_str).collect();
         let launch = Launch::command(&words).in_project(&workspace.project());
-        launch.with_options(&["--name", self.name])
+        launch
+            .with_options(&["--name", self.name])
+            .with_options(self.options)
     }
 }
 

@@ -1,0 +1,2 @@
+#!/bin/sh
+kinto init --backend memory --cache-backend memory

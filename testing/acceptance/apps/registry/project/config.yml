@@ -1,0 +1,4 @@
+version: 0.1
+storage:
+  filesystem:
+    rootdirectory: store

@@ -1,0 +1,2 @@
+#!/bin/sh
+tiddlywiki wiki --init server

@@ -1,0 +1,2 @@
+#!/bin/sh
+cp "$INSTALLATION/wiremock-standalone.jar" .
