@@ -104,7 +104,7 @@ pub const SERVERS: &[Server] = &[
         "meilisearch --http-addr 127.0.0.1:{port} --no-analytics",
     )
     .with_files("/health", &[], &[])
-    .failing("it indexes documents after it has responded"),
+    .failing("it reports the duration of a search, and indexes documents after it has responded"),
 ];
 
 impl Server {
