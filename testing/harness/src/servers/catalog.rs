@@ -105,6 +105,11 @@ pub const SERVERS: &[Server] = &[
     )
     .with_files("/health", &[], &[])
     .failing("it reports the duration of a search, and indexes documents after it has responded"),
+    Server::new(
+        "devpi",
+        "devpi-server --serverdir store --port {port} --secretfile secret",
+    )
+    .with_files("/+api", &[], &[]),
 ];
 
 impl Server {
