@@ -204,7 +204,8 @@ async fn trials(
     }
     if has_restart_point {
         next_step(orphans, "trying a restart point");
-        examination.restart_point = Some(restart_point::examine(settings, copy, &expected).await?);
+        let effects = restart_point::examine(settings, copy, &expected, &replay.outcomes);
+        examination.restart_point = Some(effects.await?);
     }
     Ok(())
 }

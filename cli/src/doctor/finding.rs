@@ -168,6 +168,11 @@ impl Finding {
         pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
     }
 
+    /// Whether the second response refuses the client, and the first has another status.
+    pub(super) fn is_refusal(&self) -> bool {
+        is_refusal(&self.differs)
+    }
+
     /// Whether two values that look random differ between instances, or in a replay.
     pub(super) fn is_random(&self) -> bool {
         let values = [&self.differs.ours, &self.differs.theirs].map(|it| plain(it));
@@ -271,9 +276,12 @@ fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
     })
 }
 
+fn is_refusal(differs: &Differs) -> bool {
+    differs.part == "status" && matches!(plain(&differs.theirs), "401" | "403")
+}
+
 fn loss_advice(differs: &Differs) -> &'static str {
-    let is_refusal = matches!(plain(&differs.theirs), "401" | "403");
-    if differs.part == "status" && is_refusal {
+    if is_refusal(differs) {
         LOST_LOGIN
     } else {
         LOST_STATE

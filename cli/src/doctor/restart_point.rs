@@ -23,11 +23,13 @@ pub(super) struct Effects {
     pub(super) redrawn: Vec<String>,
 }
 
-/// `expected` are the outcomes of a trial without an interruption.
+/// `expected` are the outcomes of a trial without an interruption, and `first_round` begins with those
+/// of a new instance.
 pub(super) async fn examine(
     settings: &Settings,
     copy: &ProjectCopy,
     expected: &[Outcome],
+    first_round: &[Outcome],
 ) -> Result<Effects, CliError> {
     let (sequel, mut trials) = (trial::sequel(settings), Vec::new());
     for variant in 0..2 {
@@ -53,7 +55,34 @@ pub(super) async fn examine(
         }
         trials.push(outcomes);
     }
-    Ok(effects(settings, expected, [&trials[0], &trials[1]]))
+    let mut effects = effects(settings, expected, [&trials[0], &trials[1]]);
+    if effects.losses.is_empty() {
+        let lost = lost_login(settings, copy, &effects.redrawn, first_round).await?;
+        effects.losses.extend(lost);
+    }
+    Ok(effects)
+}
+
+/// Tries a point directly after the first of the `redrawn` requests, which may be a login. A later
+/// point can miss its loss: an app may refuse a repeated write before it checks the token.
+async fn lost_login(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    redrawn: &[String],
+    first_round: &[Outcome],
+) -> Result<Option<Finding>, CliError> {
+    let exchanges = &settings.exchanges;
+    let login = exchanges
+        .iter()
+        .position(|it| redrawn.contains(&it.to_string()));
+    let Some(count) = login.map(|it| it + 1).filter(|it| *it < exchanges.len()) else {
+        return Ok(None);
+    };
+    let outcomes = trial::with_point_after(settings, copy, count).await?;
+    let changes = settings
+        .comparison
+        .findings(KIND, exchanges, [first_round, &outcomes]);
+    Ok(changes.into_iter().find(Finding::is_refusal))
 }
 
 const KIND: Kind = Kind::RestartPoint;

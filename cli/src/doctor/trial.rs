@@ -66,18 +66,48 @@ pub(super) async fn with_restart_point(
     copy: &ProjectCopy,
     variant: u64,
 ) -> Result<Restarted, CliError> {
-    let mut subject = begin(settings, copy).await?;
+    Ok(
+        match pass_point(settings, copy, begin(settings, copy).await?, variant).await? {
+            Ok(subject) => Restarted::Served(finish(settings, subject).await?),
+            Err(failure) => failure,
+        },
+    )
+}
+
+/// The outcomes of a first round that has a restart point after `count` requests. They end there if
+/// the app does not pass it.
+pub(super) async fn with_point_after(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    count: usize,
+) -> Result<Vec<Outcome>, CliError> {
+    let (before, after) = settings.exchanges.split_at(count);
+    let mut subject = Subject::start_for_trial(settings, copy).await?;
+    let mut outcomes = send_all(settings, &mut subject, before).await?;
+    if let Ok(mut subject) = pass_point(settings, copy, subject, 0).await? {
+        outcomes.extend(send_all(settings, &mut subject, after).await?);
+        subject.stop().await;
+    }
+    Ok(outcomes)
+}
+
+async fn pass_point<'a>(
+    settings: &'a Settings,
+    copy: &'a ProjectCopy,
+    mut subject: Subject<'a>,
+    variant: u64,
+) -> Result<Result<Subject<'a>, Restarted>, CliError> {
     let point = RestartPoint {
         variant,
         ..subject.reach_restart_point()?
     };
     if !subject.terminate().await {
-        return Ok(Restarted::UncleanStop);
+        return Ok(Err(Restarted::UncleanStop));
     }
     copy.discard_layers()?;
     match Subject::start_at(settings, copy, point).await {
-        Ok(subject) => Ok(Restarted::Served(finish(settings, subject).await?)),
-        Err(CliError::App(error)) => Ok(Restarted::FailedStart(error.to_string())),
+        Ok(subject) => Ok(Ok(subject)),
+        Err(CliError::App(error)) => Ok(Err(Restarted::FailedStart(error.to_string()))),
         Err(error) => Err(error),
     }
 }
@@ -93,13 +123,22 @@ async fn begin<'a>(settings: &'a Settings, copy: &'a ProjectCopy) -> Result<Subj
 
 async fn finish(settings: &Settings, mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
     subject.skip(settings.idle);
+    let outcomes = send_all(settings, &mut subject, &sequel(settings)).await?;
+    subject.stop().await;
+    Ok(outcomes)
+}
+
+async fn send_all(
+    settings: &Settings,
+    subject: &mut Subject<'_>,
+    exchanges: &[Exchange],
+) -> Result<Vec<Outcome>, CliError> {
     let mut outcomes = Vec::new();
-    for exchange in sequel(settings) {
-        outcomes.push(subject.send(&exchange, &settings.host).await?);
+    for exchange in exchanges {
+        outcomes.push(subject.send(exchange, &settings.host).await?);
         if outcomes.last().is_some_and(Outcome::is_final) {
             break;
         }
     }
-    subject.stop().await;
     Ok(outcomes)
 }

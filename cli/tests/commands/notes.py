@@ -31,6 +31,9 @@ def settle(due: float) -> None:
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
+        if self.path == "/index":
+            self.respond(self.create_index(), "")
+            return
         if self.path == "/notes":
             append(NOTES, body.hex())
         elif self.path == "/random-notes":
@@ -43,6 +46,14 @@ class Handler(BaseHTTPRequestHandler):
             memory["order"] = "open"
             threading.Timer(1.5, settle, [time.time() + 2.5]).start()
         self.respond(200, TOKEN if self.path == "/login" else "ok")
+
+    def create_index(self) -> int:
+        if Path("index").exists():
+            return 409
+        if self.headers["Authorization"] != TOKEN:
+            return 401
+        Path("index").touch()
+        return 201
 
     def do_GET(self) -> None:
         if self.path == "/private" and self.headers["Authorization"] != TOKEN:

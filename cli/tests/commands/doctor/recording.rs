@@ -72,6 +72,27 @@ fn a_recorded_token_stays_valid_until_a_restart_point() {
 }
 
 #[test]
+fn a_lost_login_is_found_although_a_repeated_write_is_refused_anyway() {
+    let project = project();
+    let (recorder, address) = recorder(&project);
+    let token = send(&address, "POST /login", "a: b", b"");
+    send(
+        &address,
+        "POST /index",
+        &format!("authorization: {token}"),
+        b"",
+    );
+    let printed = recorder.wait_with_output().unwrap().stdout;
+    let report: Value = serde_json::from_slice(&printed).unwrap();
+    assert_eq!(
+        kinds(&report["restartPoint"]),
+        ["restart-point POST /index"],
+        "{report:#}"
+    );
+    assert_eq!(report["state"], "memory");
+}
+
+#[test]
 fn a_recording_is_bounded_and_replaces_no_file() {
     let project = project();
     let (full, address) = recorder(&project);
