@@ -173,9 +173,8 @@ impl Completion {
             given.compare_paths = paths.map(|it| self.add("--compare-path", it)).collect();
         }
         if given.schedules.is_empty() && !given.no_schedules {
+            // They are not announced, since `byz reconfigure` may have replaced them.
             given.schedules.clone_from(&last.schedules);
-            let words = last.schedules.iter().map(|it| format!("--schedule '{it}'"));
-            self.added.extend(words);
         }
         self.options.additions = given;
     }
