@@ -39,7 +39,7 @@ WRAP(int, listen, int file, int backlog) {
 
 WRAP(int, connect, int file, const void *address, uint32_t length) {
     union address real;
-    if (has_port(address, length, ports.seen) && is_local(address))
+    if (has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address)))
         length = with_port(&real, address, ports.real), address = &real;
     long refusal = admit_connection(file, address, length, name_of(address, length));
     return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);

@@ -74,10 +74,22 @@ APART void note_listener(int file) {
         add_own_port(host_of(&address, length, &host));
 }
 
+/// Only such an address can be bound. This sends nothing.
+APART int is_of_machine(const void *address) {
+    union address any_port;
+    uint32_t length = with_port(&any_port, address, 0);
+    long file = kernel(SYS_socket, any_port.v4.sin_family, SOCK_DGRAM | SOCK_CLOEXEC, 0, 0, 0, 0);
+    if (file < 0) return 0;
+    long error = kernel(SYS_bind, file, (long)&any_port, length, 0, 0, 0);
+    kernel(SYS_close, file, 0, 0, 0, 0, 0);
+    return !error;
+}
+
 static int is_own(const void *address, uint16_t port) {
     for (int i = 0; i < DATABASE_PORTS; i++)
         if (table->database_ports[i] == port) return 1;
-    if (!is_local(address)) return 0;
+    // Tomcat wakes its own listener through an address of a network interface.
+    if (!is_local(address)) return is_own_port(port) && is_of_machine(address);
     // A Durable app reads its last ordinal before it gets a request, and so shows its database.
     if (table->policy & HAS_DATABASE && page->starting) add_own_port(port);
     return table->policy & OWNS_LOOPBACK || is_own_port(port);

@@ -59,3 +59,6 @@ long admit_connection(int file, const void *address, uint32_t length, const char
 /// After the app has read a request: ends the open connections if that request is a replay, which
 /// would otherwise reach other services through a pool.
 void cut_connections(void);
+
+/// Whether an IPv4 or IPv6 address belongs to one of this machine's network interfaces.
+int is_of_machine(const void *address);

@@ -140,3 +140,22 @@ fn a_full_table_still_blocks(libc: Libc) {
         (64, 6)
     );
 }
+
+/// In a network namespace of its own, whose interface has an address from the range for documentation.
+#[test]
+fn the_own_port_is_the_replicas_own_at_every_address_of_the_machine() {
+    let (replica, mut policy) = (Replica::new(Behavior::V3), OutboundPolicy::default());
+    policy.blocks_replays = true;
+    let _table = Outbound::open(&replica.path("page"), &policy).expect("a table");
+    let script = "PATH=$PATH:/usr/sbin:/sbin; ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec \"$0\"";
+    let mut command = replica.command("unshare");
+    command.args(["--map-root-user", "--net", "sh", "-c", script]);
+    command
+        .arg(Libc::Host.app())
+        .env("BYZANTINE_PORT", "9475:20000");
+    let mut app = Process::start(&mut command);
+    assert_eq!(app.ask("listen 0.0.0.0 9475"), "9475 ".repeat(3));
+    assert_eq!(app.ask("dial 192.0.2.1 9475"), "connected");
+    assert_eq!(app.ask("dial 192.0.2.1 20001"), "blocked");
+    assert_eq!(app.ask("dial 192.0.2.2 20000"), "blocked");
+}
