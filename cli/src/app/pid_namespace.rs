@@ -28,7 +28,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// Returns a command that runs `byz` as process 1 of a new namespace. This process must have a mount
 /// namespace of its own, and can start no thread or other process afterwards.
 pub(super) fn create() -> io::Result<Command> {
-    unshare(CloneFlags::CLONE_NEWPID)?;
+    // The keys of System V objects come from process ids or inode numbers, which replicas share.
+    unshare(CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWIPC)?;
     // Only process 1 can mount the new /proc, and only root keeps its capabilities across `exec`.
     if !geteuid().is_root() {
         for set in [CapSet::Inheritable, CapSet::Ambient] {

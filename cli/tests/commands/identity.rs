@@ -231,6 +231,17 @@ fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
 }
 
 #[test]
+fn an_app_shares_no_system_v_objects() {
+    let root = Project::new();
+    let inside = output(guard_at_home(&root.root, "readlink /proc/self/ns/ipc"));
+    let outside = fs::read_link("/proc/self/ns/ipc").unwrap();
+    assert!(
+        inside.starts_with("ipc:") && Path::new(inside.trim()) != outside,
+        "{inside}"
+    );
+}
+
+#[test]
 fn an_app_waits_for_the_last_one_that_had_its_home_directory() {
     let root = Project::new();
     let earlier = guard_at_home(&root.root, "touch begun; sleep 1; echo saved > home/a");
