@@ -27,7 +27,11 @@ async fn prometheus_scrapes_by_annotations_alone() {
         return;
     }
     let namespace = Namespace::new("e2e-prometheus");
-    let service = Service::apply(namespace.cluster(), &wallet(namespace.name(), "watched"));
+    let mut manifest = wallet(namespace.name(), "watched");
+    // Only a schedule has series. With this deadline, its latest tick runs at once.
+    let daily = json!({"name": "daily", "cron": "0 3 * * *", "path": "/jobs/a", "deadline": "24h"});
+    manifest["spec"]["schedules"] = json!([daily]);
+    let service = Service::apply(namespace.cluster(), &manifest);
     service.full_strength();
     let prometheus = Prometheus::start();
 
@@ -38,6 +42,8 @@ async fn prometheus_scrapes_by_annotations_alone() {
     prometheus.until(&sidecars, |series| series.len() == 4);
     let operator = "up{namespace='byzantine-system',app_kubernetes_io_component='operator'} == 1";
     prometheus.until(operator, |series| series.len() == 1);
+    let ticked = "byzantine_schedule_last_tick_timestamp_seconds{schedule='daily'} > 0";
+    prometheus.until(ticked, |series| series.len() == 4);
     every_recorded_metric_is_there(&prometheus).await;
     the_alerts_are_loaded(&prometheus).await;
     let mut customer = Customer::start(service.endpoint(), service.policy(), "watched");
