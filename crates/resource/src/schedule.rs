@@ -73,8 +73,11 @@ impl FromStr for Schedule {
         let words: Vec<_> = rest.split_ascii_whitespace().collect();
         let at = words.iter().position(|it| it.starts_with('/'));
         let at = at.filter(|it| matches!(it, 5 | 6)).ok_or(LINE)?;
-        let mut schedule = Self::new(name, words[..5].join(" "), words[at]);
-        if at == 6 {
+        // A sixth word that is no method is a sixth field, and the error then says so.
+        let has_method = at == 6 && words[5].bytes().all(|it| it.is_ascii_alphabetic());
+        let fields = &words[..at - usize::from(has_method)];
+        let mut schedule = Self::new(name, fields.join(" "), words[at]);
+        if has_method {
             words[5].clone_into(&mut schedule.method);
         }
         if at + 1 < words.len() {
@@ -125,6 +128,7 @@ mod tests {
         for (line, said) in [
             ("0 3 * * * /a", "NAME=CRON"),
             ("a=0 3 * * /a", "five fields"),
+            ("a=0 0 3 * * * /a", "does not have five fields"),
             ("a=0 3 * * * a", "NAME=CRON"),
             ("a=0 24 * * * /a", "not a cron expression"),
             ("a=0 3 * * * GET /a", "use POST"),
