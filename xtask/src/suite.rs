@@ -5,13 +5,7 @@ use std::process::Command;
 use crate::command::{command, output};
 
 /// The options of the standard test harness that nextest accepts too.
-const COMMON: [&str; 5] = [
-    "--exact",
-    "--ignored",
-    "--include-ignored",
-    "--nocapture",
-    "--skip",
-];
+const COMMON: [&str; 4] = ["--exact", "--ignored", "--include-ignored", "--skip"];
 
 /// The command that runs a suite, with `arguments` for the test harness.
 ///
