@@ -26,6 +26,11 @@ WORKDIR /site
 ENV PYTHONPATH=/app
 ENTRYPOINT ["/usr/bin/python3", "start_django.py"]
 
+FROM scratch AS spring-boot
+COPY spring-boot /
+WORKDIR /data
+ENTRYPOINT ["/usr/bin/java", "-jar", "/app/shop.jar"]
+
 FROM scratch AS orders
 COPY orders /
 ENTRYPOINT ["/orders"]

@@ -47,6 +47,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("orders", &["launcher::go_", "launcher_that_gives_up"]),
     ("django", &["django"]),
     ("nginx", &["nginx"]),
+    ("spring-boot", &["spring_boot"]),
 ];
 
 /// Runs the tests, or those whose name contains one of the given words.

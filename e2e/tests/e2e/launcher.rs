@@ -5,6 +5,7 @@ mod directory;
 mod django;
 mod go;
 mod pypiserver;
+mod spring_boot;
 
 use byzantine_e2e::node::Node;
 use byzantine_e2e::{Namespace, Service};
@@ -12,6 +13,7 @@ use serde_json::json;
 
 use django::Django;
 use pypiserver::Pypiserver;
+use spring_boot::SpringBoot;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn go_and_pypiserver_survive_kills() {
@@ -33,6 +35,12 @@ async fn pypiserver_restarts_in_bounded_time() {
 #[ignore = "long"]
 async fn django_restarts_in_bounded_time() {
     directory::restarts_in_bounded_time::<Django>("e2e-django").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn spring_boot_survives_restarts_and_a_replacement() {
+    directory::survives_without_certified_snapshots::<SpringBoot>("e2e-spring-boot").await;
 }
 
 #[test]

@@ -9,6 +9,9 @@ use crate::command::{command, output, root};
 
 const SOURCES: &str = "e2e/programs";
 
+/// The one program that the acceptance tests run too, and its sources.
+const SPRING_BOOT: (&str, &str) = ("spring-boot", "testing/acceptance/apps/spring-boot");
+
 /// Returns the archives of these targets of `e2e/programs/Dockerfile`.
 pub(crate) fn archives(names: &[&str]) -> Result<Vec<PathBuf>, String> {
     let (directory, dockerfile) = (super::directory()?, format!("{SOURCES}/Dockerfile"));
@@ -16,7 +19,9 @@ pub(crate) fn archives(names: &[&str]) -> Result<Vec<PathBuf>, String> {
     let mut images = Vec::new();
     for name in names {
         let build = Build::new(&dockerfile, name, &context);
-        let entry = Entry::new(name, &build.settings(), &[root().join(SOURCES)])?;
+        let mut inputs = vec![root().join(SOURCES)];
+        inputs.extend((*name == SPRING_BOOT.0).then(|| root().join(SPRING_BOOT.1)));
+        let entry = Entry::new(name, &build.settings(), &inputs)?;
         images.push((*name, build, entry));
     }
     let missing = images.iter().filter(|(.., entry)| !entry.exists());

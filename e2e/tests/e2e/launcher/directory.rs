@@ -24,7 +24,15 @@ pub(super) trait App {
     /// A cheap page, for requests that only lengthen the history.
     const PAGE: &str;
 
+    /// The name of its process.
+    const PROGRAM: &str = "python3";
+
     fn manifest() -> Value;
+
+    /// How the list shows an item.
+    fn entry(name: &str) -> String {
+        format!(">{name}</a>")
+    }
 
     async fn open(proxy: &Proxy) -> Self;
 
@@ -76,7 +84,7 @@ impl<'a, A: App> Session<'a, A> {
     async fn check(&mut self) {
         let page = self.app.list(&self.proxy).await;
         for name in &self.written {
-            let listed = page.matches(&format!(">{name}</a>")).count();
+            let listed = page.matches(&A::entry(name)).count();
             assert_eq!(listed, 1, "{name} in {page}");
         }
         replicas::all_agree(self.service).await;
@@ -104,16 +112,15 @@ impl<'a, A: App> Session<'a, A> {
     async fn kill_app(&mut self, node: &Node, replica: u64, restart_every: u64) -> Recovery {
         self.write().await;
         self.check().await;
-        let recovery = replicas::kill_app(self.service, node, replica, "python3").await;
+        let recovery = replicas::kill_app(self.service, node, replica, A::PROGRAM).await;
         let replayed = recovery.replayed;
         assert!(replayed < restart_every + CLIENTS, "{replayed} replayed");
         self.check().await;
         recovery
     }
 
-    async fn delete_pod(&mut self, replica: u64) {
-        let before = self.service.pod_uid(replica);
-        self.service.delete_pod(replica);
+    /// Waits for a pod other than the one with the UID `before`, and returns its status once it is ready.
+    async fn successor(&self, replica: u64, before: &str) -> Value {
         let replaced = || {
             let pod = self.service.find_pod(replica).unwrap_or_default();
             let is_new = pod["metadata"]["uid"] != before && pod["status"]["phase"] == "Running";
@@ -121,7 +128,41 @@ impl<'a, A: App> Session<'a, A> {
         };
         eventually("a new pod runs", LIMIT, replaced);
         let admin = Admin::of(self.service, replica);
-        let status = admin.until("it is ready", |it| it["ready"] == true).await;
+        admin.until("it is ready", |it| it["ready"] == true).await
+    }
+
+    async fn delete_all_pods(&mut self) {
+        let before = [0, 1, 2, 3].map(|replica| (replica, self.service.pod_uid(replica)));
+        for (replica, _) in &before {
+            self.service.delete_pod(*replica);
+        }
+        for (replica, uid) in &before {
+            self.successor(*replica, uid).await;
+        }
+        self.service.full_strength();
+        // The old proxy's connection ended with its pod.
+        self.proxy = Arc::new(Proxy::to(self.service));
+        self.write().await;
+        self.check().await;
+    }
+
+    /// The new member has other keys and an empty volume.
+    async fn replace_member(&mut self, replica: u64) {
+        let before = self.service.pod_uid(replica);
+        let raised = json!([{"ordinal": replica, "incarnation": 2}]);
+        self.service.patch(&json!({"spec": {"overrides": raised}}));
+        self.service.changes_until("Epoch 1");
+        self.successor(replica, &before).await;
+        self.service.full_strength();
+        self.proxy = Arc::new(Proxy::to(self.service));
+        self.write().await;
+        self.check().await;
+    }
+
+    async fn delete_pod(&mut self, replica: u64) {
+        let before = self.service.pod_uid(replica);
+        self.service.delete_pod(replica);
+        let status = self.successor(replica, &before).await;
         assert!(number(&status, "/past/restoredSequence") > 0, "{status:#}");
         self.write().await;
         self.check().await;
@@ -144,6 +185,32 @@ pub(super) async fn keeps_its_writes<A: App>(service: &Service, node: &Node, res
     println!("    killed app: ready after {time:.1?}, {replayed} calls replayed");
     session.delete_pod(2).await;
     println!("    deleted pod: restored from a snapshot, and all writes are there");
+}
+
+/// The same for an app whose files differ between replicas, so that a new member replays the whole
+/// history. All pods are also deleted at once.
+pub(super) async fn survives_without_certified_snapshots<A: App>(namespace: &str) {
+    const RESTART_EVERY: u64 = 30;
+    let namespace = Namespace::new(namespace);
+    let (service, node) = (apply::<A>(&namespace, RESTART_EVERY), Node::enter());
+    let mut session = Session::<A>::open(&service).await;
+    session.advance_to(RESTART_EVERY + 2).await;
+    session.check().await;
+    let passed = |status: &Value| number(status, "/directory/snapshotOrdinal") > 0;
+    let admin = Admin::of(&service, 0);
+    admin.until("a restart point is passed", passed).await;
+    println!("    restart point: all writes are there");
+    let Recovery { time, replayed } = session.kill_app(&node, 1, RESTART_EVERY).await;
+    println!("    killed app: ready after {time:.1?}, {replayed} calls replayed");
+    session.delete_all_pods().await;
+    println!("    all pods deleted: all writes are there");
+    session.replace_member(2).await;
+    println!("    replaced member: all writes are there");
+    session.advance_to(2 * RESTART_EVERY + 5).await;
+    session.check().await;
+    service.becomes("RepliesAgree", "True");
+    let files = Admin::of(&service, 2).status().await;
+    println!("    second restart point: {}", files["directory"]);
 }
 
 /// The same over a long history, with a kill after a tenth of it and another at its end.
