@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use byzantine_sidecar::Behavior;
 use clap::Args;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
@@ -69,6 +70,9 @@ pub(crate) struct GuardArguments {
     /// Let the daemons in that namespace save their data when the app ends
     #[arg(long)]
     durable: bool,
+    /// The service has behavior version 3 or later, in which the launcher serves more programs
+    #[arg(long)]
+    behavior_3: bool,
     /// Only try the namespaces, and print why they fail
     #[arg(long)]
     probe: bool,
@@ -197,8 +201,13 @@ fn app_command(arguments: &GuardArguments) -> Command {
     let program = &arguments.command[0];
     let mut variables = arguments.variables.iter();
     let path = variables.find_map(|one| one.strip_prefix(launcher::VARIABLE)?.strip_prefix('='));
+    let behavior = if arguments.behavior_3 {
+        Behavior::V3
+    } else {
+        Behavior::V2
+    };
     let mut command = match path.filter(|_| !arguments.init) {
-        Some(path) => launcher::command(path.as_ref(), program.as_ref()),
+        Some(path) => launcher::command(path.as_ref(), program.as_ref(), behavior),
         None => Command::new(program),
     };
     command.args(&arguments.command[1..]);

@@ -176,6 +176,7 @@ impl<'a> AppLaunch<'a> {
                 workspace.path(Control::of(directory).lock()),
             ]);
         }
+        options.extend(self.has_one_identity().then(|| "--behavior-3".into()));
         // The guard passes these on to the app, and does not get them itself.
         let mut app_only = self.preload_variables();
         if let Workspace::Project(copy) = workspace {

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support};
+use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support_with};
 use byzantine_sidecar::Behavior;
 
 /// Tells the guard and the library where the launcher is.
@@ -22,8 +22,11 @@ pub(super) fn variable(page: &Path) -> (String, String) {
 
 /// Installs the launcher, and returns a command that runs `program`, through it if that helps. An
 /// unsupported program runs directly; `byz run` has reported it once for all replicas.
-pub(crate) fn command(launcher: &Path, program: &Path) -> Command {
-    if !matches!(support(launcher, program), Ok(LauncherSupport::Supported)) {
+pub(crate) fn command(launcher: &Path, program: &Path, behavior: Behavior) -> Command {
+    if !matches!(
+        support(launcher, program, behavior),
+        Ok(LauncherSupport::Supported)
+    ) {
         return Command::new(program);
     }
     let mut command = Command::new(launcher);
@@ -32,17 +35,22 @@ pub(crate) fn command(launcher: &Path, program: &Path) -> Command {
 }
 
 /// Why the launcher of the app that uses `page` cannot serve `program`, if it needs the launcher.
-pub(crate) fn obstacle(page: &Path, program: &Path) -> Option<String> {
-    match support(&beside(page), program) {
+pub(crate) fn obstacle(page: &Path, program: &Path, behavior: Behavior) -> Option<String> {
+    match support(&beside(page), program, behavior) {
         Ok(LauncherSupport::NotNeeded | LauncherSupport::Supported) => None,
         Ok(LauncherSupport::Unsupported(reason)) => Some(reason),
         Err(error) => is_static(program).then(|| format!("byz-launch cannot be run: {error}")),
     }
 }
 
-fn support(launcher: &Path, program: &Path) -> io::Result<LauncherSupport> {
+fn support(launcher: &Path, program: &Path, behavior: Behavior) -> io::Result<LauncherSupport> {
     install_launcher(launcher)?;
-    launcher_support(launcher, program)
+    let behavior = if behavior >= Behavior::V3 {
+        byzantine_determinism::Behavior::V3
+    } else {
+        byzantine_determinism::Behavior::V2
+    };
+    launcher_support_with(launcher, program, behavior)
 }
 
 fn beside(page: &Path) -> PathBuf {

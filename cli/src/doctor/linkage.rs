@@ -38,7 +38,7 @@ impl Unreached {
         if is_static && has_page {
             return None;
         }
-        let obstacle = launcher::obstacle(page, &program);
+        let obstacle = launcher::obstacle(page, &program, byzantine_sidecar::Behavior::LATEST);
         Some(if is_static {
             Self::Static(program, obstacle)
         } else if mapped.contains("libbyzantine.so") {

@@ -72,7 +72,7 @@ pub(super) fn launcher_warning(
     let program = plan.command.program();
     let reason = preload(plan, run, 0)?.and_then(|preload| {
         if launcher::is_used(preload.behavior) {
-            launcher::obstacle(&preload.page, program)
+            launcher::obstacle(&preload.page, program, preload.behavior)
         } else {
             legacy::obstacle(program)
         }

@@ -13,8 +13,12 @@ static const uint8_t SYSCALL_CODE[] = {
     0x48, 0x3d, 0x01, 0xf0, 0xff, 0xff, // cmp $-4095, %rax
 };
 
-/// The start of the function table since Go 1.20, with the instruction and pointer sizes of x86-64.
+/// The start of the function table, with the instruction and pointer sizes of x86-64.
 static const uint8_t TABLE_MAGIC[] = {0xf1, 0xff, 0xff, 0xff, 0, 0, 1, 8};
+static const uint8_t TABLE_MAGIC_BEFORE_1_20[] = {0xf0, 0xff, 0xff, 0xff, 0, 0, 1, 8};
+
+/// The generator before Go 1.22 combines its state with this constant, and then multiplies.
+static const uint8_t GENERATOR_CONSTANT[] = {0xdb, 0x28, 0xb4, 0xa0, 0xd1, 0x7e, 0x03, 0xe7};
 
 struct table_header {
     uint64_t magic, functions, files, text, names, units, file_names, lines, entries;
@@ -63,11 +67,11 @@ static int read_version(struct bytes file, char version[32]) {
 }
 
 /// Position-independent programs before Go 1.26 have the table among their relocated data.
-static struct bytes find_table(struct bytes file) {
+static struct bytes find_table(struct bytes file, int minor) {
     struct bytes within = find_section(file, ".gopclntab").content;
     if (!within.length) within = find_section(file, ".data.rel.ro.gopclntab").content;
     if (!within.length) within = find_section(file, ".data.rel.ro").content;
-    return find_bytes(within, TABLE_MAGIC, sizeof TABLE_MAGIC);
+    return find_bytes(within, minor < 20 ? TABLE_MAGIC_BEFORE_1_20 : TABLE_MAGIC, sizeof TABLE_MAGIC);
 }
 
 static enum purpose purpose_of(struct bytes name) {
@@ -95,8 +99,15 @@ static int add_caller(struct go_program *go, struct range code, enum purpose pur
     return 1;
 }
 
+static int is_generator(struct bytes name, int minor) {
+    if (minor >= GO_WITH_RAND) return IS(name, "runtime.rand") || IS(name, "internal/runtime/maps.rand");
+    return IS(name, "runtime.fastrand") || IS(name, "runtime.fastrand64") || IS(name, "os.fastrand") ||
+           IS(name, "math/rand.fastrand64");
+}
+
 /// Notes one function by its offsets. No function that is replaced is the first, so 0 means none.
-static enum go_result note(struct go_program *go, struct bytes name, struct range code, int minor) {
+static enum go_result note(struct go_program *go, struct bytes name, struct range code) {
+    int minor = go->minor;
     if (IS(name, "cmd/go/internal/run.runRun")) return GO_COMMAND;
     // The runtime of a Go library in a C program starts before the program's entry point.
     if (IS(name, "_rt0_amd64_linux_lib")) return GO_UNRECOGNIZED;
@@ -105,8 +116,12 @@ static enum go_result note(struct go_program *go, struct bytes name, struct rang
     if (IS(name, "runtime/internal/syscall.Syscall6") || IS(name, "internal/runtime/syscall.Syscall6") ||
         IS(name, "internal/runtime/syscall/linux.Syscall6"))
         replaced = &go->syscall;
-    if (IS(name, "runtime.rand")) replaced = &go->rand;
-    if (IS(name, "internal/runtime/maps.rand")) replaced = &go->map_rand;
+    if (is_generator(name, minor)) {
+        if (go->generator_count == MAX_GENERATORS) return GO_UNRECOGNIZED;
+        replaced = &go->generators[go->generator_count++];
+    }
+    // This stretches `AT_RANDOM` with the monotonic clock.
+    if (IS(name, "runtime.getRandomData") && minor < GO_WITH_RAND) replaced = &go->hash_keys;
     // Before Go 1.24 this lets the scheduler decide whether key generation skips a random byte.
     if (IS(name, "crypto/internal/randutil.MaybeReadByte") && minor < 24) replaced = &go->maybe_read_byte;
     if (replaced) {
@@ -114,7 +129,36 @@ static enum go_result note(struct go_program *go, struct bytes name, struct rang
         *replaced = code.start;
     }
     enum purpose purpose = purpose_of(name);
+    // Its draws decide when a very large map is rebuilt, and must vary.
+    if (minor < GO_WITH_RAND && STARTS(name, "runtime.(*hmap)")) purpose = FOR_OTHER;
     return purpose == FOR_OTHER || add_caller(go, code, purpose) ? GO_SUPPORTED : GO_UNRECOGNIZED;
+}
+
+/// Finds the first `mul REGISTER` after each use of the constant in `code`, which is at `address`.
+static int find_products(struct go_program *go, struct bytes code, uint64_t address) {
+    enum { REACH = 48 };
+    for (struct bytes rest = code; (rest = find_bytes(rest, GENERATOR_CONSTANT, 8)).start;) {
+        rest = from(rest, 8);
+        size_t at = 0;
+        for (;; at++) {
+            if (at == REACH || at + PRODUCT_LENGTH > rest.length) return 0;
+            const uint8_t *next = rest.start + at;
+            if ((next[0] & 0xfe) == 0x48 && next[1] == 0xf7 && (next[2] & 0xf8) == 0xe0) break;
+        }
+        if (go->product_count == MAX_PRODUCTS) return 0;
+        go->products[go->product_count++] = address + (rest.start - code.start) + at;
+    }
+    return 1;
+}
+
+/// The compiler has copied the generator into the functions of maps, so they call nothing.
+static int find_map_generators(struct go_program *go, struct section text) {
+    for (int i = 0; i < go->caller_count; i++) {
+        struct range code = go->callers[i].code;
+        struct bytes bytes = slice(text.content, code.start - text.address, code.end - code.start);
+        if (go->callers[i].purpose != FOR_MATH && !find_products(go, bytes, code.start)) return 0;
+    }
+    return 1;
 }
 
 /// Turns offsets into addresses. C code may precede the first Go function, and where the table states
@@ -122,24 +166,26 @@ static enum go_result note(struct go_program *go, struct bytes name, struct rang
 static int locate(struct bytes file, struct go_program *go, uint64_t code_length) {
     struct section text = find_section(file, ".text");
     struct bytes found = find_bytes(text.content, SYSCALL_CODE, sizeof SYSCALL_CODE);
-    if (!found.start || !go->syscall || !go->rand || !go->main.end) return 0;
+    if (!found.start || !go->syscall || !go->generator_count || !go->main.end) return 0;
+    if (go->minor < GO_WITH_RAND && !go->hash_keys) return 0;
     uint64_t first = (uint64_t)(found.start - text.content.start) - go->syscall;
     if (!slice(text.content, first, code_length).start) return 0;
     first += text.address;
-    go->syscall += first, go->rand += first, go->main.start += first, go->main.end += first;
-    if (go->map_rand) go->map_rand += first;
+    go->syscall += first, go->main.start += first, go->main.end += first;
+    for (int i = 0; i < go->generator_count; i++) go->generators[i] += first;
+    if (go->hash_keys) go->hash_keys += first;
     if (go->maybe_read_byte) go->maybe_read_byte += first;
     for (int i = 0; i < go->caller_count; i++)
         go->callers[i].code.start += first, go->callers[i].code.end += first;
-    return 1;
+    return go->minor >= GO_WITH_RAND || find_map_generators(go, text);
 }
 
 enum go_result inspect_go(struct bytes file, struct go_program *go) {
     memset(go, 0, sizeof *go);
     go->uses_libc = find_bytes(find_section(file, ".dynstr").content, "libc.", 5).start != NULL;
-    int minor = read_version(file, go->version);
+    int minor = go->minor = read_version(file, go->version);
     if (minor < GO_OLDEST || minor > GO_NEWEST) return GO_UNTESTED;
-    struct bytes table = find_table(file);
+    struct bytes table = find_table(file, minor);
     struct table_header header;
     if (!READ_AT(table, 0, &header)) return GO_UNRECOGNIZED;
     struct bytes entries = from(table, header.entries), names = from(table, header.names);
@@ -150,7 +196,7 @@ enum go_result inspect_go(struct bytes file, struct go_program *go) {
         if (!READ_AT(entries, at, &entry) || !READ_AT(entries, at + sizeof entry, &next.code) ||
             next.code < entry.code || !READ_AT(entries, (uint64_t)entry.record + 4, &name))
             return GO_UNRECOGNIZED;
-        enum go_result result = note(go, from(names, name), (struct range){entry.code, next.code}, minor);
+        enum go_result result = note(go, from(names, name), (struct range){entry.code, next.code});
         if (result != GO_SUPPORTED) return result;
     }
     return locate(file, go, next.code) ? GO_SUPPORTED : GO_UNRECOGNIZED;

@@ -2,8 +2,9 @@
 #pragma once
 #include "../library/executable.h"
 
-/// The tested releases are Go 1.22 to 1.27.
-#define GO_OLDEST 22
+/// The tested releases are Go 1.19 to 1.27. Those before `runtime.rand` need behavior V3.
+#define GO_OLDEST 19
+#define GO_WITH_RAND 22
 #define GO_NEWEST 27
 
 /// What a caller of `runtime.rand` uses the number for.
@@ -21,13 +22,19 @@ struct range {
     uint64_t start, end;
 };
 
-enum { MAX_CALLERS = 96, JUMP_LENGTH = 14 };
+enum { MAX_CALLERS = 96, MAX_GENERATORS = 4, MAX_PRODUCTS = 16, JUMP_LENGTH = 14, PRODUCT_LENGTH = 3 };
 
 struct go_program {
     char version[32];
-    int uses_libc;
+    int minor, uses_libc;
     /// The functions that are replaced. The last two are 0 where they do not apply.
-    uint64_t syscall, rand, map_rand, maybe_read_byte;
+    uint64_t syscall, hash_keys, maybe_read_byte;
+    /// `runtime.rand`, and the functions that have a copy of it or of its predecessor.
+    int generator_count;
+    uint64_t generators[MAX_GENERATORS];
+    /// Before Go 1.22: the last step of each copy of the generator in the code of maps.
+    int product_count;
+    uint64_t products[MAX_PRODUCTS];
     struct range main;
     /// The callers of `runtime.rand` that are not FOR_OTHER.
     int caller_count;

@@ -49,7 +49,7 @@ void execute(const char *path, char **arguments, enum strictness strictness) {
     struct bytes file = map_executable(path);
     struct program program = inspect_program(file);
     struct page *page = program.kind == PROGRAM_OTHER ? NULL : page_of_app();
-    const char *problem = page ? provide(file, &program, page) : NULL;
+    const char *problem = page ? provide(file, &program, page, page->behavior) : NULL;
     // A static program may be an init or a shell, which needs neither time nor randomness.
     if (problem && program.kind == PROGRAM_GO && strictness != LENIENT)
         FAIL(EXIT_SETUP, "cannot provide the agreed time and randomness to ", path, ": ", problem,
@@ -70,11 +70,11 @@ void launch(char **command, enum strictness strictness) {
     execute(path, command, strictness);
 }
 
-int check(const char *path) {
+int check(const char *path, int behavior) {
     struct bytes file = map_executable(path);
     struct program program = inspect_program(file);
     if (program.kind == PROGRAM_OTHER) return CHECK_NOT_NEEDED;
-    const char *problem = provide(file, &program, NULL);
+    const char *problem = provide(file, &program, NULL, behavior);
     if (problem) SYSTEM(write, 1, problem, strlen(problem));
     return problem ? CHECK_UNSUPPORTED : CHECK_SUPPORTED;
 }

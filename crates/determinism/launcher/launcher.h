@@ -17,11 +17,11 @@ _Noreturn void execute(const char *path, char **arguments, enum strictness stric
 
 /// Tries all but executing the program, and prints why it is unsupported. src/launcher.rs reads this.
 enum { CHECK_SUPPORTED = 0, CHECK_NOT_NEEDED = 3, CHECK_UNSUPPORTED = 4 };
-int check(const char *path);
+int check(const char *path, int behavior);
 
 /// x86_64/provide.c: arranges that `program` uses the page when this process executes it. Returns NULL,
 /// or the reason that it will not. Without a page, the process must exit instead.
-const char *provide(struct bytes file, const struct program *program, struct page *page);
+const char *provide(struct bytes file, const struct program *program, struct page *page, int behavior);
 
 /// What differs between replicas although `provide` has succeeded, or NULL.
 const char *shortfall(struct bytes file, const struct program *program);

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
+use crate::Behavior;
 use crate::library::install_executable;
 
 const LAUNCHER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/byz-launch"));
@@ -32,9 +33,22 @@ pub enum LauncherSupport {
 /// # Errors
 /// The launcher cannot be executed, or fails.
 pub fn launcher_support(launcher: &Path, program: &Path) -> io::Result<LauncherSupport> {
+    launcher_support_with(launcher, program, Behavior::V2)
+}
+
+/// The same for a service of that behavior version.
+///
+/// # Errors
+/// The launcher cannot be executed, or fails.
+pub fn launcher_support_with(
+    launcher: &Path,
+    program: &Path,
+    behavior: Behavior,
+) -> io::Result<LauncherSupport> {
     let output = Command::new(launcher)
         .arg("--check")
         .arg(program)
+        .arg(behavior.number().to_string())
         .output()?;
     match output.status.code() {
         Some(0) => Ok(LauncherSupport::Supported),

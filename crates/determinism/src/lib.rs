@@ -12,7 +12,7 @@ mod outbound;
 mod page;
 mod secret;
 
-pub use launcher::{LauncherSupport, install_launcher, launcher_support};
+pub use launcher::{LauncherSupport, install_launcher, launcher_support, launcher_support_with};
 pub use library::{environment, install, is_static};
 pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
 pub use page::{Behavior, Page, Start, expect_start, warning_record};

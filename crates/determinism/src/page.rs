@@ -70,6 +70,16 @@ pub enum Behavior {
     V3,
 }
 
+impl Behavior {
+    pub(crate) const fn number(self) -> u64 {
+        match self {
+            Self::V1 => 1,
+            Self::V2 => 2,
+            Self::V3 => 3,
+        }
+    }
+}
+
 /// Tells one program what each request finds.
 #[derive(Debug)]
 pub struct Page {
@@ -107,13 +117,13 @@ impl Page {
         match behavior {
             Behavior::V1 => file.set_len(LENGTH as u64)?,
             Behavior::V2 | Behavior::V3 => {
-                let (number, length): (u64, _) = if behavior == Behavior::V2 {
-                    (2, LENGTH_V2)
+                let length = if behavior == Behavior::V2 {
+                    LENGTH_V2
                 } else {
-                    (3, LENGTH_V3)
+                    LENGTH_V3
                 };
                 file.set_len(length)?;
-                file.write_all_at(&number.to_ne_bytes(), BEHAVIOR)?;
+                file.write_all_at(&behavior.number().to_ne_bytes(), BEHAVIOR)?;
             }
         }
         if !owner_record(path).try_exists()? {

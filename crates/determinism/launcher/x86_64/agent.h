@@ -14,6 +14,7 @@ struct agent {
     struct go_program go;
     uint64_t process;        // tells the app's processes apart in the streams of `runtime.rand`
     uint64_t startup_seed[2], map_seed;
+    uint8_t hash_key[32];    // before Go 1.22, in place of `startup_seed`
     long tracer;             // a child to collect, or 0
     uintptr_t entry, bias;   // the program's entry point, and how far the program was moved
 
@@ -27,8 +28,8 @@ extern HIDDEN struct agent agent;
 /// The variable LD_PRELOAD has this first letter while it is hidden from the loader.
 enum { HIDDEN_INITIAL = 'X' };
 
-/// Where the app is redirected: at its entry point, and in Go's `Syscall6` and `runtime.rand`.
-HIDDEN void agent_entry(void), agent_syscall(void), agent_rand(void);
+/// Where the app is redirected: at its entry point, and in the functions of `struct go_program`.
+HIDDEN void agent_entry(void), agent_syscall(void), agent_rand(void), agent_hash_keys(void);
 
 /// Counts the calls within the moment in force, from 0.
 uint64_t count_in_moment(_Atomic uint64_t *counter);

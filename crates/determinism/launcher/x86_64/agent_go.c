@@ -1,4 +1,4 @@
-// Replaces two functions of the Go runtime: `Syscall6` and `runtime.rand`.
+// Replaces functions of the Go runtime: `Syscall6`, and those that draw random numbers.
 //
 // This code runs on a goroutine's stack, of which Go guarantees only about 600 bytes here. A test
 // checks the frame sizes. It must also leave the vector registers alone, and build.rs sees to that.
@@ -70,6 +70,20 @@ __attribute__((used)) uint64_t go_rand(const struct goroutine *self, const uintp
     uint32_t words[16];
     block(present(agent.page)->key, counter, words);
     return (uint64_t)words[0] << 32 | words[1];
+}
+
+// ---- runtime.getRandomData ----
+
+// Go passes the start and the length of a slice in %rax and %rbx.
+__asm__(".text\n.globl agent_hash_keys\n.hidden agent_hash_keys\nagent_hash_keys:\n"
+        "mov %rax, %rdi\n mov %rbx, %rsi\n jmp go_hash_keys\n");
+
+__attribute__((used)) void go_hash_keys(uint8_t *out, size_t length) {
+    uint32_t words[16];
+    for (size_t i = 0; i < length; i++) {
+        if (i % sizeof words == 0) block(agent.hash_key, i / sizeof words, words);
+        out[i] = ((uint8_t *)words)[i % sizeof words];
+    }
 }
 
 // ---- Syscall6 ----

@@ -112,8 +112,12 @@ static void install(struct tracee *app, const struct program *program) {
     uintptr_t moved = copy_image(app);
     if (agent.is_go) {
         redirect(app, agent.go.syscall, (uintptr_t)agent_syscall + moved);
-        redirect(app, agent.go.rand, (uintptr_t)agent_rand + moved);
-        redirect(app, agent.go.map_rand, (uintptr_t)agent_rand + moved);
+        redirect(app, agent.go.hash_keys, (uintptr_t)agent_hash_keys + moved);
+        for (int i = 0; i < agent.go.generator_count; i++)
+            redirect(app, agent.go.generators[i], (uintptr_t)agent_rand + moved);
+        // mov %rax, %rdx: the halves of the product cancel out, so each map has the seed and offset 0.
+        for (int i = 0; i < agent.go.product_count; i++)
+            poke(app, agent.bias + agent.go.products[i], "\x48\x89\xc2", PRODUCT_LENGTH);
         if (agent.go.maybe_read_byte) poke(app, agent.bias + agent.go.maybe_read_byte, "\xc3", 1); // ret
     }
     // The loader keeps the kernel's vDSO, which the library needs for the real time.

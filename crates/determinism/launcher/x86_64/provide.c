@@ -19,11 +19,15 @@
 static char reason[256];
 #define BECAUSE(...) (JOIN(reason, __VA_ARGS__), reason)
 
-static const char *inspect(struct bytes file, const struct program *program) {
+static const char *inspect(struct bytes file, const struct program *program, int behavior) {
     if (program->machine != EM_X86_64) return "it is not built for x86-64";
     agent.is_go = program->kind == PROGRAM_GO;
     switch (agent.is_go ? inspect_go(file, &agent.go) : GO_SUPPORTED) {
-    case GO_SUPPORTED: return NULL;
+    case GO_SUPPORTED:
+        // The app of an earlier behavior has run without the agent, and must replay as it ran.
+        if (!agent.is_go || agent.go.minor >= GO_WITH_RAND || behavior >= BEHAVIOR_V3) return NULL;
+        return BECAUSE("it was built with ", agent.go.version,
+                       ", and a service of behavior version 2 needs Go " GO_RELEASE(GO_WITH_RAND) " or later");
     case GO_UNTESTED:
         return BECAUSE("it was built with ", *agent.go.version ? agent.go.version : "a Go before 1.18",
                        ", and only Go " GO_RELEASE(GO_OLDEST) " to " GO_RELEASE(GO_NEWEST) " are supported");
@@ -45,6 +49,7 @@ static void derive_seeds(struct page *page) {
     block(source->key, SIDE_STREAM | DERIVED | (uint64_t)FOR_MAP_SEED << 59, words);
     memcpy(agent.startup_seed, words, sizeof agent.startup_seed);
     memcpy(&agent.map_seed, words + 4, sizeof agent.map_seed);
+    memcpy(agent.hash_key, words + 8, sizeof agent.hash_key);
 }
 
 /// The library cannot be loaded into a Go program that has a loader but no C library. The agent
@@ -117,8 +122,8 @@ static long start_tracer(const struct program *program, struct page *page) {
     return result;
 }
 
-const char *provide(struct bytes file, const struct program *program, struct page *page) {
-    const char *problem = inspect(file, program);
+const char *provide(struct bytes file, const struct program *program, struct page *page, int behavior) {
+    const char *problem = inspect(file, program, behavior);
     if (problem) return problem;
     if (page && agent.is_go) derive_seeds(page);
     agent.hides_preload = program->has_loader && !agent.go.uses_libc;

@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 
 use byzantine_determinism::{
     Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support,
+    launcher_support_with,
 };
 
 use crate::replica::{Process, Replica, START, numbers};
@@ -33,24 +34,41 @@ fn compile(linkage: Linkage) -> Vec<PathBuf> {
     compile_with(linkage, "off")
 }
 
-fn compile_with((name, options, uses_cgo): Linkage, fips_module: &str) -> Vec<PathBuf> {
+fn compile_with(linkage: Linkage, fips_module: &str) -> Vec<PathBuf> {
     let releases = std::env::var("BYZANTINE_GO").unwrap_or_else(|_| "local".to_owned());
-    let builds = releases.split_terminator(',').map(|release| {
-        let mut go = Command::new("go");
-        go.arg("build").args(options).env("GOTOOLCHAIN", release);
-        go.env("GOFIPS140", fips_module);
-        go.env("CGO_ENABLED", if uses_cgo { "1" } else { "0" });
-        let sources = &["app.go", "cgo.go"][..=usize::from(uses_cgo)];
-        build(go, &format!("{release}-{name}"), sources)
-    });
+    let releases = releases.split_terminator(',');
+    let builds = releases.map(|release| compile_for(release, linkage, fips_module));
     let builds: Vec<_> = builds.collect();
     assert!(!builds.is_empty(), "BYZANTINE_GO names no release");
     builds
 }
 
+fn compile_for(release: &str, (name, options, uses_cgo): Linkage, fips_module: &str) -> PathBuf {
+    let mut go = Command::new("go");
+    go.arg("build").args(options).env("GOTOOLCHAIN", release);
+    go.env("GOFIPS140", fips_module);
+    go.env("CGO_ENABLED", if uses_cgo { "1" } else { "0" });
+    let is_earlier = release < "go1.22";
+    let generator = if is_earlier {
+        "earlier.go"
+    } else {
+        "newest.go"
+    };
+    let sources = &["app.go", generator, "cgo.go"][..2 + usize::from(uses_cgo)];
+    build(go, &format!("{release}-{name}"), sources)
+}
+
+/// The first behavior version that serves a program.
+fn behavior_for(app: &Path) -> Behavior {
+    match launcher_support(launcher(), app).unwrap() {
+        LauncherSupport::Supported => Behavior::V2,
+        _ => Behavior::V3,
+    }
+}
+
 /// What an app draws at its start and in three requests. The times are checked.
-fn run(start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
-    let mut replica = Replica::new(Behavior::V2);
+fn run(program: &Path, start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
+    let mut replica = Replica::new(behavior_for(program));
     let mut app = Process::start(&mut start(&replica));
     let (time, drawn) = app.greeting.split_once(' ').unwrap();
     assert_eq!(numbers(time), [START]);
@@ -62,9 +80,9 @@ fn run(start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
     lines
 }
 
-fn check_agreement(start: impl Fn(&Replica) -> Command) {
-    let first = run(&start, "draw");
-    assert_eq!(first, run(&start, "draw after background work"));
+fn check_agreement(program: &Path, start: impl Fn(&Replica) -> Command) {
+    let first = run(program, &start, "draw");
+    assert_eq!(first, run(program, &start, "draw after background work"));
     let mut words: Vec<&str> = first.iter().flat_map(|line| line.split(' ')).collect();
     words.sort_unstable();
     words.dedup();
@@ -75,8 +93,8 @@ fn check_agreement(start: impl Fn(&Replica) -> Command) {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn replicas_agree_although_one_works_in_the_background() {
     for app in &*APPS {
-        check_agreement(|replica| launched(replica, app));
-        check_agreement(|replica| confined(replica, "restricted", app));
+        check_agreement(app, |replica| launched(replica, app));
+        check_agreement(app, |replica| confined(replica, "restricted", app));
     }
 }
 
@@ -84,13 +102,13 @@ fn replicas_agree_although_one_works_in_the_background() {
 #[ignore = "needs Go, and builds its library twice more; `cargo xtask nightly` runs it"]
 fn dynamic_and_position_independent_programs_agree() {
     for app in OTHER_LINKAGES.into_iter().flat_map(compile) {
-        check_agreement(|replica| launched(replica, &app));
-        check_agreement(|replica| {
+        check_agreement(&app, |replica| launched(replica, &app));
+        check_agreement(&app, |replica| {
             let mut command = launched(replica, "sh");
             command.args(["-c", "exec \"$0\""]).arg(&app);
             command
         });
-        let replica = Replica::new(Behavior::V2);
+        let replica = Replica::new(behavior_for(&app));
         let process = Process::start(&mut launched(&replica, &app)).ask("process");
         let library = replica.path("library.so");
         let expected = format!(" {} {}", app.display(), library.display());
@@ -102,7 +120,7 @@ fn dynamic_and_position_independent_programs_agree() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
     for app in &*APPS {
-        let mut replica = Replica::new(Behavior::V2);
+        let mut replica = Replica::new(behavior_for(app));
         let mut app = Process::start(&mut launched(&replica, app));
         let time = replica.announce();
         assert_eq!(numbers(&app.ask("time")), [START]);
@@ -120,11 +138,12 @@ fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn every_value_depends_on_the_secret() {
     use byzantine_determinism::{Page, Secret, Start};
+    let behavior = behavior_for(&APPS[0]);
     let with_secret = |byte| {
-        let replica = Replica::new(Behavior::V2);
+        let replica = Replica::new(behavior);
         let (time, key) = (START, Secret::new([byte; 32]).start_key());
         let (start, stands) = (Start::Agreed { time, key }, support::PATIENCE);
-        Page::open_with(&replica.path("page"), &start, stands, Behavior::V2).unwrap();
+        Page::open_with(&replica.path("page"), &start, stands, behavior).unwrap();
         let app = Process::start(&mut launched(&replica, &APPS[0]));
         app.greeting.clone()
     };
@@ -136,7 +155,7 @@ fn every_value_depends_on_the_secret() {
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn each_supervised_start_begins_with_the_start_state() {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(behavior_for(&APPS[0]));
     let listener = UnixListener::bind(replica.path("control")).unwrap();
     let mut command = replica.command(launcher());
     command.args(["--control", "control", "--"]).arg(&APPS[0]);
@@ -171,6 +190,23 @@ fn behavior_1_keeps_the_real_clock_and_randomness() {
     assert_ne!(greetings[0][1], greetings[1][1]);
 }
 
+#[test]
+#[ignore = "needs Go, and downloads Debian 12's release of it; `cargo xtask ci` runs it"]
+fn go_1_19_is_served_from_behavior_3_on() {
+    let app = compile_for("go1.19.13", ("debian", STATIC.1, false), "off");
+    check_agreement(&app, |replica| launched(replica, &app));
+    let support = launcher_support(launcher(), &app).unwrap();
+    assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("version 2")));
+    let replica = Replica::new(Behavior::V2);
+    let mut script = launched(&replica, "sh");
+    let app = Process::start(script.args(["-c", "exec \"$0\""]).arg(&app));
+    let (time, _) = app.greeting.split_once(' ').unwrap();
+    assert!(
+        numbers(time)[0] > START + 1_000_000_000,
+        "it runs as before"
+    );
+}
+
 /// A copy of the app that claims another release.
 fn relabel(app: &Path, copy: &Path, release: &[u8]) {
     let mut bytes = fs::read(app).unwrap();
@@ -187,7 +223,7 @@ fn relabel(app: &Path, copy: &Path, release: &[u8]) {
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn an_unsupported_program_is_refused_with_the_reason_and_the_alternative() {
-    let replica = Replica::new(Behavior::V2);
+    let replica = Replica::new(behavior_for(&APPS[0]));
     let future = replica.path("future");
     relabel(&APPS[0], &future, b"go1.99");
     let cases = [
@@ -243,7 +279,7 @@ fn a_program_in_fips_mode_runs_after_a_warning() {
         ] {
             check_fips_warning(app, settings, has_mode && is_on);
         }
-        let support = launcher_support(launcher(), fips).unwrap();
+        let support = launcher_support_with(launcher(), fips, Behavior::V3).unwrap();
         assert_eq!(support, LauncherSupport::Supported);
     }
 }
@@ -251,7 +287,7 @@ fn a_program_in_fips_mode_runs_after_a_warning() {
 fn check_fips_warning(app: &Path, settings: &str, is_fips: bool) {
     let case = format!("{} with {settings:?}", app.display());
     let greetings = [(); 2].map(|()| {
-        let replica = Replica::new(Behavior::V2);
+        let replica = Replica::new(behavior_for(app));
         let output = launched(&replica, app).env("GODEBUG", settings).output();
         let output = output.unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr);

@@ -11,7 +11,6 @@ import (
 	"hash/maphash"
 	"io"
 	older "math/rand"
-	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
@@ -33,13 +32,21 @@ func token(source io.Reader) string {
 
 func order() string {
 	var keys strings.Builder
-	for range 30 {
+	for i := 0; i < 30; i++ {
 		kept[len(kept)] = true
 	}
 	for key := range kept {
 		fmt.Fprint(&keys, key, ",")
 	}
 	return keys.String()
+}
+
+// Before Go 1.21, the package's own generator is seeded once, and shared by all goroutines.
+func oldest() int64 {
+	if runtime.Version() < "go1.21" {
+		return older.New(older.NewSource(int64(newest()))).Int63()
+	}
+	return older.Int63()
 }
 
 // One word for each source of randomness.
@@ -49,15 +56,15 @@ func draw() string {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), secure.Reader)
 	name, _ := os.MkdirTemp(".", "")
 	os.Remove(name)
-	return fmt.Sprintf("%s %s %d %d %x %d%s %s", token(secure.Reader), token(device), older.Int63(),
-		rand.Uint64(), key.D, maphash.String(maphash.MakeSeed(), "text"), name, order())
+	return fmt.Sprintf("%s %s %d %d %x %d%s %s", token(secure.Reader), token(device), oldest(),
+		newest(), key.D, maphash.String(maphash.MakeSeed(), "text"), name, order())
 }
 
 // Calls into the agent at every stack depth, while the profiler and the collector interrupt.
 func descend(depth int) {
 	var padding [8]byte
 	secure.Read(padding[:])
-	rand.Uint64()
+	newest()
 	time.Now()
 	if depth > 0 {
 		descend(depth - 1)
@@ -68,7 +75,7 @@ func stress() {
 	pprof.StartCPUProfile(io.Discard)
 	defer pprof.StopCPUProfile()
 	var group sync.WaitGroup
-	for range 100 {
+	for i := 0; i < 100; i++ {
 		group.Add(1)
 		go func() { descend(500); runtime.GC(); group.Done() }()
 	}
@@ -111,7 +118,7 @@ func main() {
 			fmt.Println(draw())
 		case "draw after background work":
 			done := make(chan string)
-			go func() { done <- fmt.Sprint(token(secure.Reader), rand.Uint64(), map[int]int{1: 1}) }()
+			go func() { done <- fmt.Sprint(token(secure.Reader), newest(), map[int]int{1: 1}) }()
 			<-done
 			fmt.Println(draw())
 		case "sleep":

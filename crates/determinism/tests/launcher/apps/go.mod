@@ -1,3 +1,3 @@
 module app
 
-go 1.22
+go 1.19

@@ -20,15 +20,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length) {
     assert(go.caller_count <= MAX_CALLERS && !go.version[sizeof go.version - 1]);
     if (result != GO_SUPPORTED) return 0;
     struct section text = find_section(file, ".text");
-    uint64_t replaced[] = {go.syscall, go.rand, go.map_rand, go.maybe_read_byte};
-    for (int i = 0; i < 4; i++)
+    uint64_t replaced[3 + MAX_GENERATORS] = {go.syscall, go.hash_keys, go.maybe_read_byte};
+    memcpy(replaced + 3, go.generators, sizeof go.generators);
+    for (int i = 0; i < 3 + MAX_GENERATORS; i++)
         assert(!replaced[i] || slice(text.content, replaced[i] - text.address, JUMP_LENGTH).start);
+    for (int i = 0; i < go.product_count; i++)
+        assert(slice(text.content, go.products[i] - text.address, PRODUCT_LENGTH).start[1] == 0xf7);
     assert(!memcmp(text.content.start + (go.syscall - text.address), SYSCALL_CODE, sizeof SYSCALL_CODE));
     return 0;
 }
 
 #ifndef FUZZ
-enum { FUNCTIONS = 8, SYSCALL = 1, RAND = 2, MAIN = 3, MATH = 5 };
+enum { FUNCTIONS = 8, SYSCALL = 1, RAND = 2, MAIN = 3, KEYS = 4, MATH = 5, MAP = 7 };
 
 static const char NAMES[FUNCTIONS][40] = {
     "first", "internal/runtime/syscall.Syscall6", "runtime.rand", "runtime.main",
@@ -70,8 +73,13 @@ static uint64_t generate(struct sample *out, int minor) {
     memcpy(out->section_names, SECTION_NAMES, sizeof SECTION_NAMES);
     if (rand() % 2) strcpy(out->section_names[4], ".data.rel.ro");
     out->info[32] = sprintf(out->info + 33, "go1.%d.%d", minor, rand() % 20);
-    memcpy(&out->table.header.magic, TABLE_MAGIC, sizeof TABLE_MAGIC);
+    memcpy(&out->table.header.magic, minor < 20 ? TABLE_MAGIC_BEFORE_1_20 : TABLE_MAGIC, sizeof TABLE_MAGIC);
     memcpy(out->table.names, NAMES, sizeof NAMES);
+    if (minor < GO_WITH_RAND) {
+        strcpy(out->table.names[RAND], "runtime.fastrand");
+        strcpy(out->table.names[KEYS], "runtime.getRandomData");
+        strcpy(out->table.names[MAP], "runtime.mapiterinit");
+    }
     struct table_entry *entries = out->table.entries;
     for (int i = 0; i < FUNCTIONS; i++) {
         entries[i].record = sizeof out->table.entries + 8 * i;
@@ -80,6 +88,8 @@ static uint64_t generate(struct sample *out, int minor) {
     }
     int c_code = rand() % 128;
     memcpy(out->text + c_code + entries[SYSCALL].code, SYSCALL_CODE, sizeof SYSCALL_CODE);
+    memcpy(out->text + c_code + entries[MAP].code, GENERATOR_CONSTANT, sizeof GENERATOR_CONSTANT);
+    memcpy(out->text + c_code + entries[MAP].code + 20, "\x48\xf7\xe6", PRODUCT_LENGTH);
     return (out->sections[2].sh_addr = rand()) + c_code;
 }
 
@@ -93,9 +103,12 @@ static void check_intact(const struct sample *sample, int minor, uint64_t first)
     assert(!strcmp(go.version, sample->info + 33));
     if (!is_tested) return;
     const struct table_entry *entries = sample->table.entries;
-    assert(go.syscall == first + entries[SYSCALL].code && go.rand == first + entries[RAND].code);
-    assert(go.main.start == first + entries[MAIN].code && !go.map_rand);
-    assert(go.caller_count == 1 && go.callers[0].purpose == FOR_MATH);
+    assert(go.syscall == first + entries[SYSCALL].code && go.generators[0] == first + entries[RAND].code);
+    assert(go.main.start == first + entries[MAIN].code && go.generator_count == 1);
+    int is_earlier = minor < GO_WITH_RAND;
+    assert(go.hash_keys == (is_earlier ? first + entries[KEYS].code : 0) && go.product_count == is_earlier);
+    assert(!is_earlier || go.products[0] == first + entries[MAP].code + 20);
+    assert(go.caller_count == 1 + is_earlier && go.callers[0].purpose == FOR_MATH);
     assert(go.callers[0].code.start == first + entries[MATH].code);
     assert(go.callers[0].code.end == first + entries[MATH + 2].code);
 }
