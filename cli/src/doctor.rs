@@ -43,6 +43,7 @@ use clap::Args;
 use crate::app::interruption::interruptible;
 use crate::app::options::{DeterminismOption, StateOption};
 use crate::app::outbound::OutboundOptions;
+use crate::app::timing::TimingOption;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments, ProjectCopy};
@@ -109,6 +110,8 @@ pub(crate) struct DoctorArguments {
     /// --state memory or directory, otherwise own]
     #[arg(long, value_enum)]
     determinism: Option<DeterminismOption>,
+    #[command(flatten)]
+    timing: TimingOption,
     /// A response header to ignore, like spec.http.dropResponseHeaders in a manifest; may be repeated
     #[arg(long, value_name = "NAME")]
     drop_response_header: Vec<String>,

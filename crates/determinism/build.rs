@@ -3,15 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 32] = [
+const SOURCES: [&str; 34] = [
     "class_file.c",
     "clock.c",
     "directories.c",
     "dotnet.c",
+    "durations.c",
     "elf.c",
     "executable.c",
     "executing.c",
     "identity.c",
+    "idle.c",
     "java.c",
     "listing.c",
     "lookup.c",
@@ -41,6 +43,7 @@ const SOURCES: [&str; 32] = [
 const LAUNCHER_SOURCES: &[&str] = &[
     "../library/elf.c",
     "../library/executable.c",
+    "../library/idle.c",
     "../library/owner.c",
     "../library/page.c",
     "base.c",

@@ -17,6 +17,7 @@ mod failure;
 mod health;
 mod history_notice;
 mod idle_record;
+mod idleness;
 mod instance;
 mod listening;
 mod outcome_log;
@@ -89,6 +90,7 @@ use snapshot_schedule::SnapshotSchedule;
 use stamp::ordinal;
 
 pub use caller::LATE_TIMEOUT;
+pub use idleness::{Idleness, wait_until_idle};
 pub use rebuild_backoff::RebuildBackoff;
 pub use recovery::OUTVOTED_IN_MEMORY;
 pub use rerun::{HandedOver, Rerun};

@@ -25,6 +25,7 @@ use clap::Args;
 
 use crate::app::interruption::interruptible;
 use crate::app::outbound::OutboundOptions;
+use crate::app::timing::TimingOption;
 use crate::error::CliError;
 use crate::output::OutputFormat;
 use crate::project::ProjectArguments;
@@ -81,6 +82,8 @@ pub(super) struct ReplayArguments {
     project: ProjectArguments,
     #[command(flatten)]
     outbound: OutboundOptions,
+    #[command(flatten)]
+    timing: TimingOption,
     /// The command of the app's first version, with {port} and {data}
     #[arg(last = true, value_name = "COMMAND", requires = "replay")]
     command: Vec<String>,

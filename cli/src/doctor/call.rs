@@ -31,6 +31,8 @@ pub(super) enum Outcome {
     /// The app responded in HTTP/2.
     OnlyHttp2,
     TimedOut(Duration),
+    /// The app has agreed timing, and went on working for this long after its response.
+    Busy(Duration),
     Unreachable(String),
 }
 
@@ -44,7 +46,10 @@ impl Outcome {
 
     /// Whether the instance is stuck or gone, so that further requests would show nothing.
     pub(super) fn is_final(&self) -> bool {
-        matches!(self, Self::TimedOut(_) | Self::Unreachable(_))
+        matches!(
+            self,
+            Self::TimedOut(_) | Self::Busy(_) | Self::Unreachable(_)
+        )
     }
 
     /// The status code, or a few words in its place.
@@ -55,6 +60,7 @@ impl Outcome {
             Self::Dropped(_) => "connection dropped",
             Self::OnlyHttp2 => "HTTP/2",
             Self::TimedOut(_) => "timeout",
+            Self::Busy(_) => "not idle",
             Self::Unreachable(_) => "not listening",
         }
     }
@@ -70,6 +76,13 @@ impl fmt::Display for Outcome {
             Self::TimedOut(limit) => {
                 let limit = humantime::format_duration(*limit);
                 write!(formatter, "no complete response within {limit}")
+            }
+            Self::Busy(limit) => {
+                let limit = humantime::format_duration(*limit);
+                write!(
+                    formatter,
+                    "the app is still busy {limit} after its response"
+                )
             }
             Self::Unreachable(cause) => write!(formatter, "cannot connect: {cause}"),
         }

@@ -229,7 +229,7 @@ pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \
     tasks (such as FastAPI's BackgroundTasks) and timers race with the next request, and a replay \
-    after a restart does not wait for them";
+    after a restart does not wait for them; --agreed-timing waits for work, but not for timers";
 
 fn statuses([ours, theirs]: [String; 2]) -> Differs {
     Differs {
@@ -267,6 +267,13 @@ fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
             "replicas run one request at a time, so a handler must not wait for another request \
              or stream without end; serve long polling on a path in spec.http.unorderedPaths; \
              if it is only slow, raise --timeout here, and spec.app.timeout in a manifest",
+        ),
+        Outcome::Busy(_) => (
+            Kind::NoResponse,
+            format!("{outcome}; the next request would wait that long"),
+            "with --agreed-timing, all of the app's threads must sleep for 5 ms at once: turn off \
+             what polls more often; if the work is only slow, raise --timeout here, and \
+             spec.app.timeout in a manifest",
         ),
         Outcome::Unreachable(_) => (
             Kind::NoResponse,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_resource::Determinism;
+use byzantine_sidecar::executor::{Idleness, wait_until_idle};
 use http::{HeaderValue, Request, header};
 use tokio::time::{Instant, sleep};
 
@@ -221,7 +222,9 @@ impl<'a> Subject<'a> {
         let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
         let at_start = listing(copy);
         let port = free_port()?;
+        let variables = settings.timing.variables();
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
+            .variables(&variables)
             .preload(agreed.as_ref().map(Agreed::preload))
             .sparing_home(settings.determinism == Determinism::Provided)
             .restart_points(is_trial || settings.state == StateOption::Directory)
@@ -237,6 +240,7 @@ impl<'a> Subject<'a> {
             skipped: 0,
         };
         subject.wait_until_healthy().await;
+        subject.wait_until_idle().await;
         Ok(subject)
     }
 
@@ -290,13 +294,22 @@ impl<'a> Subject<'a> {
         if let Some(agreed) = &mut self.agreed {
             agreed.begin(self.ordinal, time).map_err(runtime)?;
         }
-        Ok(call(
-            self.port(),
-            request,
-            self.settings.timeout,
-            self.settings.max_body_bytes,
-        )
-        .await)
+        let (timeout, limit) = (self.settings.timeout, self.settings.max_body_bytes);
+        let outcome = call(self.port(), request, timeout, limit).await;
+        if !outcome.is_final() && !self.wait_until_idle().await {
+            return Ok(Outcome::Busy(timeout));
+        }
+        Ok(outcome)
+    }
+
+    /// Only an app with agreed timing is waited for. Returns false if it stays busy.
+    async fn wait_until_idle(&self) -> bool {
+        match &self.agreed {
+            Some(agreed) => {
+                wait_until_idle(agreed.page_file(), self.settings.timeout).await != Idleness::Busy
+            }
+            None => true,
+        }
     }
 
     /// Makes the agreed time of all further requests later by this much.

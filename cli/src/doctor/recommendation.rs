@@ -13,6 +13,7 @@ use super::finding::Kind;
 use super::settings::Settings;
 use super::{manifest, outbound, shell};
 use crate::app::options::StateOption;
+use crate::app::timing;
 
 /// How to run the app. Each part is the text, or the reason why there is none.
 pub(super) struct Recommendation {
@@ -70,6 +71,11 @@ fn service_settings(
         let logs = Setting::annotation(STATE_LOGS_ANNOTATION, patterns.join(", "));
         let patterns = patterns.into_iter();
         all.push(patterns.fold(logs, |logs, it| logs.flag("--state-logs", it)));
+    }
+    for (name, value) in settings.timing.variables() {
+        let mut setting = Setting::new("spec.app.env", json!([{"name": name, "value": value}]));
+        setting.flags.push(timing::FLAG.to_owned());
+        all.push(setting);
     }
     all.extend(outbound_settings(settings));
     if let Some(path) = &arguments.health_path {

@@ -226,6 +226,12 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
     {
         "the responses are equal with the agreed time and randomness: add --determinism provided, \
          here and in `byz run`"
+    } else if !is_own
+        && !settings.timing.agreed_timing
+        && diagnosis.findings.iter().any(Finding::is_difference)
+    {
+        "fix the problems above and run `byz doctor` again; if the app measures durations, or works \
+         on after its start or a response, add --agreed-timing"
     } else if !diagnosis.findings.is_empty() {
         "fix the problems above and run `byz doctor` again"
     } else if !diagnosis.warnings.is_empty() {

@@ -12,6 +12,7 @@ use super::comparison::Comparison;
 use super::recording::Recording;
 use crate::app::command::Template;
 use crate::app::options::StateOption;
+use crate::app::timing::TimingOption;
 use crate::error::CliError;
 use crate::exchange::{self, Exchange, GATEWAY};
 use crate::executable;
@@ -30,6 +31,7 @@ pub(super) struct Settings {
     pub(super) is_state_given: bool,
     /// What `byz run` would give the app.
     pub(super) determinism: Determinism,
+    pub(super) timing: TimingOption,
     /// The recorded requests, those of `--request`, and one for the health path.
     pub(super) exchanges: Vec<Exchange>,
     pub(super) health: Option<Exchange>,
@@ -78,13 +80,15 @@ impl Settings {
         let mut outbound = Outbound::default();
         outbound.replays = OutboundReplays::Block;
         arguments.outbound.apply(&mut outbound);
+        let determinism = arguments.determinism;
+        let determinism = determinism.map_or(state.default_determinism(), Into::into);
+        arguments.timing.check(determinism)?;
         Ok(Self {
             outbound,
             state,
             is_state_given: arguments.state.is_some(),
-            determinism: arguments
-                .determinism
-                .map_or(state.default_determinism(), Into::into),
+            determinism,
+            timing: arguments.timing,
             template,
             exchanges,
             health,

@@ -7,6 +7,7 @@ use clap::{Args, ValueEnum};
 
 use super::additions::AdditionOptions;
 use crate::app::options::{DeterminismOption, StateOption};
+use crate::app::timing::TimingOption;
 
 /// The image of a service that has no manifest.
 pub(super) const LOCAL_IMAGE: &str = "local";
@@ -53,6 +54,8 @@ pub(super) struct ServiceOptions {
     /// or directory, otherwise own]
     #[arg(long, value_enum)]
     pub(super) determinism: Option<DeterminismOption>,
+    #[command(flatten)]
+    pub(super) timing: TimingOption,
     /// The path at which a durable app reports the last request it stored; ignored with -f
     #[arg(long, value_name = "PATH")]
     pub(super) applied_path: Option<String>,

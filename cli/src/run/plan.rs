@@ -69,6 +69,9 @@ impl Plan {
         if let Some(determinism) = arguments.service.determinism {
             service.spec.app.determinism = Some(determinism.into());
         }
+        let timing = arguments.service.timing;
+        timing.check(service.spec.app.determinism())?;
+        timing.apply(&mut service.spec.app.env);
         override_requests(&mut service, &arguments.service);
         override_annotations(&mut service, &arguments.service);
         override_switches(&mut service, &arguments.changes);

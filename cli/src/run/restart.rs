@@ -14,6 +14,7 @@ use super::additions::HistoryOption;
 use super::options::{LOCAL_IMAGE, ServiceOptions, name_of};
 use super::{RunArguments, creation};
 use crate::app::options::{DeterminismOption, StateOption};
+use crate::app::timing::{self, TimingOption};
 use crate::data::ServiceRecord;
 use crate::output;
 use crate::paths::SERVING_FILE;
@@ -42,6 +43,7 @@ pub(super) fn complete(given: &RunArguments, directory: &Path, last: &Additions)
     let mut changeable = Completion::of(&fixed.options);
     changeable.size(&record);
     changeable.http(http);
+    changeable.timing(&app);
     if !fixed.added.is_empty() {
         let words = fixed.added.join(" ");
         output::note(format_args!("using the service's recorded {words}"));
@@ -83,7 +85,9 @@ fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Ap
 
 /// `app` without the fields that only a manifest can set.
 fn as_options_describe(app: &Application) -> Application {
+    let timing = app.env.iter().filter(|it| **it == TimingOption::variable());
     Application {
+        env: timing.cloned().collect(),
         health_path: app.health_path.clone(),
         read_only_paths: app.read_only_paths.clone(),
         tentative_execution: app.tentative_execution,
@@ -205,6 +209,13 @@ impl Completion {
         if http.client_signatures && !self.options.client_signatures {
             self.added.push("--client-signatures".to_owned());
             self.options.client_signatures = true;
+        }
+    }
+
+    fn timing(&mut self, app: &Application) {
+        if app.env.contains(&TimingOption::variable()) && !self.options.timing.agreed_timing {
+            self.added.push(timing::FLAG.to_owned());
+            self.options.timing.agreed_timing = true;
         }
     }
 

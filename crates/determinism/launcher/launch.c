@@ -1,6 +1,7 @@
 // Executes a command, with the agreed time and randomness even if it cannot use the library.
 #include <fcntl.h>
 
+#include "../library/timing.h"
 #include "launcher.h"
 
 static const char DEFAULT_PATH[] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -49,6 +50,7 @@ void execute(const char *path, char **arguments, enum strictness strictness) {
     struct bytes file = map_executable(path);
     struct program program = inspect_program(file);
     struct page *page = program.kind == PROGRAM_OTHER ? NULL : page_of_app();
+    if (page) begin_agreed_timing(variable("BYZANTINE_PAGE"), variable(TIMING_VARIABLE));
     const char *problem = page ? provide(file, &program, page, page->behavior) : NULL;
     // A static program may be an init or a shell, which needs neither time nor randomness.
     if (problem && program.kind == PROGRAM_GO && strictness != LENIENT)

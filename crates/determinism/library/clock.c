@@ -1,9 +1,10 @@
-// The wall clock shows the agreed time. Monotonic clocks are real, and with them timers and timeouts.
+// The wall clock shows the agreed time. Monotonic clocks are real, but for durations.c.
 #include "clock.h"
 
 #include <sys/time.h>
 
 #include "system.h"
+#include "timing.h"
 
 enum { LOOKS = 1000000, LOOKS_PER_MS = 1000 };
 
@@ -40,7 +41,11 @@ WRAP(int, clock_gettime, clockid_t clock, struct timespec *out) {
     int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
     if (!is_wall) note_other_clock();
     struct moment *now = is_wall ? agreed() : NULL;
-    if (!now) return ORIGINAL(clock_gettime)(clock, out);
+    if (!now) {
+        int result = ORIGINAL(clock_gettime)(clock, out);
+        if (!result && (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE)) show_monotonic(out);
+        return result;
+    }
     int64_t ms = shown(now, 1);
     *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
     return 0;
@@ -83,8 +88,9 @@ WRAP(int, getrusage, int whose, void *usage) {
 }
 
 struct timespec real_deadline(const struct timespec *deadline) {
+    if (deadline->tv_sec < NS_PER_S) return real_monotonic_deadline(deadline);
     struct moment *now = agreed();
-    if (!now || deadline->tv_sec < NS_PER_S) return *deadline;
+    if (!now) return *deadline;
     int64_t ms = shown(now, 0);
     int64_t ahead = to_ns(deadline->tv_sec - ms / 1000, deadline->tv_nsec) - ms % 1000 * NS_PER_MS;
     int64_t ns = real_ns(CLOCK_REALTIME) + (ahead > 0 ? ahead : 0);

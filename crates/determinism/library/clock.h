@@ -13,7 +13,7 @@ int64_t real_ns(clockid_t clock);
 struct moment *agreed(void);
 
 /// The kernel waits by its own wall clock, so a deadline that was computed from the agreed one is
-/// moved there. One within 30 years of 1970 belongs to a monotonic clock, and stays.
+/// moved there. One within 30 years of 1970 belongs to a monotonic clock.
 struct timespec real_deadline(const struct timespec *deadline);
 
 /// Nanoseconds, saturated so that sums of a few cannot overflow.

@@ -5,6 +5,7 @@
 #include "clock.h"
 #include "files.h"
 #include "system.h"
+#include "timing.h"
 
 PUBLIC long wrap_syscall(long, long, long, long, long, long, long) __asm__("syscall");
 PUBLIC int wrap_renameat2(int, const char *, int, const char *, unsigned) __asm__("renameat2");
@@ -18,7 +19,7 @@ static long futex(long word, long operation, long value, long timeout, long othe
     int waits = command == WAIT || command == WAIT_BITSET;
     if (waits && time) ns = to_ns(time->tv_sec, time->tv_nsec);
     if (command == WAIT_BITSET && time) {
-        at = operation & ON_WALL_CLOCK ? real_deadline(time) : *time;
+        at = operation & ON_WALL_CLOCK ? real_deadline(time) : real_monotonic_deadline(time);
         timeout = (long)&at;
         clockid_t clock = operation & ON_WALL_CLOCK ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);

@@ -9,6 +9,7 @@
 #include "clock.h"
 #include "system.h"
 #include "timers.h"
+#include "timing.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
 static const int64_t STEP = NS_PER_S;
@@ -58,6 +59,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
 
 void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     struct round *round = &thread.round;
+    count_wait(ns, expired);
     if (ns != 0) note_wakeup(expired);
     if (ns == 0) {
         round->has_yielded |= expired;

@@ -5,6 +5,7 @@
 
 #include "clock.h"
 #include "system.h"
+#include "timing.h"
 
 static int64_t length_of(const struct timespec *timeout) {
     return timeout ? to_ns(timeout->tv_sec, timeout->tv_nsec) : -1;
@@ -56,7 +57,9 @@ static struct deadline on_either_clock(const struct timespec *deadline) {
 /// For those that do. Behavior V1 leaves their deadlines alone.
 static struct deadline on_clock(clockid_t clock, const struct timespec *deadline) {
     if (!shared_v2()) return (struct deadline){*deadline, -1};
-    struct timespec at = clock == CLOCK_REALTIME ? real_deadline(deadline) : *deadline;
+    struct timespec at = clock == CLOCK_REALTIME    ? real_deadline(deadline)
+                         : clock == CLOCK_MONOTONIC ? real_monotonic_deadline(deadline)
+                                                    : *deadline;
     return (struct deadline){at, remaining(clock, &at)};
 }
 

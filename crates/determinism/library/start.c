@@ -7,6 +7,7 @@
 #include "python.h"
 #include "runtimes.h"
 #include "system.h"
+#include "timing.h"
 
 static struct page *page;
 static _Atomic int looked;
@@ -38,6 +39,8 @@ __attribute__((constructor)) static void start(void) {
     static const struct rand_method ours = {NULL, RAND_bytes, NULL, NULL, RAND_bytes, is_seeded};
     resolve_all();
     if (!shared()) return;
+    if (shared_v2() && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE)))
+        agree_on_durations();
     watch_inherited();
     place_python_objects();
     int (*use)(const struct rand_method *) = find_anywhere("RAND_set_rand_method");

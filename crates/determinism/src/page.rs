@@ -242,11 +242,15 @@ fn moment(time: u64, key: &Key, stands: Duration) -> [u8; MOMENT] {
 
 /// Declares that the next process with the page at `page` starts the app, even if the previous app
 /// is still shutting down. Otherwise it would count as a second process beside that one. The
-/// launcher's warning about the previous app is dropped.
+/// launcher's warning about the previous app is dropped, and so is the socket of its idle watcher.
 ///
 /// # Errors
 /// What the system says.
 pub fn expect_start(page: &Path) -> io::Result<()> {
+    match std::fs::remove_file(crate::idle_socket(page)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
     let permissions = Permissions::from_mode(SHARED_MODE);
     replace(&warning_record(page), &[], permissions.clone())?;
     replace(&owner_record(page), &[], permissions)

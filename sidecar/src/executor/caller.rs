@@ -16,6 +16,7 @@ use super::client::{AppClient, CallBody};
 use super::determinism::{Inputs, Occasion};
 use super::failure::CallFailure;
 use super::health::Health;
+use super::idleness::{Idleness, wait_until_idle};
 use super::instance::{Callee, Instance, Instances};
 use super::probe::Prober;
 use super::response_body::CallProgress;
@@ -191,6 +192,24 @@ impl Caller {
         self.late_timeout
     }
 
+    /// With agreed timing, lets the app finish what its start or the last call has begun. This must
+    /// come before its time and randomness change.
+    pub(super) async fn wait_until_idle(&self) {
+        let Some(provided) = &self.app.determinism else {
+            return;
+        };
+        let why = match wait_until_idle(&provided.page, self.app.timeout).await {
+            Idleness::Idle => return,
+            Idleness::Busy => {
+                "it was not idle within `app.timeout`; turn off its polling, or raise the timeout"
+            }
+            Idleness::Unknown => {
+                "its process `byz-idle` has ended; restart the app, if that still runs"
+            }
+        };
+        tracing::warn!(target: LOG_TARGET, "the app's next response may differ in spite of agreed timing: {why}");
+    }
+
     /// Returns the request of the next call, and sets the app's time and randomness for it.
     pub(super) fn begin(
         &mut self,
@@ -204,8 +223,8 @@ impl Caller {
         Ok(request)
     }
 
-    /// The same, but waits some time for an unreadable body to be fetched again. Without that call
-    /// the app's state would be wrong.
+    /// The same for an idle app. It waits some time for an unreadable body to be fetched again:
+    /// without that call the app's state would be wrong.
     pub(super) async fn begin_when_readable(
         &mut self,
         OrderedCall {
@@ -216,6 +235,7 @@ impl Caller {
         occasion: Occasion,
         health: &Health,
     ) -> io::Result<Option<http::Request<CallBody>>> {
+        self.wait_until_idle().await;
         let deadline = Instant::now() + BODY_WAIT;
         loop {
             let error = match self.begin(batch, item, ordinal, occasion) {

@@ -133,6 +133,7 @@ impl Rerun {
         let health = Health::new(sender);
         let up = tokio::time::timeout(self.timeout, self.app.prober().wait_until_up(&health));
         self.instance = Some(up.await.map_err(|_| seen.borrow().detail.clone())?);
+        self.app.wait_until_idle().await;
         Ok(())
     }
 
@@ -196,6 +197,7 @@ impl Rerun {
             .ok_or("the request's body cannot be read")?;
         let result = self.app.call(request, &instance, ordinal).await;
         let answer = self.app.answer(item, &base, ordinal, result);
+        self.app.wait_until_idle().await;
         answer.map_err(|failure| failure.to_string())
     }
 

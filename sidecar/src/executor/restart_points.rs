@@ -204,6 +204,7 @@ impl RestartPoints {
             && point.ordinal == self.started_after
             && !self.placing.schedule().is_exact();
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
+        app.wait_until_idle().await;
         app.inputs().stop_at(RestartPoint { ordinal, ..point });
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;

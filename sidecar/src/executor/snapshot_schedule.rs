@@ -151,6 +151,7 @@ async fn download(
     sequence: Sequence,
     ordinal: u64,
 ) -> Result<SnapshotWriter, BulkFailure> {
+    app.wait_until_idle().await;
     let mut writer = store.begin(sequence, ordinal)?;
     let path = app.snapshot_path().unwrap_or_default();
     let callee = Callee::new(app.instances(), instance);

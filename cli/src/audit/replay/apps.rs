@@ -64,6 +64,7 @@ impl Commands {
             variables.extend(all.filter_map(|it| Some((it.name, it.value?))));
             service = Some(read.metadata.name);
         }
+        variables.extend(arguments.timing.variables());
         if first.is_empty() {
             return Err(CliError::Usage {
                 problem: "no app to replay the ledger against".to_owned(),

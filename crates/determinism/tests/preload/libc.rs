@@ -26,6 +26,7 @@ impl Libc {
                 "machine.c",
                 "receiving.c",
                 "threads.c",
+                "timing.c",
                 "waiting.c",
             ];
             compile(self.compiler(), &sources, &format!("app-{self:?}"))

@@ -15,6 +15,7 @@ mod receiving;
 mod replica;
 mod runtimes;
 mod threads;
+mod timing;
 mod waiting;
 
 /// Makes a test for each C library from each of the given functions.

@@ -61,6 +61,7 @@ async fn read(
         Either::Left(Full::default()),
     );
     let outgoing = outgoing.ok_or("is no valid request")?;
+    app.wait_until_idle().await;
     stamp.begin(app.inputs(), Occasion::Replay);
     let callee = Callee::new(app.instances(), instance);
     let exchange = app.client().read(outgoing, callee, MAX_RESPONSE_BYTES);

@@ -349,6 +349,7 @@ impl<'a> Candidate<'a> {
             self.recovery.health().rebuilding("Loading a snapshot.");
             self.app.instances().mark_used(&instance);
             if let Some(time) = migration {
+                self.app.wait_until_idle().await;
                 self.app.inputs().migrate_now(time);
             }
             match upload(store, stored, self.app, &instance).await {

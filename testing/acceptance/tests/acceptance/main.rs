@@ -51,4 +51,5 @@ mod stopping;
 mod switching;
 mod tentative;
 mod third_party;
+mod timing;
 mod unmodified;

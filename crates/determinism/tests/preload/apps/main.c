@@ -58,6 +58,8 @@ static void run(const char *program, const char *line) {
     else if (is(name, "oddly")) receive_oddly();
     else if (is(name, "wait")) wait_for(first, atol(second));
     else if (is(name, "work")) work(first, atol(second));
+    else if (is(name, "measure")) measure(first, atol(second));
+    else if (is(name, "later")) work_on(first);
     else if (is(name, "wake")) wake();
     else if (is(name, "write")) write_file(first, second);
     else if (is(name, "times")) show_times(first);
