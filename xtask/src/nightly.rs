@@ -61,9 +61,12 @@ const STEPS: &[Step] = &[
     step("faulty-replica", 40, "BYZANTINE_SECONDS=300 cargo xtask abuse --programs \
         {target}/release faulty").needs(&["release-build"]),
     step("programs", 120, "cargo xtask programs"),
+    step("programs-doctor", 120, "cargo xtask programs --doctor spring-boot aspnet nginx-dav rails \
+        pocketbase apache-dav dokuwiki registry wiremock tiddlywiki node-red kinto meilisearch \
+        devpi devpi-default"),
     step("launcher-go", 60,
-        "BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 cargo test --locked \
-        --workspace --test launcher -- --ignored --skip fuzzing"),
+        "BYZANTINE_GO=go1.19.13,go1.20.14,go1.21.13,go1.22.12,go1.23.12,go1.24.9,go1.25.5,\
+        go1.26.8,go1.27.0 cargo test --locked --workspace --test launcher -- --ignored --skip fuzzing"),
     step("launcher-fuzzing", 40, "cargo test --locked --workspace --test launcher \
         --test preload -- --ignored fuzzing"),
     step("e2e-directory", 240, "BYZANTINE_REQUESTS=100000 cargo xtask e2e --ignored launcher::"),

@@ -5,6 +5,7 @@
 //! The optional `project` and `setup.sh` make up the directory in which it starts.
 
 mod catalog;
+mod doctor;
 mod files;
 mod proxy;
 mod restarts;

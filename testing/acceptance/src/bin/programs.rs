@@ -34,6 +34,8 @@ const FILE_COLUMNS: [&str; 9] = [
     "snapshots",
 ];
 
+const DOCTOR_COLUMNS: [&str; 5] = ["program", "rounds", "seconds", "result", "options"];
+
 const GO_COLUMNS: [&str; 6] = [
     "program",
     "requests",
@@ -58,7 +60,7 @@ const GO_COLUMNS: [&str; 6] = [
 /// The fourth shows how many responses of Go servers are certified, with one app killed in the middle.
 #[derive(Parser)]
 struct Arguments {
-    /// Which of them; if none is named, all but those that are known not to work
+    /// Which of them; if none is named, all
     #[arg(value_parser = PossibleValuesParser::new(names()))]
     names: Vec<String>,
     /// text or json
@@ -67,6 +69,10 @@ struct Arguments {
     /// Run only the third-party servers, without byz, to check their client scripts
     #[arg(long)]
     bare: bool,
+    /// Run only the third-party servers, each with the options that `byz doctor` prints for a
+    /// recording of its client
+    #[arg(long, conflicts_with = "bare")]
+    doctor: bool,
     /// How many requests each Go server gets
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(10..))]
     go_requests: u16,
@@ -81,26 +87,32 @@ fn names() -> Vec<&'static str> {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let (names, bare) = (&arguments.names, arguments.bare);
+    let only_servers = bare || arguments.doctor;
     let text = arguments.output == "text";
     let chosen = |name: &str| names.is_empty() || names.iter().any(|one| one == name);
     let has_no_client = |name: &&String| SERVERS.iter().all(|server| server.name != *name);
-    if let Some(name) = names.iter().find(has_no_client).filter(|_| bare) {
-        eprintln!("{name} has no client script: run it without --bare");
+    if let Some(name) = names.iter().find(has_no_client).filter(|_| only_servers) {
+        eprintln!("{name} has no client script: run it without --bare and --doctor");
         return ExitCode::from(2);
     }
-    let programs = ALL.into_iter().filter(|(name, ..)| !bare && chosen(name));
+    let programs = ALL
+        .into_iter()
+        .filter(|(name, ..)| !only_servers && chosen(name));
     let programs = programs.map(|(name, runtime, packages)| row(name, runtime, packages));
     let servers = SERVERS.iter().filter(|server| chosen(server.name));
-    let servers = servers.filter(|server| bare || !names.is_empty() || is_expected_to_work(server));
-    let (with_files, servers): (Vec<Server>, _) = servers.partition(|it| it.has_files());
+    let (examined, servers): (Vec<Server>, _) = servers.partition(|_| arguments.doctor);
+    let (with_files, servers): (Vec<Server>, _) =
+        servers.into_iter().partition(|it| it.has_files());
     let [servers, with_files] =
         [servers, with_files].map(|all| all.into_iter().map(|server| server_row(server, bare)));
     let mut rows = table(&COLUMNS, programs, text);
     rows.extend(table(&SERVER_COLUMNS, servers, text));
     rows.extend(table(&FILE_COLUMNS, with_files, text));
+    let examined = examined.into_iter().map(doctor_row);
+    rows.extend(table(&DOCTOR_COLUMNS, examined, text));
     let go = go_servers::NAMES
         .into_iter()
-        .filter(|name| !bare && chosen(name));
+        .filter(|name| !only_servers && chosen(name));
     let go = go.map(|name| go_row(name, arguments.go_requests.into()));
     rows.extend(table(&GO_COLUMNS, go, text));
     let passed = rows.iter().all(|row| row["result"] == "ok");
@@ -108,14 +120,6 @@ fn main() -> ExitCode {
         println!("{:#}", Value::from(rows));
     }
     ExitCode::from(u8::from(!passed))
-}
-
-/// Names a server that is known to fail, so that a passed run does not seem to cover it.
-fn is_expected_to_work(server: &Server) -> bool {
-    if let Some(reason) = server.failure {
-        eprintln!("{} does not work, and is left out: {reason}", server.name);
-    }
-    server.failure.is_none()
 }
 
 /// Turns rows into JSON objects. With `text`, prints each row as soon as it is known.
@@ -148,11 +152,7 @@ fn server_row(server: Server, bare: bool) -> Vec<Value> {
             runtime.block_on(server.check(&mut outcome))
         }
     }));
-    let result = match checked {
-        Ok(Some(())) => "ok",
-        Ok(None) => "NOT CHECKED: it cannot be installed",
-        Err(_) => "FAILED: the reason is above",
-    };
+    let result = result_of(&checked);
     let passed = |stage: usize| outcome.rounds.saturating_sub(stage * ROUNDS).min(ROUNDS);
     if server.has_files() {
         let snapshots = match &outcome.differing {
@@ -175,6 +175,31 @@ fn server_row(server: Server, bare: bool) -> Vec<Value> {
         start.elapsed().as_secs(),
         result
     ]))
+}
+
+fn doctor_row(server: Server) -> Vec<Value> {
+    let (mut outcome, mut options, start) = (Outcome::default(), Vec::new(), Instant::now());
+    let runtime = Runtime::new().expect("a runtime can be created");
+    let checked = catch_unwind(AssertUnwindSafe(|| {
+        options = server.ask_doctor()?;
+        runtime.block_on(server.check_advice(&options, &mut outcome))
+    }));
+    let (seconds, result) = (start.elapsed().as_secs(), result_of(&checked));
+    cells(json!([
+        server.name,
+        outcome.rounds,
+        seconds,
+        result,
+        options.join(" ")
+    ]))
+}
+
+const fn result_of(checked: &std::thread::Result<Option<()>>) -> &'static str {
+    match checked {
+        Ok(Some(())) => "ok",
+        Ok(None) => "NOT CHECKED: it cannot be installed",
+        Err(_) => "FAILED: the reason is above",
+    }
 }
 
 fn go_row(name: &str, count: usize) -> Vec<Value> {

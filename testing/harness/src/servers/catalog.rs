@@ -3,16 +3,15 @@
 /// A third-party server.
 #[derive(Debug, Clone, Copy)]
 pub struct Server {
-    /// Its directory in `testing/acceptance/apps`.
     pub name: &'static str,
+    /// Its directory in `testing/acceptance/apps`.
+    pub(super) source: &'static str,
     /// The command after `byz run --`.
     pub(super) command: &'static str,
     /// Present for a server that runs with `Directory` state.
     pub(super) files: Option<Files>,
     /// More options of `byz run`.
     pub(super) options: &'static [&'static str],
-    /// Why it is known not to work. Such a server runs only if it is named, and then fails.
-    pub failure: Option<&'static str>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +84,7 @@ pub const SERVERS: &[Server] = &[
         "REGISTRY_HTTP_ADDR=127.0.0.1:{port} docker-registry serve config.yml",
     )
     .with_files("/v2/", &[], &[])
-    .failing("Debian 12 builds it with Go 1.19, which the launcher does not support"),
+    .with_options(BLOCK),
     Server::new(
         "wiremock",
         "java -jar wiremock-standalone.jar --port {port}",
@@ -97,29 +96,42 @@ pub const SERVERS: &[Server] = &[
         "node-red --userDir data --port {port} --no-telemetry",
     )
     .with_files("/flows", &[], &[])
-    .failing("it responds before its flows have started, and a replay does not wait for them"),
+    .with_options(&["--outbound-replays", "block", "--agreed-timing"]),
     Server::new("kinto", "kinto start --port {port}").with_options(BLOCK),
     Server::new(
         "meilisearch",
         "meilisearch --http-addr 127.0.0.1:{port} --no-analytics",
     )
     .with_files("/health", &[], &[])
-    .failing("it reports the duration of a search, and indexes documents after it has responded"),
+    .with_options(&[
+        "--outbound-replays",
+        "block",
+        "--agreed-timing",
+        "--state-exclude",
+        "lock.mdb",
+    ]),
     Server::new(
         "devpi",
         "devpi-server --serverdir store --port {port} --secretfile secret",
     )
     .with_files("/+api", &[], &[]),
+    Server {
+        source: "devpi",
+        ..Server::new(
+            "devpi-default",
+            "devpi-server --serverdir store --port {port}",
+        )
+    },
 ];
 
 impl Server {
     const fn new(name: &'static str, command: &'static str) -> Self {
         Self {
             name,
+            source: name,
             command,
             files: None,
             options: &[],
-            failure: None,
         }
     }
 
@@ -139,11 +151,6 @@ impl Server {
 
     const fn with_options(self, options: &'static [&'static str]) -> Self {
         Self { options, ..self }
-    }
-
-    const fn failing(self, reason: &'static str) -> Self {
-        let failure = Some(reason);
-        Self { failure, ..self }
     }
 
     /// Whether it runs with `Directory` state.

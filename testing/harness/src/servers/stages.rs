@@ -44,11 +44,16 @@ impl Server {
     /// # Panics
     /// When a client fails, the data are wrong, or the replicas do not agree.
     pub async fn check(self, outcome: &mut Outcome) -> Option<()> {
+        self.check_with(self.options, outcome).await
+    }
+
+    pub(super) async fn check_with(self, options: &[&str], outcome: &mut Outcome) -> Option<()> {
         let workspace = Workspace::create(self)?;
         let project_files = workspace.project_files();
+        let launch = self.launch(&workspace).with_options(options);
         match self.files {
-            Some(files) => files::check(self.launch(&workspace), files, &workspace, outcome).await,
-            None => check_memory(self.launch(&workspace), &workspace, outcome).await,
+            Some(files) => files::check(launch, files, &workspace, outcome).await,
+            None => check_memory(launch, &workspace, outcome).await,
         }
         let files = workspace.project_files();
         assert_eq!(files, project_files, "the project directory was modified");
@@ -81,9 +86,7 @@ impl Server {
         let command = workspace.server_command();
         let words: Vec<_> = command.iter().map(String::as_str).collect();
         let launch = Launch::command(&words).in_project(&workspace.project());
-        launch
-            .with_options(&["--name", self.name])
-            .with_options(self.options)
+        launch.with_options(&["--name", self.name])
     }
 }
 

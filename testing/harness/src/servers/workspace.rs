@@ -23,7 +23,7 @@ impl Workspace {
     pub(super) fn create(server: Server) -> Option<Self> {
         let workspace = Self {
             server,
-            installation: installed_app(server.name)?,
+            installation: installed_app(server.source)?,
             root: tempfile::tempdir().expect("a temporary directory can be created"),
         };
         for name in ["project", "home", "client"] {
@@ -103,7 +103,7 @@ impl Workspace {
     }
 
     fn source(&self) -> PathBuf {
-        apps().join(self.server.name)
+        apps().join(self.server.source)
     }
 }
 
