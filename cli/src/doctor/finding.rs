@@ -229,7 +229,8 @@ pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \
     tasks (such as FastAPI's BackgroundTasks) and timers race with the next request, and a replay \
-    after a restart does not wait for them; --agreed-timing waits for work, but not for timers";
+    after a restart does not wait for them; --agreed-timing waits for such work, unless it sleeps for \
+    more than 5 ms";
 
 fn statuses([ours, theirs]: [String; 2]) -> Differs {
     Differs {
@@ -311,7 +312,8 @@ fn advice(differs: &Differs) -> &'static str {
          with fixed spacing"
     } else {
         "make it depend only on the requests: not on process id, port, directory, address, the \
-         order of a hash table, or a file or database outside the working directory"
+         order of a hash table, or a file or database outside the working directory; for a \
+         measured duration or work after a response, add --agreed-timing"
     }
 }
 
