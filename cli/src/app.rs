@@ -21,7 +21,6 @@ mod process_group;
 pub(crate) mod process_table;
 pub(crate) mod shared_files;
 pub(crate) mod shared_port;
-pub(crate) mod timing;
 pub(crate) mod transcript;
 mod wrappers;
 mod write_log;

@@ -82,6 +82,8 @@ mod spool;
 mod status;
 mod target;
 #[cfg(target_os = "linux")]
+mod timing;
+#[cfg(target_os = "linux")]
 mod unpacking;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;

@@ -25,11 +25,11 @@ use clap::Args;
 
 use crate::app::interruption::interruptible;
 use crate::app::outbound::OutboundOptions;
-use crate::app::timing::TimingOption;
 use crate::error::CliError;
 use crate::output::OutputFormat;
 use crate::project::ProjectArguments;
 use crate::scratch::Scratch;
+use crate::timing::TimingOption;
 use apps::{Apps, Commands};
 use outcome::{Cause, Stop};
 use progress::Progress;

@@ -13,7 +13,7 @@ use super::finding::Kind;
 use super::settings::Settings;
 use super::{manifest, outbound, shell};
 use crate::app::options::StateOption;
-use crate::app::timing;
+use crate::timing;
 
 /// How to run the app. Each part is the text, or the reason why there is none.
 pub(super) struct Recommendation {

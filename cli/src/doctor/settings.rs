@@ -12,11 +12,11 @@ use super::comparison::Comparison;
 use super::recording::Recording;
 use crate::app::command::Template;
 use crate::app::options::StateOption;
-use crate::app::timing::TimingOption;
 use crate::error::CliError;
 use crate::exchange::{self, Exchange, GATEWAY};
 use crate::executable;
 use crate::request::parse_headers;
+use crate::timing::TimingOption;
 
 /// Long enough for a job that runs every ten seconds. Its first run may count as missed, because the
 /// requests before it move the agreed clock faster than real time.

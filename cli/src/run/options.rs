@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 
 use super::additions::AdditionOptions;
 use crate::app::options::{DeterminismOption, StateOption};
-use crate::app::timing::TimingOption;
+use crate::timing::TimingOption;
 
 /// The image of a service that has no manifest.
 pub(super) const LOCAL_IMAGE: &str = "local";

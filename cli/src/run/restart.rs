@@ -14,10 +14,10 @@ use super::additions::HistoryOption;
 use super::options::{LOCAL_IMAGE, ServiceOptions, name_of};
 use super::{RunArguments, creation};
 use crate::app::options::{DeterminismOption, StateOption};
-use crate::app::timing::{self, TimingOption};
 use crate::data::ServiceRecord;
 use crate::output;
 use crate::paths::SERVING_FILE;
+use crate::timing::{self, TimingOption};
 use crate::versions::Description;
 
 /// Options that are being completed.

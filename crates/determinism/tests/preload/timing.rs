@@ -57,7 +57,7 @@ fn the_watcher_waits_for_threads_and_processes(libc: Libc) {
         app.ask("child");
         let children = replica.request(&mut app, &format!("later {place}"));
         assert_eq!(children, "0", "the app sees its watcher");
-        idle_within(&replica, Duration::from_mins(2)).unwrap();
+        idle_within(&replica, Duration::from_mins(2)).expect("the app becomes idle");
         assert!(replica.path("done").exists(), "{place}");
     }
 }

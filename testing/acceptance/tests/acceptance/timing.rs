@@ -30,24 +30,24 @@ async fn write(service: &Service, numbers: Range<usize>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn late_work_survives_restart_points_replays_and_an_audit() {
     let launch = Launch::command(&APP).in_project(&project());
-    let launch = launch.with_options(&["--state", "directory", "--restart-every", "4"]);
+    let launch = launch.with_options(&["--state", "directory", "--restart-every", "10"]);
     let mut service = launch.clone().with_options(&[FLAG]).start().await;
-    write(&service, 0..6).await;
+    write(&service, 0..12).await;
     service.kill(1, Part::App);
-    write(&service, 6..10).await;
+    write(&service, 12..16).await;
     caught_up(&mut service, 1).await;
     service.stop().await;
 
     service.reconfigure(launch);
     service.start().await;
     assert!(service.console().contains("keeping --agreed-timing"));
-    write(&service, 10..13).await;
+    write(&service, 16..20).await;
     let read = service.client().call(&Call::get("/", "read"), 0).await;
     assert_eq!(read.json()["nanoseconds"], 0);
-    assert_eq!(read.json()["index"].as_array().unwrap().len(), 13);
+    assert_eq!(read.json()["index"].as_array().unwrap().len(), 20);
     for replica in service.replicas() {
         let certified = async || service.status(replica).await?.directory?.certified_ordinal;
-        until("certification", certified, |it| *it == Some(12)).await;
+        until("certification", certified, |it| *it == Some(20)).await;
         let status = service.status(replica).await.unwrap();
         assert!(status.divergences.is_empty(), "{status:#?}");
         assert_eq!(status.directory.unwrap().warnings, [""; 0]);

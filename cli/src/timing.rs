@@ -4,7 +4,7 @@ use byzantine_determinism::AGREED_TIMING;
 use byzantine_resource::{Determinism, EnvironmentVariable};
 use clap::Args;
 
-use super::launch::Variables;
+use crate::app::launch::Variables;
 use crate::error::CliError;
 
 pub(crate) const FLAG: &str = "--agreed-timing";
