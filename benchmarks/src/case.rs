@@ -81,7 +81,7 @@ impl Case {
             Self::Signatures(it) => signatures::run(it).await,
             Self::Soak(it) => soak::run(it).await,
             Self::Tentative(it) => tentative::run(it).await,
-            Self::Throughput(it) => throughput::run(it).await,
+            Self::Throughput(it) => throughput::run(it, baseline).await,
         }
     }
 }

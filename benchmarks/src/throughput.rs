@@ -2,12 +2,15 @@
 
 mod cases;
 mod floor;
+mod libraries;
 mod plot;
 mod processes;
+mod replay;
 mod report;
 mod rounds;
 mod systems;
 
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -28,7 +31,7 @@ const SMOKE_CLIENTS: usize = 8;
 const SMOKE_ROUND: Duration = Duration::from_millis(100);
 
 /// Measures the bare app, a fan-out proxy, etcd and Byzantine in interleaved rounds, and fails if a
-/// request fails or Byzantine misses a target. A run of all parts on a quiet machine rewrites
+/// request fails or Byzantine misses a target. A baseline takes turns with them. A run of all parts on a quiet machine rewrites
 /// docs/performance.md.
 #[derive(Parser)]
 #[command(after_help = after_help())]
@@ -60,7 +63,10 @@ impl Arguments {
     }
 }
 
-pub(crate) async fn run(mut arguments: Arguments) -> Result<Results, String> {
+pub(crate) async fn run(
+    mut arguments: Arguments,
+    baseline: Option<&Path>,
+) -> Result<Results, String> {
     if arguments.smoke && arguments.cases.is_empty() {
         arguments.cases = SMOKE_CASES.map(String::from).into();
     }
@@ -68,7 +74,7 @@ pub(crate) async fn run(mut arguments: Arguments) -> Result<Results, String> {
     for case in cases.iter_mut().filter(|_| arguments.smoke) {
         case.clients = case.clients.min(SMOKE_CLIENTS);
     }
-    let report = measure(&arguments, &cases).await?;
+    let report = measure(&arguments, &cases, baseline).await?;
     let mut results = report.results()?;
     if arguments.smoke {
         results.targets.clear();
@@ -76,7 +82,11 @@ pub(crate) async fn run(mut arguments: Arguments) -> Result<Results, String> {
     Ok(results)
 }
 
-async fn measure(arguments: &Arguments, cases: &[Case]) -> Result<Report, String> {
+async fn measure(
+    arguments: &Arguments,
+    cases: &[Case],
+    baseline: Option<&Path>,
+) -> Result<Report, String> {
     let (rounds, duration) = if arguments.smoke {
         (1, SMOKE_ROUND)
     } else {
@@ -100,7 +110,8 @@ async fn measure(arguments: &Arguments, cases: &[Case]) -> Result<Report, String
             case.name,
             cases.len()
         );
-        measured.push(rounds::measure(*case, go_programs.path(), rounds, duration).await?);
+        measured
+            .push(rounds::measure(*case, (go_programs.path(), baseline), rounds, duration).await?);
     }
     Ok(Report {
         conditions,

@@ -27,7 +27,7 @@ const CASES: [(&str, &str); 17] = [
     DEFAULT,
 ];
 
-const DEFAULT: (&str, &str) = ("throughput", "dist");
+const DEFAULT: (&str, &str) = ("throughput", "release");
 
 /// The programs that are measured.
 const MEASURED: [&str; 2] = ["byz", "wallet"];
@@ -99,15 +99,15 @@ mod tests {
     #[test]
     fn a_case_is_found_anywhere_and_the_default_is_throughput() {
         for (given, expected) in [
-            ("", "dist: throughput"),
+            ("", "release: throughput"),
             (
                 "clients-1 body --rounds 9",
-                "dist: throughput clients-1 body --rounds 9",
+                "release: throughput clients-1 body --rounds 9",
             ),
             ("--rounds 9 reads", "release: reads --rounds 9"),
-            ("--output audit", "dist: throughput --output audit"),
+            ("--output audit", "release: throughput --output audit"),
             ("compare reads", "release: compare reads"),
-            ("--help", "dist: --help"),
+            ("--help", "release: --help"),
         ] {
             let words = given.split_whitespace().map(String::from);
             let (profile, arguments) = with_case_first(words.collect());

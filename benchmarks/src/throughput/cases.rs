@@ -15,22 +15,37 @@ const BASE: Case = Case {
 
 pub(crate) const ONE_CLIENT: &str = "clients-1";
 pub(crate) const MANY_CLIENTS: &str = "clients-200";
+pub(crate) const MEDIUM_BODIES: &str = "body-16";
+pub(crate) const TEN_REPLICAS: &str = "replicas-10";
+pub(crate) const VERIFYING: &str = "verifying-64";
+pub(crate) const REPLAY: &str = "replay";
 
-pub(crate) const CASES: [Case; 14] = [
+pub(crate) const CASES: [Case; 16] = [
     clients(ONE_CLIENT, "1", 1),
     BASE,
     clients(MANY_CLIENTS, "200", 200),
     clients("clients-256", "256", 256),
     clients("clients-1000", "1,000", 1000),
-    body("body-16", "16", 16 << 10),
+    body(MEDIUM_BODIES, "16", 16 << 10),
     body("body-256", "256", 256 << 10),
     replicas("replicas-7", "7", 7),
-    replicas("replicas-10", "10", 10),
+    replicas(TEN_REPLICAS, "10", 10),
     wallet("wallet-1", "1", 1),
     wallet("wallet-64", "64", 64),
     open("open-250", "250", 250),
     open("open-1000", "1,000", 1000),
     open("open-2000", "2,000", 2000),
+    Case {
+        name: VERIFYING,
+        section: Section::Verifying,
+        ..BASE
+    },
+    Case {
+        name: REPLAY,
+        label: "Counter",
+        section: Section::Replay,
+        ..BASE
+    },
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +69,8 @@ pub(crate) enum Section {
     Replicas,
     Wallet,
     Open,
+    Verifying,
+    Replay,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +78,13 @@ pub(crate) enum Kind {
     Bare,
     FanOut,
     Etcd,
+    /// The programs of `--baseline`.
+    Release,
     Byzantine,
+    /// Byzantine through a verifying client.
+    Proxy,
+    JavaScript,
+    Python,
 }
 
 impl Kind {
@@ -70,27 +93,41 @@ impl Kind {
             Self::Bare => "Bare app",
             Self::FanOut => "Fan-out",
             Self::Etcd => "etcd",
+            Self::Release => "Last release",
             Self::Byzantine => "Byzantine",
+            Self::Proxy => "byz proxy",
+            Self::JavaScript => "JavaScript",
+            Self::Python => "Python",
         }
     }
 }
 
 impl Section {
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Clients,
         Self::Body,
         Self::Replicas,
         Self::Wallet,
         Self::Open,
+        Self::Verifying,
+        Self::Replay,
     ];
 
-    /// Only two systems have replicas to add, and etcd runs no app.
+    /// The bare app and etcd have no replicas to add, and etcd runs no app.
     pub(crate) const fn systems(self) -> &'static [Kind] {
+        use Kind::{Bare, Byzantine, Etcd, FanOut, JavaScript, Proxy, Python, Release};
         match self {
-            Self::Replicas => &[Kind::FanOut, Kind::Byzantine],
-            Self::Wallet => &[Kind::Bare, Kind::FanOut, Kind::Byzantine],
-            _ => &[Kind::Bare, Kind::FanOut, Kind::Etcd, Kind::Byzantine],
+            Self::Replicas => &[FanOut, Release, Byzantine],
+            Self::Wallet => &[Bare, FanOut, Release, Byzantine],
+            Self::Verifying => &[Byzantine, Proxy, JavaScript, Python],
+            Self::Replay => &[Release, Byzantine],
+            Self::Clients | Self::Body | Self::Open => &[Bare, FanOut, Etcd, Release, Byzantine],
         }
+    }
+
+    /// Whether it has several cases to draw.
+    pub(crate) const fn has_plot(self) -> bool {
+        !matches!(self, Self::Verifying | Self::Replay)
     }
 
     /// What a case is called in this section, if it belongs there.

@@ -1,7 +1,9 @@
 //! The results as Markdown and plots, and whether they meet the targets.
 
 use crate::measuring::{Results, Target, machine, number};
-use crate::throughput::cases::{Kind, MANY_CLIENTS, ONE_CLIENT, Section};
+use crate::throughput::cases::{
+    Kind, MANY_CLIENTS, MEDIUM_BODIES, ONE_CLIENT, REPLAY, Section, TEN_REPLICAS, VERIFYING,
+};
 use crate::throughput::floor::Costs;
 use crate::throughput::plot::Plot;
 use crate::throughput::rounds::{Figures, Measured};
@@ -11,6 +13,23 @@ const MIN_RATE_RATIO: f64 = 1.0;
 
 /// Byzantine's p50 with one client, as a multiple of the fan-out's.
 const MAX_LATENCY_RATIO: f64 = 8.0;
+
+/// Each case, its name in a target, and the least throughput as a multiple of the last release's.
+const GAINS: [(&str, &str, f64); 4] = [
+    (MANY_CLIENTS, "Throughput with 200 clients", 2.0),
+    (MEDIUM_BODIES, "Throughput with bodies of 16 KiB", 2.0),
+    (TEN_REPLICAS, "Throughput with ten replicas", 1.5),
+    (REPLAY, "Replay", 2.0),
+];
+
+/// The p50 with one client, as a share of the last release's.
+const MAX_LATENCY_SHARE: f64 = 0.6;
+
+/// The throughput through `byz proxy`, as a share of that without verification.
+const MIN_VERIFIED_SHARE: f64 = 0.7;
+
+/// Of a sidecar with many clients.
+const MAX_MEBIBYTES: f64 = 100.0;
 
 const PLOTS: &str = "plots";
 
@@ -29,6 +48,8 @@ const fn titles(section: Section) -> [&'static str; 3] {
         Section::Replicas => ["Number of replicas", "Replicas", "replicas.svg"],
         Section::Wallet => ["The wallet", "Clients", "wallet.svg"],
         Section::Open => ["Open loop", "Offered requests/s", "open-loop.svg"],
+        Section::Verifying => ["Verifying clients", "Clients", ""],
+        Section::Replay => ["Replay", "App", ""],
     }
 }
 
@@ -47,10 +68,7 @@ impl Report {
 
     /// Those whose cases were measured.
     fn targets(&self) -> Vec<Target> {
-        let ratio = |case, figure: fn(Figures) -> f64| {
-            let ours = figure(self.figures(case, Kind::Byzantine)?);
-            Some(ours / figure(self.figures(case, Kind::FanOut)?))
-        };
+        let ratio = |case, figure| self.ratio(case, [Kind::Byzantine, Kind::FanOut], figure);
         let rate = ratio(MANY_CLIENTS, |it| it.rate).map(|ratio| Target {
             name: "Throughput with 200 clients, relative to the fan-out".into(),
             measured: format!("{:.0}%", (100.0 * ratio).floor()),
@@ -65,7 +83,47 @@ impl Report {
             met: ratio <= MAX_LATENCY_RATIO,
             slowness: Some(ratio),
         });
-        rate.into_iter().chain(latency).collect()
+        let others = self.gains().into_iter().chain(self.costs_for_users());
+        rate.into_iter().chain(latency).chain(others).collect()
+    }
+
+    /// The figure of one system in a case, relative to that of another.
+    fn ratio(
+        &self,
+        case: &str,
+        [one, other]: [Kind; 2],
+        figure: fn(Figures) -> f64,
+    ) -> Option<f64> {
+        Some(figure(self.figures(case, one)?) / figure(self.figures(case, other)?))
+    }
+
+    fn gains(&self) -> Vec<Target> {
+        let both = [Kind::Byzantine, Kind::Release];
+        let rates = GAINS.into_iter().filter_map(|(case, name, bound)| {
+            let name = format!("{name}, relative to the last release");
+            Some(Target::at_least(
+                &name,
+                self.ratio(case, both, |it| it.rate)?,
+                bound,
+            ))
+        });
+        let name = "p50 with one client, relative to the last release";
+        let latency = self.ratio(ONE_CLIENT, both, |it| it.p50);
+        let latency = latency.map(|it| Target::at_most(name, it, MAX_LATENCY_SHARE));
+        rates.chain(latency).collect()
+    }
+
+    fn costs_for_users(&self) -> Vec<Target> {
+        let name = "Throughput through `byz proxy`, relative to that without verification";
+        let verified = self.ratio(VERIFYING, [Kind::Proxy, Kind::Byzantine], |it| it.rate);
+        let verified = verified.map(|it| Target::at_least(name, it, MIN_VERIFIED_SHARE));
+        let loaded = self.measured.iter().find(|it| it.case.name == MANY_CLIENTS);
+        let memory = loaded.map(|it| {
+            let kibibytes = u32::try_from(it.peak_memory >> 10).unwrap_or(u32::MAX);
+            let name = "Peak memory of a sidecar with 200 clients, in MiB";
+            Target::at_most(name, f64::from(kibibytes) / 1024.0, MAX_MEBIBYTES).required()
+        });
+        verified.into_iter().chain(memory).collect()
     }
 
     /// The sections with a measured case of their own.
@@ -83,6 +141,12 @@ impl Report {
 
     fn markdown(&self) -> String {
         let mut parts = vec![self.conditions.clone()];
+        if let Some(ratio) = self.ratio(MANY_CLIENTS, [Kind::Byzantine, Kind::Etcd], |it| it.rate) {
+            parts.push(format!(
+                "With 200 clients, the throughput is {:.0}% of etcd's.",
+                100.0 * ratio
+            ));
+        }
         for section in self.sections() {
             let [heading, dimension, file] = titles(section);
             parts.push(format!("### {heading}"));
@@ -91,7 +155,7 @@ impl Report {
                 plotted(section).0,
                 dimension.to_lowercase()
             );
-            parts.push(image);
+            parts.extend(section.has_plot().then_some(image));
             parts.push(self.table(section));
         }
         let p50 = |kind| Some(self.figures(ONE_CLIENT, kind)?.p50);
@@ -115,7 +179,16 @@ impl Report {
                 let Some(it) = measured.of(kind) else {
                     continue;
                 };
-                let figures = [it.rate, it.p50, it.p99].map(number).join(" | ");
+                let figures = [it.rate, it.p50, it.p99];
+                let figures = figures
+                    .map(|it| {
+                        if it.is_nan() {
+                            String::new()
+                        } else {
+                            number(it)
+                        }
+                    })
+                    .join(" | ");
                 let label = std::mem::take(&mut label);
                 lines.push(format!(
                     "| {label} | {} | {figures} | {} |",
@@ -140,6 +213,7 @@ impl Report {
             series: section
                 .systems()
                 .iter()
+                .filter(|&&kind| self.rows(section).any(|(_, it)| it.of(kind).is_some()))
                 .map(|&kind| (kind, values(kind).collect()))
                 .collect(),
         }
@@ -147,7 +221,7 @@ impl Report {
 
     pub(crate) fn results(&self) -> Result<Results, String> {
         let mut results = Results::new(self.markdown(), self.targets());
-        for section in self.sections() {
+        for section in self.sections().filter(|it| it.has_plot()) {
             let (file, svg) = (titles(section)[2], self.plot(section).svg());
             let svg = svg.map_err(|error| format!("cannot draw {file}: {error}"))?;
             results.plots.push((format!("{PLOTS}/{file}"), svg));
@@ -187,6 +261,7 @@ mod tests {
         let measured = CASES.map(|case| Measured {
             case,
             systems: systems.clone(),
+            peak_memory: 1 << 20,
         });
         Report {
             conditions: String::new(),
@@ -201,12 +276,23 @@ mod tests {
             report(rate, p50)
                 .targets()
                 .iter()
+                .filter(|it| it.name.ends_with("the fan-out"))
                 .map(|it| it.met)
                 .collect::<Vec<_>>()
         };
         assert_eq!(met(1000.0, 8.0), [true, true]);
         assert_eq!(met(999.0, 8.0), [false, true]);
         assert_eq!(met(1000.0, 8.1), [true, false]);
+    }
+
+    #[test]
+    fn a_baseline_adds_targets_in_both_directions() {
+        let mut report = report(1900.0, 0.5);
+        for measured in &mut report.measured {
+            measured.systems[0].0 = Kind::Release;
+        }
+        let met: Vec<_> = report.gains().iter().map(|it| it.met).collect();
+        assert_eq!(met, [false, false, true, false, true]);
     }
 
     #[test]

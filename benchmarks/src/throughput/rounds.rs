@@ -3,10 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_harness::large_bodies::sidecar_peaks;
+
 use crate::measuring::clients::{Clients, Pace};
 use crate::measuring::median;
 use crate::measuring::tally::Tally;
-use crate::throughput::cases::{Case, Kind};
+use crate::throughput::cases::{Case, Kind, Section};
+use crate::throughput::libraries::Library;
+use crate::throughput::replay;
 use crate::throughput::systems::Systems;
 
 /// The warm-up, and the pause in which the previous system finishes its writes, as parts of a round.
@@ -27,6 +31,8 @@ pub(crate) struct Figures {
 pub(crate) struct Measured {
     pub(crate) case: Case,
     pub(crate) systems: Vec<(Kind, Figures)>,
+    /// The most resident memory of a sidecar, in bytes.
+    pub(crate) peak_memory: u64,
 }
 
 impl Measured {
@@ -37,48 +43,61 @@ impl Measured {
 
 struct Contender {
     kind: Kind,
-    clients: Clients,
+    load: Load,
     failed_in_warm_up: usize,
     rounds: Vec<Figures>,
 }
 
+/// What a system does in its turn.
+enum Load {
+    Clients(Clients),
+    Library(Library),
+    Replay,
+}
+
 pub(crate) async fn measure(
     case: Case,
-    go_programs: &Path,
+    (go_programs, baseline): (&Path, Option<&Path>),
     rounds: u8,
     duration: Duration,
 ) -> Result<Measured, String> {
-    let (mut systems, mut contenders) = (Systems::new(case, go_programs).await, Vec::new());
-    for &kind in case.section.systems() {
-        let (addresses, workload) = systems.start(kind).await;
-        workload.prepare(addresses[0]).await?;
-        let mut clients = Clients::new(&addresses, case.clients, &workload).await;
-        let warm_up = clients.run(closed(duration / WARM_UP)).await;
-        contenders.push(Contender {
-            kind,
-            clients,
-            failed_in_warm_up: figures("warm-up", kind, &warm_up).failed,
-            rounds: Vec::new(),
-        });
+    let mut systems = Systems::new(case, go_programs, baseline).await;
+    let mut contenders = Vec::new();
+    for kind in systems.kinds() {
+        contenders.push(Contender::warm_up(case, kind, &mut systems, duration).await?);
     }
     let pace = case.rate.map_or(closed(duration), |per_second| Pace::Open {
         per_second,
         requests: u32::try_from((duration * per_second).as_secs()).unwrap_or(u32::MAX),
     });
     for round in 1..=rounds {
+        let name = format!("round {round}");
         for it in &mut contenders {
             tokio::time::sleep(duration / PAUSE).await;
-            let tally = it.clients.run(pace).await;
-            it.rounds
-                .push(figures(&format!("round {round}"), it.kind, &tally));
+            it.rounds.push(match &mut it.load {
+                Load::Clients(clients) => figures(&name, it.kind, &clients.run(pace).await),
+                Load::Library(library) => figures(&name, it.kind, &library.run(duration)?),
+                Load::Replay => {
+                    let replica = round % case.replicas;
+                    replayed(
+                        &name,
+                        it.kind,
+                        replay::rate(systems.service(it.kind), replica).await?,
+                    )
+                }
+            });
         }
         contenders.rotate_left(1);
     }
-    let systems = contenders
-        .iter()
-        .map(|it| (it.kind, it.medians()))
-        .collect();
-    Ok(Measured { case, systems })
+    let peaks = sidecar_peaks(systems.service(Kind::Byzantine));
+    Ok(Measured {
+        case,
+        systems: contenders
+            .iter()
+            .map(|it| (it.kind, it.medians()))
+            .collect(),
+        peak_memory: peaks.into_iter().max().unwrap_or(0),
+    })
 }
 
 const fn closed(duration: Duration) -> Pace {
@@ -90,7 +109,7 @@ const fn closed(duration: Duration) -> Pace {
 fn figures(round: &str, kind: Kind, tally: &Tally) -> Figures {
     let (rate, p50, p99) = (tally.rate(), tally.percentile(50), tally.percentile(99));
     let (name, failed) = (kind.name(), tally.failed());
-    eprintln!("  {round:<8} {name:<9} {rate:>7.0}/s  p50 {p50:>8.2} ms  p99 {p99:>8.2} ms");
+    eprintln!("  {round:<8} {name:<12} {rate:>7.0}/s  p50 {p50:>8.2} ms  p99 {p99:>8.2} ms");
     for (error, count) in &tally.errors {
         eprintln!("    {count} failed: {error}");
     }
@@ -102,7 +121,50 @@ fn figures(round: &str, kind: Kind, tally: &Tally) -> Figures {
     }
 }
 
+/// A replay has no latencies.
+fn replayed(round: &str, kind: Kind, rate: f64) -> Figures {
+    eprintln!("  {round:<8} {:<12} {rate:>7.0}/s", kind.name());
+    Figures {
+        rate,
+        p50: f64::NAN,
+        p99: f64::NAN,
+        failed: 0,
+    }
+}
+
 impl Contender {
+    /// For a replay, the warm-up writes a history of the same length on each system.
+    async fn warm_up(
+        case: Case,
+        kind: Kind,
+        systems: &mut Systems<'_>,
+        round: Duration,
+    ) -> Result<Self, String> {
+        let (addresses, workload) = systems.start(kind).await;
+        workload.prepare(addresses[0]).await?;
+        let mut clients = Clients::new(&addresses, case.clients, &workload).await;
+        let mut pace = closed(round / WARM_UP);
+        if case.section == Section::Replay {
+            let calls = (round * replay::CALLS_PER_SECOND).as_secs();
+            let (duration, requests) = (Duration::MAX, calls.try_into().unwrap_or(u32::MAX));
+            pace = Pace::Closed { duration, requests };
+        }
+        let failed_in_warm_up = figures("warm-up", kind, &clients.run(pace).await).failed;
+        let load = match kind {
+            _ if case.section == Section::Replay => Load::Replay,
+            Kind::JavaScript | Kind::Python => {
+                Load::Library(Library::new(kind, case, systems.service(kind))?)
+            }
+            _ => Load::Clients(clients),
+        };
+        Ok(Self {
+            kind,
+            load,
+            failed_in_warm_up,
+            rounds: Vec::new(),
+        })
+    }
+
     fn medians(&self) -> Figures {
         let rounds = || self.rounds.iter();
         Figures {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use byzantine_harness::Service;
 use byzantine_harness::programs::program;
+use byzantine_harness::servers::Proxy;
 
 use crate::measuring::workload::Workload;
 use crate::measuring::{launch_counter, launch_wallet};
@@ -16,26 +17,51 @@ pub(crate) struct Systems<'a> {
     case: Case,
     go_programs: &'a Path,
     processes: Processes,
+    proxy: Option<Proxy>,
     service: Service,
+    release: Option<Service>,
 }
 
 impl<'a> Systems<'a> {
-    /// Starts Byzantine, which also waits until no test uses the machine.
-    pub(crate) async fn new(case: Case, go_programs: &'a Path) -> Self {
+    /// Starts Byzantine, which also waits until no test uses the machine, and the `baseline`'s.
+    pub(crate) async fn new(case: Case, go_programs: &'a Path, baseline: Option<&Path>) -> Self {
         let launch = match case.section {
             Section::Wallet => launch_wallet(),
             _ => launch_counter(go_programs),
         };
-        let faults = ((case.replicas - 1) / 3).to_string();
-        let mut service = launch.with_options(&["--faults", &faults]).prepare().await;
-        service.expect_replicas(case.replicas);
-        service.start().await;
+        let launch = launch.with_options(&["--faults", &((case.replicas - 1) / 3).to_string()]);
+        let start = async |launch: byzantine_harness::Launch| {
+            let mut service = launch.prepare().await;
+            service.expect_replicas(case.replicas);
+            service.start().await;
+            service
+        };
+        let service = start(launch.clone()).await;
+        let release = match baseline.filter(|_| case.section.systems().contains(&Kind::Release)) {
+            Some(programs) => Some(start(launch.run_by(&programs.join("byz"))).await),
+            None => None,
+        };
         Self {
             case,
             go_programs,
             processes: Processes::new(),
+            proxy: None,
             service,
+            release,
         }
+    }
+
+    /// Those of the case, without the release if there is no baseline.
+    pub(crate) fn kinds(&self) -> Vec<Kind> {
+        let all = self.case.section.systems().iter().copied();
+        all.filter(|it| *it != Kind::Release || self.release.is_some())
+            .collect()
+    }
+
+    /// The service behind a system.
+    pub(crate) fn service(&self, kind: Kind) -> &Service {
+        let release = self.release.as_ref().filter(|_| kind == Kind::Release);
+        release.unwrap_or(&self.service)
     }
 
     /// Returns the addresses of a system, with its leader first, and what to send there.
@@ -58,11 +84,20 @@ impl<'a> Systems<'a> {
                 (vec![self.processes.serve(&proxy, &apps).await], workload)
             }
             Kind::Etcd => (self.processes.etcd().await, Workload::put(self.case.bytes)),
-            Kind::Byzantine => {
-                let gateways = self
-                    .service
-                    .replicas()
-                    .map(|it| self.service.gateway_address(it));
+            Kind::Proxy => {
+                let url = self.proxy.insert(Proxy::start(&self.service).await).url();
+                let address = url
+                    .trim_start_matches("http://")
+                    .trim_end_matches('/')
+                    .parse();
+                (
+                    vec![address.expect("the proxy names its address")],
+                    workload,
+                )
+            }
+            Kind::Release | Kind::Byzantine | Kind::JavaScript | Kind::Python => {
+                let service = self.service(kind);
+                let gateways = service.replicas().map(|it| service.gateway_address(it));
                 (gateways.collect(), workload.proved())
             }
         }
