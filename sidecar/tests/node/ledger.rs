@@ -362,6 +362,25 @@ fn a_proof_is_the_same_wherever_its_nodes_lie() {
 }
 
 #[test]
+fn a_consistency_proof_is_the_same_wherever_its_nodes_lie() {
+    let home = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(home.path());
+    let ledger = chain.open(&home.path().join("ledger")).unwrap();
+    append(&ledger, &mut chain, 9);
+    ledger.make_durable().unwrap();
+    append(&ledger, &mut chain, 9);
+    let (size, _) = ledger.head();
+    let pairs = (1..=size).flat_map(|second| (1..=second).map(move |first| (first, second)));
+    let proofs = || {
+        let proof = |(first, second)| ledger.consistency(first, second).unwrap().unwrap();
+        pairs.clone().map(proof).collect::<Vec<_>>()
+    };
+    let with_tail = proofs();
+    ledger.make_durable().unwrap();
+    assert_eq!(with_tail, proofs());
+}
+
+#[test]
 fn gaps_and_false_roots_are_refused_whole() {
     let directory = tempfile::tempdir().unwrap();
     let mut chain = Chain::new(directory.path());

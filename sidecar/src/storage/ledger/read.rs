@@ -1,5 +1,7 @@
 //! Questions of clients: answers, their proofs, and tiles of the certified tree.
 
+use std::collections::BTreeMap;
+
 use byzantine_consensus::{Answer, Found, Remembered, RequestId, Sequence};
 use byzantine_proof::tree::{consistency_path, inclusion_path};
 use byzantine_proof::{Digest, Tile, TlogProof};
@@ -82,16 +84,32 @@ impl Ledger {
         }))
     }
 
-    /// The path of a leaf. That of a new one lies in the tail altogether.
     fn inclusion(&self, position: u64, size: u64) -> Result<Vec<Digest>> {
+        let path = self.walk(|node| inclusion_path(position, size, node))?;
+        path.ok_or_else(|| self.missing_node())
+    }
+
+    /// What `walk` makes of the whole tree, without writing the tail. The paths of new leaves lie in
+    /// the tail altogether.
+    fn walk<T>(
+        &self,
+        walk: impl Fn(&mut dyn FnMut(u8, u64) -> Option<Digest>) -> Option<T>,
+    ) -> Result<Option<T>> {
         let tail = lock(&self.tail);
-        let recent = |level, index| tail.nodes.get(&(level, index)).copied();
-        if let Some(path) = inclusion_path(position, size, recent) {
-            return Ok(path);
+        if let Some(found) = walk(&mut |level, index| tail.nodes.get(&(level, index)).copied()) {
+            return Ok(Some(found));
         }
-        self.hashes(&self.database.begin_read()?, |stored| {
-            let node = |level, index| recent(level, index).or_else(|| stored(level, index));
-            inclusion_path(position, size, node)
+        // Which nodes a path needs depends only on the sizes. The driver must not wait for the file.
+        let mut needed = BTreeMap::<(u8, u64), Digest>::new();
+        walk(&mut |level, index| {
+            needed.extend(tail.nodes.get_key_value(&(level, index)));
+            Some(Digest::from_bytes([0; 32]))
+        });
+        let read = self.database.begin_read()?;
+        drop(tail);
+        let recent = |level, index| needed.get(&(level, index)).copied();
+        gather(&read, |stored| {
+            walk(&mut |level, index| recent(level, index).or_else(|| stored(level, index)))
         })
     }
 
@@ -106,7 +124,7 @@ impl Ledger {
         if first == 0 || first > second || second > certified {
             return Ok(None);
         }
-        let path = gather(&self.read()?, |node| consistency_path(first, second, node))?;
+        let path = self.walk(|node| consistency_path(first, second, node))?;
         path.map(Some).ok_or_else(|| self.missing_hash(first))
     }
 
