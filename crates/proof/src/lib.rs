@@ -8,6 +8,7 @@
 mod base64_text;
 mod batch_leaf;
 mod chain;
+mod checked_lines;
 mod checkpoint;
 mod client_signature;
 mod configuration;

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use crate::checked_lines::CheckedLines;
 use crate::cosignature::CosignerKey;
 use crate::digest::Digest;
 use crate::encoding::{decode_text, reject_nul};
@@ -29,6 +30,7 @@ pub struct Policy {
     quorum: usize,
     /// The recovery records that its comments accept.
     recoveries: Vec<Digest>,
+    checked: CheckedLines,
 }
 
 impl Policy {
@@ -44,6 +46,7 @@ impl Policy {
             cosigners,
             quorum,
             recoveries: Vec::new(),
+            checked: CheckedLines::default(),
         }
     }
 
@@ -87,6 +90,7 @@ impl Policy {
             cosigners,
             quorum,
             recoveries: text.split('\n').filter_map(accepted_recovery).collect(),
+            checked: CheckedLines::default(),
         })
     }
 
@@ -116,6 +120,10 @@ impl Policy {
     /// The digests in its comments `# accept-recovery <digest>`.
     pub fn accepted_recoveries(&self) -> &[Digest] {
         &self.recoveries
+    }
+
+    pub(crate) const fn checked(&self) -> &CheckedLines {
+        &self.checked
     }
 
     pub(crate) fn take_recoveries(&mut self) -> Vec<Digest> {

@@ -266,7 +266,11 @@ pub(crate) fn check_signatures(
     }
     let mut lines = note.signatures.iter();
     let log = lines.next();
-    if !log.is_some_and(|line| LogKey::derive(policy.origin()).verifies(line, checkpoint)) {
+    let is_of_log = |line: &NoteSignature| {
+        let verifies = || LogKey::derive(policy.origin()).verifies(line, checkpoint);
+        policy.claimed(line).is_none() && policy.checked().check(checkpoint, line, verifies)
+    };
+    if !log.is_some_and(is_of_log) {
         let name = log.map(|line| line.name.clone()).unwrap_or_default();
         return Err(VerifyError::Signature { name });
     }
@@ -279,7 +283,10 @@ pub(crate) fn check_signatures(
         let bytes = line.bytes.as_slice().try_into().ok();
         let cosignature = bytes.and_then(Cosignature::from_bytes);
         let valid = |cosigned: Cosignature| cosigned.verify(key.public_key(), checkpoint).is_ok();
-        if !cosignature.is_some_and(valid) {
+        if !policy
+            .checked()
+            .check(checkpoint, line, || cosignature.is_some_and(valid))
+        {
             return Err(VerifyError::Signature {
                 name: line.name.clone(),
             });
