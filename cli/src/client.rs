@@ -5,6 +5,7 @@
 
 mod agreed_time;
 mod attempt;
+mod comparisons;
 mod continuity;
 mod failure;
 mod following;
@@ -34,6 +35,7 @@ use crate::instant::now_ms;
 use crate::spool::{Body, Quota};
 use crate::{identity, output};
 use agreed_time::AgreedTime;
+use comparisons::Comparisons;
 pub(crate) use failure::CallFailure;
 use failure::Failure;
 pub(crate) use key::Key;
@@ -153,6 +155,7 @@ pub(crate) struct Client {
     gateways: Vec<Gateway>,
     calls: AtomicUsize,
     largest: Largest,
+    comparisons: Comparisons,
     quota: Quota,
     shows_progress: bool,
     signer: Option<Signer>,
@@ -199,6 +202,7 @@ impl Client {
             signer: secret.map(|secret| Signer { secret, origin }),
             agreed_time: AgreedTime::default(),
             largest: Largest::open(options.checkpoint.clone().or(beside))?,
+            comparisons: Comparisons::default(),
             epochs,
             options: options.clone(),
             http,

@@ -52,6 +52,9 @@ impl Client {
             let same = seen.root == new.root;
             return same.then_some(()).ok_or_else(|| self.fork(seen, note));
         }
+        let Some(comparison) = self.comparisons.begin(seen, new).await else {
+            return Ok(());
+        };
         let (small, large) = (seen.size.min(new.size), seen.size.max(new.size));
         let target = format!("/.well-known/byzantine/consistency/{small}/{large}");
         let mut gateways: Vec<&Gateway> = self.gateways.iter().collect();
@@ -61,7 +64,10 @@ impl Client {
             let (mut denials, mut gone, mut unknown) = (0, 0, false);
             for gateway in &gateways {
                 match self.fetch(gateway, &target).await {
-                    Ok(Some(path)) if self.connects(&path, seen, new) => return Ok(()),
+                    Ok(Some(path)) if self.connects(&path, seen, new) => {
+                        comparison.connected();
+                        return Ok(());
+                    }
                     Ok(path) => (denials, unknown) = (denials + 1, unknown || path.is_none()),
                     Err(failure) if failure.gone => gone += 1,
                     Err(_) => gateway.note_failure(),
