@@ -15,6 +15,7 @@ mod peer_releases;
 mod pinning;
 mod proofs;
 mod releases;
+mod writer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -7,17 +7,17 @@ use std::time::Duration;
 use byzantine_proof::ReplicaId;
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter, ReadHalf, WriteHalf};
+use tokio::io::{AsyncReadExt as _, ReadHalf};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::client::TlsStream;
 
 use super::PeerEvent;
-use super::framing::write_frame;
 use super::identity::Identity;
 use super::lane::Lane;
 use super::releases::Release;
+use super::writer::Writer;
 use crate::runtime::backoff::Backoff;
 use crate::runtime::interposer::Isolation;
 use crate::runtime::resolver;
@@ -126,16 +126,20 @@ impl Dialler {
     async fn serve(&self, link: Link) {
         let (peer, mut isolation) = (self.peer, self.isolation.clone());
         let release = self.identity.release_of(link.get_ref().1.alpn_protocol());
-        self.lane.open(release.unwrap_or(Release::Unnamed));
+        let (read, write) = tokio::io::split(link);
+        let open = OpenLane::new(
+            &self.lane,
+            release.unwrap_or(Release::Unnamed),
+            Writer::new(write),
+        );
         tracing::info!(%peer, "link to a peer is up");
         self.tell(PeerEvent::Connected).await;
-        let (read, write) = tokio::io::split(link);
         let ended = tokio::select! {
-            ended = write_all(write, &self.lane) => ended,
+            ended = self.lane.write_until_closed() => ended,
             ended = until_closed(read) => ended,
             () = isolation.begun() => Ok(()),
         };
-        self.lane.close();
+        drop(open);
         let cause = ended.map_or_else(|error| error.to_string(), |()| "cut".to_owned());
         tracing::info!(%peer, cause, "link to a peer is down");
     }
@@ -146,20 +150,20 @@ impl Dialler {
     }
 }
 
-/// Writes the frames of each flush together.
-async fn write_all(stream: WriteHalf<Link>, lane: &Lane) -> io::Result<()> {
-    let mut stream = BufWriter::with_capacity(64 * 1024, stream);
-    while lane.flushed().await {
-        while let Some(queued) = lane.pop() {
-            if let Some(due) = queued.due {
-                stream.flush().await?;
-                sleep_until(due).await;
-            }
-            write_frame(&mut stream, &queued.frame).await?;
-        }
-        stream.flush().await?;
+/// Closes a lane also if its task is dropped. The lane holds half of the link, which would stay open.
+struct OpenLane<'a>(&'a Lane);
+
+impl<'a> OpenLane<'a> {
+    fn new(lane: &'a Lane, release: Release, writer: Writer) -> Self {
+        lane.open(release, writer);
+        Self(lane)
     }
-    Ok(())
+}
+
+impl Drop for OpenLane<'_> {
+    fn drop(&mut self) {
+        self.0.close();
+    }
 }
 
 /// The peer sends nothing here; so anything that comes, or the end, ends the link.

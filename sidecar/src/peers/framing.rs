@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// What one peer's frames may take of memory while they wait for the driver.
@@ -19,17 +19,6 @@ impl FrameBudget {
         let bytes = Arc::new(Semaphore::new(longest));
         Self { bytes, longest }
     }
-}
-
-/// Writes one frame; the caller flushes.
-pub(super) async fn write_frame(
-    stream: &mut (impl AsyncWrite + Unpin),
-    frame: &Bytes,
-) -> io::Result<()> {
-    let too_long = |_| io::Error::from(io::ErrorKind::InvalidInput);
-    let length = u32::try_from(frame.len()).map_err(too_long)?;
-    stream.write_all(&length.to_be_bytes()).await?;
-    stream.write_all(frame).await
 }
 
 /// Reads one frame, after waiting for memory; `None` at the end of the stream.
@@ -70,12 +59,7 @@ mod tests {
 
     #[tokio::test]
     async fn frames_return() {
-        let mut written = Vec::new();
-        write_frame(&mut written, &Bytes::from_static(b"abc"))
-            .await
-            .unwrap();
-        assert_eq!(written, b"\0\0\0\x03abc");
-        assert_eq!(read(&written).await.unwrap().unwrap(), &b"abc"[..]);
+        assert_eq!(read(b"\0\0\0\x03abc").await.unwrap().unwrap(), &b"abc"[..]);
         assert!(read(b"").await.unwrap().is_none());
     }
 

@@ -1,15 +1,19 @@
 //! What waits to be written to one peer.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::io;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::Notify;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use super::releases::Release;
+use super::writer::{JOINED_BYTES, Writer};
 use crate::config::limits::{LINK_BYTES, OFFERED_BYTES};
 use crate::runtime::tasks::lock;
 
@@ -20,6 +24,8 @@ const QUEUE_FRAMES: usize = 4096;
 #[derive(Default)]
 pub(super) struct Lane {
     open: Mutex<Option<Open>>,
+    /// Locked before `open`. A write that has failed leaves its error here, for the link's task.
+    writer: Mutex<Option<io::Result<Writer>>>,
     last_release: Mutex<Option<Release>>,
     flushed: Notify,
     cuts: AtomicU64,
@@ -35,15 +41,17 @@ struct Open {
 }
 
 /// A frame that waits.
-pub(super) struct Queued {
-    pub(super) frame: Bytes,
+struct Queued {
+    frame: Bytes,
     /// When it may be written; now, unless a faulty replica delays on purpose.
-    pub(super) due: Option<Instant>,
+    due: Option<Instant>,
 }
 
 impl Lane {
     /// Opens the lane for a new connection; what waited for an old one is gone.
-    pub(super) fn open(&self, release: Release) {
+    pub(super) fn open(&self, release: Release, writer: Writer) {
+        let mut place = lock(&self.writer);
+        *place = Some(Ok(writer));
         *lock(&self.last_release) = Some(release);
         *lock(&self.open) = Some(Open {
             release,
@@ -62,6 +70,8 @@ impl Lane {
     }
 
     pub(super) fn close(&self) {
+        let mut writer = lock(&self.writer);
+        *writer = None;
         *lock(&self.open) = None;
     }
 
@@ -97,40 +107,95 @@ impl Lane {
             .is_some_and(|open| open.bytes < OFFERED_BYTES)
     }
 
-    /// Wakes the writer, if anything waits.
+    /// Writes what waits, if that is little and the link takes it at once. Otherwise wakes the task
+    /// in [`Lane::write_until_closed`].
     pub(super) fn flush(&self) {
-        if lock(&self.open)
+        let waiting = lock(&self.open)
             .as_ref()
-            .is_some_and(|open| !open.frames.is_empty())
-        {
+            .filter(|it| !it.frames.is_empty())
+            .map(|it| it.bytes);
+        let Some(bytes) = waiting else { return };
+        if bytes > JOINED_BYTES || !self.write_now() {
             self.flushed.notify_one();
         }
     }
 
-    /// Waits until there is something to write; `false` once the lane is closed.
-    pub(super) async fn flushed(&self) -> bool {
-        self.flushed.notified().await;
-        self.is_open()
+    /// Returns whether nothing is left. If something is, the task may have lost its waker.
+    fn write_now(&self) -> bool {
+        let Ok(mut place) = self.writer.try_lock() else {
+            return false;
+        };
+        let Some(Ok(writer)) = place
+            .as_mut()
+            .filter(|it| it.as_ref().is_ok_and(Writer::is_empty))
+        else {
+            return false;
+        };
+        match writer.poll_write(&mut Context::from_waker(Waker::noop()), || self.pop()) {
+            Poll::Ready(Ok(())) => self.next_due().is_none(),
+            Poll::Ready(Err(error)) => {
+                *place = Some(Err(error));
+                false
+            }
+            Poll::Pending => false,
+        }
     }
 
-    /// The next frame.
-    pub(super) fn pop(&self) -> Option<Queued> {
+    /// Writes what [`Lane::flush`] has left, until the lane is cut or the link breaks.
+    pub(super) async fn write_until_closed(&self) -> io::Result<()> {
+        loop {
+            let written = poll_fn(|context| {
+                let mut place = lock(&self.writer);
+                match place.as_mut() {
+                    Some(Ok(writer)) => writer.poll_write(context, || self.pop()),
+                    _ => Poll::Ready(place.take().transpose().map(drop)),
+                }
+            });
+            let rested = async {
+                written.await?;
+                match self.next_due() {
+                    Some(due) => sleep_until(due).await,
+                    None => std::future::pending().await,
+                }
+                io::Result::Ok(())
+            };
+            tokio::select! {
+                biased;
+                result = rested => result?,
+                () = self.flushed.notified() => {}
+            }
+            if !self.is_open() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// When the next frame may be written, if it is delayed.
+    fn next_due(&self) -> Option<Instant> {
+        lock(&self.open).as_ref()?.frames.front()?.due
+    }
+
+    /// The next frame, if it is due.
+    fn pop(&self) -> Option<Bytes> {
         let mut lane = lock(&self.open);
         let open = lane.as_mut()?;
-        let queued = open.frames.pop_front()?;
-        open.bytes -= queued.frame.len();
+        let is_due = |it: &mut Queued| it.due.is_none_or(|due| due <= Instant::now());
+        let Queued { frame, .. } = open.frames.pop_front_if(is_due)?;
+        open.bytes -= frame.len();
         open.longest = open.longest.min(open.bytes);
-        Some(queued)
+        Some(frame)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt as _, duplex, sink};
+
     use super::*;
 
     fn lane_with(lengths: &[usize]) -> Lane {
         let lane = Lane::default();
-        lane.open(Release::Voiding);
+        lane.open(Release::Voiding, Writer::new(sink()));
         for length in lengths {
             lane.push(vec![0; *length].into(), Duration::ZERO);
         }
@@ -142,7 +207,7 @@ mod tests {
         let lane = lane_with(&vec![1; QUEUE_FRAMES]);
         assert!(lane.is_open());
         lane.push(Bytes::from_static(b"x"), Duration::ZERO);
-        assert!(!lane.flushed().await);
+        lane.write_until_closed().await.unwrap();
         assert_eq!(lane.cuts(), 1);
     }
 
@@ -152,13 +217,49 @@ mod tests {
         assert_eq!(lane_with(&[100, 2 * LINK_BYTES, 100]).cuts(), 0);
     }
 
+    #[tokio::test]
+    async fn a_short_frame_is_written_without_the_task_which_still_gets_an_error() {
+        let (lane, (near, mut far)) = (Lane::default(), duplex(100));
+        lane.open(Release::Voiding, Writer::new(near));
+        lane.push(Bytes::from_static(b"x"), Duration::ZERO);
+        lane.flush();
+        assert_eq!(far.read_u32().await.unwrap(), 1);
+        drop(far);
+        lane.push(Bytes::from_static(b"y"), Duration::ZERO);
+        lane.flush();
+        assert!(lane.write_until_closed().await.is_err());
+    }
+
+    /// The link takes so little at a time that the flusher and the task keep taking turns.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn frames_arrive_whole_and_in_order_whoever_writes_them() {
+        let (lane, (near, mut far)) = (std::sync::Arc::new(Lane::default()), duplex(300));
+        lane.open(Release::Voiding, Writer::new(near));
+        let task = std::sync::Arc::clone(&lane);
+        tokio::spawn(async move { task.write_until_closed().await });
+        let lengths = [1, 0, 290, 7, 700, JOINED_BYTES + 1, 3];
+        let frame = |number: u8| vec![number; lengths[usize::from(number) % lengths.len()]];
+        for first in (0..250).step_by(5) {
+            for number in first..first + 5 {
+                let delay = Duration::from_millis(u64::from(number % 11 == 0));
+                lane.push(frame(number).into(), delay);
+                lane.flush();
+            }
+            for number in first..first + 5 {
+                let mut read = vec![0; far.read_u32().await.unwrap() as usize];
+                far.read_exact(&mut read).await.unwrap();
+                assert_eq!(read, frame(number));
+            }
+        }
+    }
+
     #[test]
     fn nothing_is_kept_for_a_link_that_is_down() {
         let lane = Lane::default();
         lane.push(Bytes::from_static(b"lost"), Duration::ZERO);
-        lane.open(Release::Voiding);
+        lane.open(Release::Voiding, Writer::new(sink()));
         lane.push(Bytes::from_static(b"sent"), Duration::ZERO);
-        assert_eq!(lane.pop().unwrap().frame, &b"sent"[..]);
+        assert_eq!(lane.pop().unwrap(), &b"sent"[..]);
         assert!(lane.pop().is_none() && lane.cuts() == 0);
     }
 }

@@ -39,6 +39,7 @@ impl Releases {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::writer::Writer;
 
     #[test]
     fn a_peer_without_a_link_has_the_release_of_its_last_one() {
@@ -46,7 +47,7 @@ mod tests {
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
         assert!(!releases.all_have_voiding());
         for (release, has) in [(Release::Reconfiguring, false), (Release::Voiding, true)] {
-            lane.open(release);
+            lane.open(release, Writer::new(tokio::io::sink()));
             assert_eq!(releases.outdated().next().is_none(), has);
             lane.close();
             assert_eq!(releases.all_have_voiding(), has);
@@ -59,7 +60,7 @@ mod tests {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
         for (release, lacking) in [(Release::Voiding, 1), (Release::Scheduling, 0)] {
-            lane.open(release);
+            lane.open(release, Writer::new(tokio::io::sink()));
             lane.close();
             assert_eq!(releases.without_schedules().count(), lacking);
             assert!(releases.all_have_voiding());
