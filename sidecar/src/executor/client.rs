@@ -22,7 +22,7 @@ use super::listening::ListeningSockets;
 use super::protocol::Protocol;
 use super::response_body::{CallProgress, receive};
 use super::stream::AppStream;
-use super::unread_body;
+use super::unread_body::{self, SKIPPED_BYTES};
 use crate::config::Behavior;
 use crate::message::legacy::migrated::MigratedCall;
 use crate::message::response::{AppBody, AppResponse, Received, Responder};
@@ -38,10 +38,6 @@ const MAX_IDLE: usize = 16;
 /// A connection idle for longer is not used again: the app may be about to close it, and a request
 /// that meets a closing connection may or may not have been executed.
 const MAX_IDLE_TIME: Duration = Duration::from_millis(500);
-
-/// The longest body that an app skips where it skips any: servers close the connection rather than
-/// read much for nothing, and a request that meets that may or may not have been executed.
-const SKIPPED_BYTES: u64 = 4096;
 
 /// How long the app's listener may take to accept.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -82,8 +78,8 @@ pub(super) struct AppClient {
     /// Absent where the kernel cannot be asked about the app's port.
     sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
-    /// The start of the app that was found to skip what it did not read of a body.
-    skipping: Mutex<Option<Instance>>,
+    /// The start of the app that was found to skip what it did not read of a body, and how much.
+    skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
 }
 
@@ -155,15 +151,15 @@ impl AppClient {
     pub(super) async fn try_leftovers(&self, instance: &Instance, health_path: &str) {
         if !self.skips_leftovers(instance) {
             let skipped = unread_body::are_skipped(&self.address, &self.host(), health_path).await;
-            *lock(&self.skipping) = skipped.then(|| instance.clone());
+            *lock(&self.skipping) = skipped.then(|| (instance.clone(), SKIPPED_BYTES));
         }
     }
 
     /// The same without any request.
     pub(super) async fn identify_library(&self, instance: &Instance) {
         if !self.skips_leftovers(instance) {
-            let skipped = unread_body::is_known_library(&self.address).await;
-            *lock(&self.skipping) = skipped.then(|| instance.clone());
+            let skipped = unread_body::skipped_by_library(&self.address).await;
+            *lock(&self.skipping) = skipped.map(|bytes| (instance.clone(), bytes));
         }
     }
 
@@ -172,12 +168,22 @@ impl AppClient {
         match body.size_hint().exact() {
             Some(0) => false,
             Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
+            // An app can see the field that asks for it, so earlier versions keep sending that.
+            Some(length) if self.behavior() >= Behavior::V3 => {
+                length > self.skipped_bytes(instance)
+            }
             _ => true,
         }
     }
 
     fn skips_leftovers(&self, instance: &Instance) -> bool {
-        lock(&self.skipping).as_ref() == Some(instance)
+        self.skipped_bytes(instance) > 0
+    }
+
+    fn skipped_bytes(&self, instance: &Instance) -> u64 {
+        let skipping = lock(&self.skipping);
+        let ours = skipping.as_ref().filter(|(tried, _)| tried == instance);
+        ours.map_or(0, |(_, bytes)| *bytes)
     }
 
     /// Sends a request to this instance of the app and reads the whole response.

@@ -25,15 +25,27 @@ const MAX_BYTES: u64 = 128 * 1024;
 /// `http.server` ignores without a log line.
 const INVALID_BYTE: u8 = 0xa0;
 
-/// The complete responses to it from Go's `net/http` and from Node.js. Both discard an unread body.
-const KNOWN_REJECTIONS: [&str; 2] = [
-    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
-     Connection: close\r\n\r\n400 Bad Request",
-    "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n",
+/// The longest body that an app skips where it skips any: servers close the connection rather than
+/// read much for nothing, and a request that meets that may or may not have been executed.
+pub(super) const SKIPPED_BYTES: u64 = 4096;
+
+/// The complete responses to [`INVALID_BYTE`], and the longest body that each library discards.
+const KNOWN_REJECTIONS: [(&str, u64); 2] = [
+    // Go's `net/http` discards twice as much, however much the handler has read.
+    (
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
+         Connection: close\r\n\r\n400 Bad Request",
+        128 * 1024,
+    ),
+    // After a handler has read a part, Node.js reads no more than its buffer holds.
+    (
+        "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n",
+        SKIPPED_BYTES,
+    ),
 ];
 
-/// Whether the app's HTTP library is one that discards unread bodies.
-pub(super) async fn is_known_library(address: &str) -> bool {
+/// The longest unread body that the app's HTTP library discards, if that is known.
+pub(super) async fn skipped_by_library(address: &str) -> Option<u64> {
     let rejection = async {
         let mut stream = connect(address).await?;
         stream.write_u8(INVALID_BYTE).await?;
@@ -43,7 +55,9 @@ pub(super) async fn is_known_library(address: &str) -> bool {
         io::Result::Ok(response)
     };
     let rejection = tokio::time::timeout(LATE_TIMEOUT, rejection).await;
-    matches!(rejection, Ok(Ok(response)) if KNOWN_REJECTIONS.contains(&response.as_str()))
+    let response = rejection.ok()?.ok()?;
+    let known = KNOWN_REJECTIONS.iter().find(|(it, _)| *it == response);
+    known.map(|(_, bytes)| *bytes)
 }
 
 /// Whether it certainly does not, and goes on with the same connection.

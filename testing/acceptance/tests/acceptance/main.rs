@@ -23,6 +23,7 @@ mod history;
 mod ingress;
 mod interruptions;
 mod kept_app;
+mod kept_connections;
 mod keys;
 mod large_bodies;
 mod nondeterminism;
