@@ -46,7 +46,7 @@ mod unread_body;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome, Sequence};
@@ -99,6 +99,9 @@ pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub use supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub(crate) use switching::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
+
+/// For how long small responses may follow one measurement of the free space.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What an executor is made of.
 pub struct ExecutorParts {
@@ -407,6 +410,7 @@ impl Executor {
             self.note_divergence().await;
         }
         self.disk.until_call_fits().await;
+        let (mut measured, mut was_large) = (Instant::now(), false);
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
         if let Some(tentative) = &mut self.tentative {
@@ -415,8 +419,9 @@ impl Executor {
         // In one go: between two calls, the app's work has emptied the processor's caches.
         let mut admitted = self.admit_all(&execution.items);
         while let Some(item) = execution.items.get(outcomes.len()) {
-            if !outcomes.is_empty() {
+            if std::mem::take(&mut was_large) || measured.elapsed() >= DISK_CHECK_INTERVAL {
                 self.disk.until_call_fits().await;
+                measured = Instant::now();
             }
             // A durable app forgets its last response with the next call.
             let certified = self.history.last_certified();
@@ -436,6 +441,8 @@ impl Executor {
             for outcome in next {
                 let is_read = is_safe(&execution.items[outcomes.len()].request.method);
                 let outcome = Self::set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
+                // A large content is not in its answer.
+                was_large |= outcome.as_ref().is_none_or(|it| it.content.is_empty());
                 when_it_fits(|| log.note(&outcome)).await?;
                 if !is_read {
                     log.require_sync();
