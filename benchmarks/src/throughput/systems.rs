@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use byzantine_harness::Service;
 use byzantine_harness::programs::program;
 use byzantine_harness::servers::Proxy;
+use byzantine_harness::{Launch, Service};
 
+use crate::measuring::launch_counter;
 use crate::measuring::workload::Workload;
-use crate::measuring::{launch_counter, launch_wallet};
 use crate::throughput::cases::{Case, Kind, Section};
 use crate::throughput::processes::Processes;
 
@@ -26,11 +26,12 @@ impl<'a> Systems<'a> {
     /// Starts Byzantine, which also waits until no test uses the machine, and the `baseline`'s.
     pub(crate) async fn new(case: Case, go_programs: &'a Path, baseline: Option<&Path>) -> Self {
         let launch = match case.section {
-            Section::Wallet => launch_wallet(),
+            // The last release must be able to read its manifest.
+            Section::Wallet => Launch::wallet_as_released().with_options(&["--no-project"]),
             _ => launch_counter(go_programs),
         };
         let launch = launch.with_options(&["--faults", &((case.replicas - 1) / 3).to_string()]);
-        let start = async |launch: byzantine_harness::Launch| {
+        let start = async |launch: Launch| {
             let mut service = launch.prepare().await;
             service.expect_replicas(case.replicas);
             service.start().await;
