@@ -103,5 +103,6 @@ void work_on(const char *where) {
         _exit(finish_later(NULL) != NULL);
     if (!is(where, "alone")) return;
     CHECK(!pthread_create(&thread, NULL, tick, NULL));
-    printf("\n"), fflush(stdout), pthread_exit(NULL);
+    // `pthread_exit` would load libgcc_s, which the old C library lacks.
+    printf("\n"), fflush(stdout), syscall(SYS_exit, 0);
 }
