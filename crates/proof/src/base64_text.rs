@@ -23,6 +23,30 @@ pub(crate) fn base64_array<const N: usize>(text: &str) -> Result<[u8; N], ProofE
     bytes.ok_or(ProofError::Base64 { bytes: N })
 }
 
+/// The base64 of 32 bytes, without an allocation.
+pub(crate) struct Base64Of32([u8; 44]);
+
+impl Base64Of32 {
+    pub(crate) fn new(bytes: &[u8; 32]) -> Self {
+        let mut text = [0; 44];
+        // 32 bytes always take 44 characters.
+        let _ = STANDARD.encode_slice(bytes, &mut text);
+        Self(text)
+    }
+
+    /// The bytes of which `text` is the one form.
+    pub(crate) fn decode(text: &str) -> Option<[u8; 32]> {
+        let mut bytes = [0; 33];
+        STANDARD.decode_slice(text, &mut bytes).ok()?;
+        let [bytes @ .., _] = bytes;
+        (Self::new(&bytes).0 == text.as_bytes()).then_some(bytes)
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        std::str::from_utf8(&self.0).unwrap_or_default()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

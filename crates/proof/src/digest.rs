@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use crate::base64_text::{base64_array, base64_encode};
+use crate::base64_text::{Base64Of32, base64_encode};
 use crate::error::ProofError;
 use crate::sha256::Sha256;
 
@@ -82,7 +82,12 @@ impl Digest {
     /// # Errors
     /// [`ProofError::Base64`] unless it is the canonical form of 32 bytes.
     pub fn from_base64(text: &str) -> Result<Self, ProofError> {
-        base64_array(text).map(Self)
+        let bytes = Base64Of32::decode(text).map(Self);
+        bytes.ok_or(ProofError::Base64 { bytes: 32 })
+    }
+
+    pub(crate) fn base64(&self) -> Base64Of32 {
+        Base64Of32::new(&self.0)
     }
 
     /// Reads 64 lower-case hexadecimal digits; anything else is `None`.
@@ -109,7 +114,9 @@ impl Ord for Digest {
 
 impl fmt::Display for Digest {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&hex::encode(self.0))
+        let mut text = [0; 64];
+        hex::encode_to_slice(self.0, &mut text).map_err(|_| fmt::Error)?;
+        formatter.write_str(std::str::from_utf8(&text).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -14,6 +14,8 @@ use crate::text::{Lines, is_lower_token};
 /// The longest block in bytes.
 const MAX_BLOCK_BYTES: usize = 96 * 1024;
 
+const USUAL_BLOCK_BYTES: usize = 384;
+
 const FORMAT: &str = "field block";
 
 /// One certified header field line.
@@ -74,10 +76,10 @@ impl FieldBlock {
     }
 
     fn of(request_fields: RequestFields, fields: Vec<Field>) -> Self {
-        let text = format!(
-            "byzantine-fields/v1\n{request_fields}{}",
-            write_fields(&fields)
-        );
+        let mut text = String::with_capacity(USUAL_BLOCK_BYTES);
+        // Writing to a String cannot fail.
+        let _ = write!(text, "byzantine-fields/v1\n{request_fields}");
+        append_fields(&mut text, &fields);
         Self {
             request_fields,
             fields,
@@ -88,6 +90,11 @@ impl FieldBlock {
     /// `byzantine-fields/v1`, two lines about the request, then a line per field.
     pub fn to_text(&self) -> String {
         self.text.clone()
+    }
+
+    /// The same without a copy.
+    pub fn as_str(&self) -> &str {
+        &self.text
     }
 
     /// SHA-256 of the text: the leaf's `fields`.
@@ -129,14 +136,17 @@ pub(crate) fn read_fields(lines: &mut Lines<'_>) -> Result<Vec<Field>, ProofErro
 
 pub(crate) fn write_fields(fields: &[Field]) -> String {
     let mut text = String::new();
-    for Field { name, value } in fields {
-        // Writing to a String cannot fail.
-        let _ = match printable(value) {
-            Some(value) => writeln!(text, "{name}: {value}"),
-            None => writeln!(text, "{name};bs: {}", base64_encode(value)),
-        };
-    }
+    append_fields(&mut text, fields);
     text
+}
+
+fn append_fields(text: &mut String, fields: &[Field]) {
+    for Field { name, value } in fields {
+        match printable(value) {
+            Some(value) => text.extend([name, ": ", value, "\n"]),
+            None => text.extend([name, ";bs: ", &base64_encode(value), "\n"]),
+        }
+    }
 }
 
 pub(crate) fn check_length(length: usize, limit: usize) -> Result<(), ProofError> {

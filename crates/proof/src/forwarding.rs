@@ -3,6 +3,7 @@
 //! Left out is what belongs to one connection, differs between gateways or between retries, or is
 //! set by the sidecar. Gateways and verifiers call the same function, so they cannot disagree.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fields::trim;
@@ -58,13 +59,21 @@ pub fn is_hop_by_hop(name: &str) -> bool {
 /// Whether a field of this lower-case name reaches the app; `dropped` is the service's own list.
 /// `_` counts as `-`: CGI-like interfaces cannot tell them apart.
 pub fn is_forwarded(name: &str, dropped: &FieldNames) -> bool {
-    let plain = &*name.replace('_', "-");
+    let plain = &*with_hyphens(name);
     let prefixed = NOT_FORWARDED_PREFIXES
         .iter()
         .any(|it| plain.starts_with(it));
     let never = prefixed || is_hop_by_hop(plain) || NOT_FORWARDED.contains(&plain);
-    let unwanted = dropped.iter().any(|it| it.replace('_', "-") == plain);
+    let unwanted = dropped.iter().any(|it| with_hyphens(it) == plain);
     ALWAYS_FORWARDED.contains(&name) || !(never || unwanted)
+}
+
+fn with_hyphens(name: &str) -> Cow<'_, str> {
+    if name.contains('_') {
+        Cow::Owned(name.replace('_', "-"))
+    } else {
+        Cow::Borrowed(name)
+    }
 }
 
 /// The fields that reach the app: one line for each lower-case name.

@@ -1,7 +1,5 @@
 //! How a proof travels: as an RFC 9651 Display String in `Byzantine-Proof`, or behind a `Link`.
 
-use std::fmt::Write as _;
-
 use sfv::{BareItem, Item, Parser};
 
 use crate::digest::Digest;
@@ -28,13 +26,16 @@ const MAX_HEADER_BYTES: usize = 192 * 1024;
 pub fn encode_header(proof: &str) -> String {
     let mut value = String::with_capacity(proof.len() + 128);
     value.push_str("%\"");
-    for byte in proof.bytes() {
-        match byte {
-            b' '..=b'~' if byte != b'%' && byte != b'"' => value.push(char::from(byte)),
-            // Writing to a String cannot fail.
-            _ => drop(write!(value, "%{byte:02x}")),
-        }
+    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'%' | b'"');
+    let mut start = 0;
+    for (at, byte) in proof.bytes().enumerate().filter(|(_, it)| !is_plain(it)) {
+        // Within a character, the range is empty.
+        value.push_str(proof.get(start..at).unwrap_or_default());
+        let digit = |half: u8| char::from(b"0123456789abcdef"[usize::from(half)]);
+        value.extend(['%', digit(byte >> 4), digit(byte & 15)]);
+        start = at + 1;
     }
+    value.push_str(&proof[start..]);
     value.push('"');
     value
 }

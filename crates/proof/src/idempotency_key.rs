@@ -55,6 +55,9 @@ impl IdempotencyKey {
 /// The header value: quoted, with `"` and `\` escaped.
 impl fmt::Display for IdempotencyKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.0.bytes().any(|byte| matches!(byte, b'\\' | b'"')) {
+            return write!(formatter, "\"{}\"", self.0);
+        }
         let escaped = self.0.replace('\\', "\\\\").replace('"', "\\\"");
         write!(formatter, "\"{escaped}\"")
     }

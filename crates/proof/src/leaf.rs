@@ -3,6 +3,8 @@
 //! The text is ASCII with every line present and at most 1 kB long. It names neither a view nor
 //! a gateway, so that all correct replicas write the same bytes.
 
+use std::fmt::Write as _;
+
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::idempotency_key::IdempotencyKey;
@@ -13,6 +15,8 @@ use crate::tree;
 
 /// The longest leaf in bytes.
 pub const MAX_LEAF_BYTES: usize = 1024;
+
+const USUAL_LEAF_BYTES: usize = 512;
 
 const FORMAT: &str = "response leaf";
 
@@ -65,7 +69,8 @@ pub fn key_hash(client: &Client, key: &IdempotencyKey) -> Digest {
 
 /// The same for a client that is given as text.
 pub(crate) fn key_hash_of(client: &str, key: &IdempotencyKey) -> Digest {
-    Digest::of(format!("byzantine-key/v1\n{client}\n{}\n", key.as_str()).as_bytes())
+    let parts = ["byzantine-key/v1\n", client, "\n", key.as_str(), "\n"];
+    Digest::of_parts(&parts.map(str::as_bytes))
 }
 
 /// One answered request.
@@ -150,7 +155,11 @@ impl ResponseLeaf {
 
     /// The text that is hashed into the tree.
     pub fn to_text(&self) -> String {
-        format!(
+        let mut text = String::with_capacity(USUAL_LEAF_BYTES);
+        let state = self.state.as_ref().map(Digest::base64);
+        // Writing to a String cannot fail.
+        let _ = write!(
+            text,
             "byzantine-response/v1\nservice {}\nseq {} {}\ntime {}\nkind {}\nkey {}\nid {}\n\
              until {}\nrequest {}\nstatus {}\nfields {}\ncontent {} {}\nstate {}\n",
             self.service,
@@ -158,16 +167,17 @@ impl ResponseLeaf {
             self.index,
             self.time_ms,
             self.kind.as_str(),
-            self.key.to_base64(),
-            self.id.to_base64(),
+            self.key.base64().as_str(),
+            self.id.base64().as_str(),
             self.until_ms,
-            self.request.to_base64(),
+            self.request.base64().as_str(),
             self.status,
-            self.fields.to_base64(),
+            self.fields.base64().as_str(),
             self.content_length,
-            self.content.to_base64(),
-            self.state.map_or_else(|| "-".to_owned(), Digest::to_base64),
-        )
+            self.content.base64().as_str(),
+            state.as_ref().map_or("-", |it| it.as_str()),
+        );
+        text
     }
 
     /// The hash of the text in the tree.

@@ -3,6 +3,7 @@
 //! C2SP wants a log signature beside the cosignatures. The one log key is derived publicly from
 //! the origin: it authenticates nothing, and must never be given to public witnesses.
 
+use std::cell::RefCell;
 use std::fmt;
 
 use crate::checkpoint::Checkpoint;
@@ -177,7 +178,7 @@ impl SignedCheckpoint {
         if found < needed {
             return Err(ProofError::TooFewCosignatures { found, needed });
         }
-        let log = LogKey::derive(&checkpoint.origin).note_signature(&checkpoint);
+        let log = log_signature(&checkpoint);
         let (signers, kept): (Vec<_>, Vec<_>) = lines.into_iter().take(needed).unzip();
         let signatures = std::iter::once(log).chain(kept).collect();
         Ok(Self {
@@ -218,6 +219,16 @@ fn lines(
         Some((id, key.note_signature(valid)))
     };
     membership.ids().filter_map(line).collect()
+}
+
+/// Deriving the key costs as much as signing, and a replica signs for one origin all its life.
+fn log_signature(checkpoint: &Checkpoint) -> NoteSignature {
+    thread_local!(static LAST: RefCell<Option<LogKey>> = const { RefCell::new(None) });
+    LAST.with_borrow_mut(|last| {
+        last.take_if(|key| key.origin != checkpoint.origin);
+        let key = last.get_or_insert_with(|| LogKey::derive(&checkpoint.origin));
+        key.note_signature(checkpoint)
+    })
 }
 
 #[cfg(test)]

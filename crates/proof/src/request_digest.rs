@@ -13,6 +13,8 @@ use crate::idempotency_key::IdempotencyKey;
 use crate::request_fields::{FieldNames, RequestFields};
 use crate::text::is_token;
 
+const USUAL_BASE_BYTES: usize = 512;
+
 /// The components that every base has, in this order.
 pub(crate) const COMPONENTS: [&str; 5] = [
     "@method",
@@ -78,17 +80,24 @@ impl RequestParts<'_> {
         fields: impl Iterator<Item = (&'a str, Vec<u8>)>,
     ) -> Result<String, ProofError> {
         let mut text = self.fixed_lines()?;
-        let mut components = COMPONENTS.map(|name| format!("\"{name}\"")).to_vec();
+        let mut further = String::new();
         for (name, value) in fields {
-            let (identifier, value) = component(name, &value);
-            // Writing to a String cannot fail.
-            let _ = writeln!(text, "{identifier}: {value}");
-            components.push(identifier);
+            // RFC 9421 §2.1.3: a signature base is ASCII, so another value is a byte sequence.
+            let start = further.len() + 1;
+            further.extend([" \"", name, "\""]);
+            if let Some(value) = std::str::from_utf8(&value).ok().filter(|it| it.is_ascii()) {
+                text.extend([&further[start..], ": ", value, "\n"]);
+            } else {
+                further.push_str(";bs");
+                text.extend([&further[start..], ": :", &base64_encode(&value), ":\n"]);
+            }
         }
-        let list = components.join(" ");
-        Ok(format!(
-            "{text}\"@signature-params\": ({list});tag=\"byzantine-request\""
-        ))
+        text.push_str("\"@signature-params\": (");
+        for (position, name) in COMPONENTS.into_iter().enumerate() {
+            text.extend([if position == 0 { "\"" } else { " \"" }, name, "\""]);
+        }
+        text.extend([&further, ");tag=\"byzantine-request\""]);
+        Ok(text)
     }
 
     fn fixed_lines(&self) -> Result<String, ProofError> {
@@ -101,24 +110,17 @@ impl RequestParts<'_> {
         check_path(path)?;
         let query = self.query.unwrap_or_default();
         check_target(query)?;
-        let content = self.content.to_base64();
-        Ok(format!(
+        let mut text = String::with_capacity(USUAL_BASE_BYTES);
+        // Writing to a String cannot fail.
+        let _ = write!(
+            text,
             "\"@method\": {}\n\"@path\": {path}\n\"@query\": ?{query}\n\
-             \"idempotency-key\": {}\n\"content-digest\": sha-256=:{content}:\n",
-            self.method, self.key,
-        ))
-    }
-}
-
-/// A field's component identifier and value. A signature base is ASCII, so a value with other
-/// bytes is written as a byte sequence (RFC 9421 §2.1.3).
-fn component(name: &str, value: &[u8]) -> (String, String) {
-    match std::str::from_utf8(value) {
-        Ok(text) if text.is_ascii() => (format!("\"{name}\""), text.to_owned()),
-        _ => (
-            format!("\"{name}\";bs"),
-            format!(":{}:", base64_encode(value)),
-        ),
+             \"idempotency-key\": {}\n\"content-digest\": sha-256=:{}:\n",
+            self.method,
+            self.key,
+            self.content.base64().as_str(),
+        );
+        Ok(text)
     }
 }
 
@@ -140,8 +142,8 @@ fn check_path(path: &str) -> Result<(), ProofError> {
 }
 
 fn is_dot_segment(segment: &str) -> bool {
-    let plain = segment.replace("%2e", ".").replace("%2E", ".");
-    plain == "." || plain == ".."
+    let dots = [".", "..", "%2e", "%2e.", ".%2e", "%2e%2e"];
+    dots.iter().any(|it| it.eq_ignore_ascii_case(segment))
 }
 
 /// Visible ASCII without a fragment.

@@ -2,11 +2,13 @@
 //!
 //! It stands apart because a browser does not know all that it sends, yet can check the first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::digest::Digest;
 use crate::error::ProofError;
+use crate::sha256::Sha256;
 use crate::text::{Lines, digest, is_lower_token};
 
 /// What a field block says about the request.
@@ -27,13 +29,18 @@ impl RequestFields {
         fields: &BTreeMap<String, Vec<u8>>,
         dropped: FieldNames,
     ) -> Result<Self, ProofError> {
-        let mut text = format!("byzantine-request-fields/v1\n{}\n", first.to_base64()).into_bytes();
+        let mut hasher = Sha256::new();
+        hasher.update("byzantine-request-fields/v1\n");
+        hasher.update(first.base64().as_str());
+        hasher.update("\n");
         for (name, value) in fields {
-            text.extend([name.as_bytes(), b": ", value, b"\n"].concat());
+            for part in [name.as_bytes(), b": ", value, b"\n"] {
+                hasher.update(part);
+            }
         }
         let names = FieldNames::new(fields.keys().map(String::as_str))?;
         Ok(Self {
-            digest: Digest::of(&text),
+            digest: Digest::from_bytes(hasher.finalize()),
             names,
             dropped,
         })
@@ -73,15 +80,18 @@ impl Default for RequestFields {
 
 impl fmt::Display for RequestFields {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digest = self.digest.to_base64();
-        writeln!(formatter, "request-fields {digest}{}", self.names)?;
+        let (digest, names) = (self.digest.base64(), &self.names);
+        writeln!(formatter, "request-fields {}{names}", digest.as_str())?;
         writeln!(formatter, "request-dropped{}", self.dropped)
     }
 }
 
 /// Distinct field names in lower case, ascending.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FieldNames(BTreeSet<String>);
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct FieldNames(
+    /// Each name behind a space, as in a field block.
+    String,
+);
 
 impl FieldNames {
     /// Checks names; letter case does not matter.
@@ -89,33 +99,60 @@ impl FieldNames {
     /// # Errors
     /// [`ProofError::FieldName`] for what is no field name.
     pub fn new<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Self, ProofError> {
-        let names: BTreeSet<String> = names.into_iter().map(str::to_ascii_lowercase).collect();
-        match names.iter().find(|name| !is_lower_token(name)) {
-            Some(name) => Err(ProofError::FieldName { name: name.clone() }),
-            None => Ok(Self(names)),
+        let mut names: Vec<_> = names.into_iter().map(lower_case).collect();
+        names.sort_unstable();
+        names.dedup();
+        let mut text = String::with_capacity(names.iter().map(|name| 1 + name.len()).sum());
+        for name in names {
+            if !is_lower_token(&name) {
+                let name = name.into_owned();
+                return Err(ProofError::FieldName { name });
+            }
+            text.extend([" ", &name]);
         }
+        Ok(Self(text))
     }
 
     /// The names, ascending.
     pub fn iter(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
+        self.0.split_ascii_whitespace()
     }
 
     /// The first name that `other` lacks.
     pub(crate) fn missing_from(&self, other: &Self) -> Option<String> {
-        self.0.difference(&other.0).next().cloned()
+        let mut others = other.iter().peekable();
+        let mut is_missing = |name: &str| {
+            while others.next_if(|other| *other < name).is_some() {}
+            others.peek() != Some(&name)
+        };
+        self.iter().find(|name| is_missing(name)).map(str::to_owned)
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let names = Self::new(text.split(' ').skip(1)).ok()?;
-        (names.to_string() == text).then_some(names)
+        (names.0 == text).then_some(names)
     }
 }
 
 /// Each name behind a space.
 impl fmt::Display for FieldNames {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.iter()
-            .try_for_each(|name| write!(formatter, " {name}"))
+        formatter.write_str(&self.0)
+    }
+}
+
+impl fmt::Debug for FieldNames {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("FieldNames(")?;
+        formatter.debug_set().entries(self.iter()).finish()?;
+        formatter.write_str(")")
+    }
+}
+
+fn lower_case(name: &str) -> Cow<'_, str> {
+    if name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        Cow::Owned(name.to_ascii_lowercase())
+    } else {
+        Cow::Borrowed(name)
     }
 }

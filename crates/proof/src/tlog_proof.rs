@@ -1,5 +1,7 @@
 //! C2SP tlog-proof@v1: leaf, field block, inclusion path and cosigned checkpoint in one text.
 
+use std::fmt::Write as _;
+
 use crate::base64_text::{base64_decode, base64_encode};
 use crate::digest::Digest;
 use crate::error::ProofError;
@@ -13,6 +15,9 @@ pub(crate) const MAX_PROOF_BYTES: usize = 160 * 1024;
 
 /// No tree is deeper.
 const MAX_PATH: usize = 63;
+
+/// What path and note usually take.
+const USUAL_REST_BYTES: usize = 1536;
 
 const FORMAT: &str = "tlog-proof";
 
@@ -88,17 +93,16 @@ impl TlogProof {
 
     /// The text, for a `.tlog-proof` file or the header.
     pub fn to_text(&self) -> String {
-        let extra = base64_encode(format!("{}\n{}", self.leaf, self.fields).as_bytes());
-        let hashes: String = self
-            .path
-            .iter()
-            .map(|hash| hash.to_base64() + "\n")
-            .collect();
+        let extra = base64_encode([&self.leaf, "\n", &self.fields].concat().as_bytes());
+        let mut text = String::with_capacity(extra.len() + USUAL_REST_BYTES);
         let index = self.index;
-        format!(
-            "c2sp.org/tlog-proof@v1\nextra {extra}\nindex {index}\n{hashes}\n{}",
-            self.note
-        )
+        // Writing to a String cannot fail.
+        let _ = writeln!(text, "c2sp.org/tlog-proof@v1\nextra {extra}\nindex {index}");
+        for hash in &self.path {
+            text.extend([hash.base64().as_str(), "\n"]);
+        }
+        let _ = write!(text, "\n{}", self.note);
+        text
     }
 }
 

@@ -197,14 +197,14 @@ impl Responder {
         ];
         // A 405 must name a method (RFC 9110 §15.5.6); a stream in response to POST has an end.
         let allow = (why.kind == ProblemKind::EventStream).then_some(("allow", &b"POST"[..]));
-        let build = |of_request| {
+        let build = |of_request: &RequestFields| {
             fields::block(
                 of_request,
                 fixed.into_iter().chain(allow),
                 self.rules.behavior(),
             )
         };
-        let block = build(base.fields.clone()).or_else(|_| build(RequestFields::default()));
+        let block = build(&base.fields).or_else(|_| build(&RequestFields::default()));
         let head = request.method == "HEAD";
         let draft = Draft {
             kind,
@@ -263,7 +263,7 @@ impl Responder {
         };
         let state = fields.take_state();
         fields.forbid_caching_by_default();
-        let fields = fields.block(request_fields.clone(), self.rules.behavior())?;
+        let fields = fields.block(request_fields, self.rules.behavior())?;
         let fields = compact::compact(fields, request, &self.rules);
         Ok(Draft {
             kind: LeafKind::App,

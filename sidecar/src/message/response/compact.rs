@@ -11,7 +11,7 @@ use crate::message::request::RequestRules;
 
 /// The block with as few omissions as make it fit, or unchanged if it fits already or cannot fit.
 pub(super) fn compact(block: FieldBlock, request: &Request, rules: &RequestRules) -> FieldBlock {
-    let fits = |block: &FieldBlock| block.to_text().len() <= FieldBlock::V1_MAX_BYTES;
+    let fits = |block: &FieldBlock| block.as_str().len() <= FieldBlock::V1_MAX_BYTES;
     if fits(&block) {
         return block;
     }

@@ -108,7 +108,7 @@ impl ResponseFields {
     /// The block.
     pub(super) fn block(
         &self,
-        request_fields: RequestFields,
+        request_fields: &RequestFields,
         behavior: Behavior,
     ) -> Result<FieldBlock, Problem> {
         let fields = self
@@ -127,27 +127,32 @@ impl ResponseFields {
 /// A field block within the limit of a behavior version. That of version 1 includes the lines
 /// about the request, that of version 2 does not.
 pub(super) fn block<'a>(
-    request_fields: RequestFields,
+    request_fields: &RequestFields,
     fields: impl IntoIterator<Item = (&'a str, &'a [u8])>,
     behavior: Behavior,
 ) -> Result<FieldBlock, ProofError> {
-    let (uncounted, limit) = match behavior {
-        Behavior::V1 => (0, FieldBlock::V1_MAX_BYTES),
-        Behavior::V2 | Behavior::V3 => (request_fields.to_string().len(), EXTENDED_FIELD_BYTES),
+    let limit = match behavior {
+        Behavior::V1 => FieldBlock::V1_MAX_BYTES,
+        Behavior::V2 | Behavior::V3 => EXTENDED_FIELD_BYTES,
     };
-    let too_long = |length: usize| ProofError::TooLong {
-        format: "field block",
-        length: length - uncounted,
-        limit,
+    let block = FieldBlock::build(request_fields.clone(), fields);
+    let length = match &block {
+        Ok(block) if block.as_str().len() > limit => block.as_str().len(),
+        Err(ProofError::TooLong { length, .. }) => *length,
+        _ => return block,
     };
-    let block = FieldBlock::build(request_fields, fields).map_err(|error| match error {
-        ProofError::TooLong { length, .. } => too_long(length),
-        error => error,
-    })?;
-    match block.to_text().len() {
-        length if length - uncounted > limit => Err(too_long(length)),
-        _ => Ok(block),
-    }
+    let length = match behavior {
+        Behavior::V1 => length,
+        Behavior::V2 | Behavior::V3 => length - request_fields.to_string().len(),
+    };
+    block
+        .ok()
+        .filter(|_| length <= limit)
+        .ok_or(ProofError::TooLong {
+            format: "field block",
+            length,
+            limit,
+        })
 }
 
 fn is_dropped(name: &str) -> bool {
