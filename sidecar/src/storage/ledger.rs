@@ -22,6 +22,7 @@ mod old_hashes;
 mod open;
 mod prune;
 mod read;
+mod rows;
 mod salvage;
 mod serve;
 mod start;

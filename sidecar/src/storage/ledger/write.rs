@@ -9,6 +9,7 @@ use redb::{Durability, WriteTransaction};
 
 use super::Ledger;
 use super::entry::StoredEntry;
+use super::rows::insert_ascending;
 use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, FACTS, FIRST_BODIES, NODES, REQUESTS};
 use super::tail::Tail;
 use super::{LedgerError, Result};
@@ -130,10 +131,8 @@ fn write_log(write: &WriteTransaction, tail: &Tail) -> Result<()> {
     for settled in &tail.sequences {
         entries.insert(settled.sequence.0, &encode(&StoredEntry::of(settled))[..])?;
     }
-    let mut nodes = write.open_table(NODES)?;
-    for (place, hash) in &tail.nodes {
-        nodes.insert(place, hash.as_bytes())?;
-    }
+    let nodes = tail.nodes.iter().map(|(at, hash)| (*at, hash.as_bytes()));
+    insert_ascending(&mut write.open_table(NODES)?, nodes)?;
     let mut checkpoints = write.open_table(CHECKPOINTS)?;
     for certificate in &tail.certificates {
         checkpoints.insert(certificate.sequence.0, &encode(certificate)[..])?;
@@ -145,22 +144,22 @@ fn write_log(write: &WriteTransaction, tail: &Tail) -> Result<()> {
 fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<u64> {
     let mut apart = 0;
     let mut requests = write.open_table(REQUESTS)?;
-    let mut answers = write.open_table(ANSWERS)?;
+    let mut answers = Vec::new();
     let mut blobs = write.open_table(BLOBS)?;
     for settled in sequences.iter().filter(|it| !it.requests.is_empty()) {
         let sequence = settled.sequence.0;
         requests.insert(sequence, &encode(&settled.requests)[..])?;
         for (index, SettledAnswer { answer, .. }) in (0..).zip(&settled.answers) {
-            answers.insert(
-                (sequence, index),
-                &encode(&(&answer.fields, &answer.content))[..],
-            )?;
+            let body = encode(&(&answer.fields, &answer.content));
+            answers.push(((sequence, index), body));
         }
         for blob in long_bodies(settled) {
             blobs.insert(blob.digest.as_bytes(), sequence)?;
             apart += blob.length;
         }
     }
+    let answers = answers.iter().map(|(at, body)| (*at, &body[..]));
+    insert_ascending(&mut write.open_table(ANSWERS)?, answers)?;
     Ok(apart)
 }
 
