@@ -312,6 +312,7 @@ impl Driver {
         };
         // Nobody closes the semaphore.
         let _permit = self.writes.acquire().await;
+        self.blobs.expect_call(blob, &bytes);
         let blobs = Arc::clone(&self.blobs);
         let kept = tokio::task::spawn_blocking(move || blobs.keep(&blob, &bytes)).await;
         let told = |error| tracing::warn!(%error, "cannot store the large body of a request");

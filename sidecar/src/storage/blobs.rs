@@ -7,6 +7,7 @@
 mod damage;
 mod quota;
 mod reader;
+mod recent;
 mod spool;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,10 +21,12 @@ use bytes::Bytes;
 use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES};
 use byzantine_consensus::{Blob, Sequence};
 use byzantine_proof::{Digest, ReplicaId};
+use rustix::fs::{Advice, fadvise};
 
 use crate::runtime::tasks::lock;
 use crate::storage::disk_space::Space;
 use damage::Damage;
+use recent::{Recent, SHORT_BYTES};
 
 pub(crate) use quota::{NoSpace, Quota, Reservation, Sender};
 pub(crate) use reader::BlobReader;
@@ -44,6 +47,7 @@ pub struct BlobStore {
     directory: PathBuf,
     parts: AtomicU64,
     state: Mutex<State>,
+    recent: Mutex<Recent>,
     /// Held during a sync. It is `true` once one has failed.
     sync_failed: Mutex<bool>,
     quota: Arc<Quota>,
@@ -69,8 +73,9 @@ struct Pin {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Those that are not synced yet.
-    drafts: BTreeSet<Digest>,
+    /// Those that are not synced yet. The number tells a draft from an earlier file of its name.
+    drafts: BTreeMap<Digest, u64>,
+    drafted: u64,
     /// Those that something besides the ledger may name.
     needed: BTreeMap<Digest, Need>,
     /// What each peer sent since the last sweep, unasked or asked.
@@ -110,7 +115,7 @@ impl BlobStore {
                     fs::remove_file(&path)?;
                     continue;
                 }
-                state.drafts.insert(digest);
+                state.add_draft(digest);
             }
             if !in_ledger(&digest) {
                 state.need(digest).made = true;
@@ -132,6 +137,7 @@ impl BlobStore {
             directory,
             parts: AtomicU64::new(0),
             state: Mutex::new(state),
+            recent: Mutex::default(),
             sync_failed: Mutex::new(false),
         })
     }
@@ -180,8 +186,22 @@ impl BlobStore {
         Ok(())
     }
 
+    /// Holds the body of a new request in memory too. `blob` must be the name of `bytes`.
+    pub(crate) fn expect_call(&self, blob: Blob, bytes: &Bytes) {
+        lock(&self.recent).add(blob, bytes);
+    }
+
+    /// [`BlobStore::read`] for the call of its request, after which a body is held no longer.
+    pub(crate) fn read_for_call(&self, blob: &Blob) -> io::Result<Bytes> {
+        let held = lock(&self.recent).take(blob);
+        held.map_or_else(|| self.read(blob), Ok)
+    }
+
     /// The bytes behind a name, for those who compare them with it themselves.
     pub fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
+        if let Some(held) = lock(&self.recent).get(blob) {
+            return Ok(held);
+        }
         let mut bytes = Vec::new();
         self.file(blob)?.read_to_end(&mut bytes)?;
         Ok(bytes.into())
@@ -282,7 +302,13 @@ impl BlobStore {
         if drafts.is_empty() && !renamed {
             return Ok(());
         }
-        for digest in &drafts {
+        // Linux then begins to write them all, and keeps their pages. Nothing relies on that.
+        for digest in drafts.keys().skip(1) {
+            if let Ok(file) = File::open(self.draft(digest)) {
+                let _ = fadvise(&file, 0, None, Advice::DontNeed);
+            }
+        }
+        for digest in drafts.keys() {
             match File::open(self.draft(digest)) {
                 // The next process would find it intact in the cache, and sync it without an error.
                 Ok(file) => file
@@ -293,10 +319,16 @@ impl BlobStore {
                 Err(error) => return Err(error),
             }
         }
+        self.place_synced(drafts)
+    }
+
+    fn place_synced(&self, drafts: BTreeMap<Digest, u64>) -> io::Result<()> {
         let mut state = lock(&self.state);
-        for digest in drafts {
-            if state.drafts.remove(&digest) {
+        for (digest, number) in drafts {
+            // One that was written again in the meantime is not synced.
+            if state.drafts.get(&digest) == Some(&number) {
                 fs::rename(self.draft(&digest), self.place(&digest))?;
+                state.drafts.remove(&digest);
             }
         }
         drop(state);
@@ -375,6 +407,9 @@ impl BlobStore {
 
     fn write(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
         Space::of(&self.directory).admit_body(bytes.len())?;
+        if bytes.len() <= SHORT_BYTES && self.write_draft(blob, bytes)? {
+            return Ok(());
+        }
         let part = self.next_part();
         let written = File::create(&part).and_then(|mut file| file.write_all(bytes));
         if let Err(error) = written {
@@ -387,9 +422,27 @@ impl BlobStore {
             return fs::remove_file(part);
         }
         fs::rename(part, self.draft(&blob.digest))?;
-        state.drafts.insert(blob.digest);
+        state.add_draft(blob.digest);
         self.note_written(&mut state, blob);
         Ok(())
+    }
+
+    /// Writes a short body under the lock, which saves a rename; `false` if it must replace a file.
+    fn write_draft(&self, blob: &Blob, bytes: &[u8]) -> io::Result<bool> {
+        let (mut state, draft) = (lock(&self.state), self.draft(&blob.digest));
+        if self.is_here(&state, blob) {
+            return Ok(true);
+        }
+        let mut file = match File::create_new(&draft) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
+            created => created?,
+        };
+        // A start finds out by its digest whether a draft is whole.
+        file.write_all(bytes)
+            .inspect_err(|_| drop(fs::remove_file(&draft)))?;
+        state.add_draft(blob.digest);
+        self.note_written(&mut state, blob);
+        Ok(true)
     }
 
     /// The ledger may name a replacement, so only a sweep may remove it.
@@ -425,7 +478,7 @@ impl BlobStore {
     }
 
     fn path(&self, state: &State, digest: &Digest) -> PathBuf {
-        if state.drafts.contains(digest) {
+        if state.drafts.contains_key(digest) {
             self.draft(digest)
         } else {
             self.place(digest)
@@ -478,6 +531,11 @@ impl Drop for Pinned {
 }
 
 impl State {
+    fn add_draft(&mut self, digest: Digest) {
+        self.drafted += 1;
+        self.drafts.insert(digest, self.drafted);
+    }
+
     fn need(&mut self, digest: Digest) -> &mut Need {
         if let Some(pin) = self.pins.get_mut(&digest) {
             pin.unclaimed = false;
@@ -542,6 +600,36 @@ mod tests {
             (files(&store), store.read(&blob).unwrap()),
             (1, bytes.into())
         );
+    }
+
+    #[test]
+    fn a_draft_that_is_written_again_during_a_sync_stays_a_draft() {
+        let home = tempfile::tempdir().unwrap();
+        let (store, bytes) = (store(&home), body(1, 10_000));
+        let blob = Blob::of(&bytes);
+        store.arrived((FROM, false), &blob, &bytes).unwrap();
+        let synced = lock(&store.state).drafts.clone();
+        store.release(&[blob.digest]).unwrap();
+        store.arrived((FROM, false), &blob, &bytes).unwrap();
+        store.place_synced(synced).unwrap();
+        assert!(store.draft(&blob.digest).exists());
+        store.sync().unwrap();
+        assert_eq!(fs::read(store.place(&blob.digest)).unwrap(), bytes);
+    }
+
+    #[test]
+    fn only_the_first_call_gets_a_body_from_memory() {
+        let home = tempfile::tempdir().unwrap();
+        let (store, bytes) = (store(&home), Bytes::from(body(1, 10_000)));
+        let blob = keep(&store, &bytes);
+        store.expect_call(blob, &bytes);
+        fs::write(store.draft(&blob.digest), body(0, 10_000)).unwrap();
+        assert_eq!(store.read_for_call(&blob).unwrap(), bytes);
+        let error = store.read_for_call(&blob).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidData);
+        // The damaged draft is in the way of its replacement.
+        keep(&store, &bytes);
+        assert_eq!(store.read(&blob).unwrap(), bytes);
     }
 
     #[test]

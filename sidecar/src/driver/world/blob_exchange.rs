@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
@@ -125,9 +126,12 @@ impl DriverIo {
         }
     }
 
-    pub(in crate::driver) fn take_blob(&mut self, from: ReplicaId, bytes: &[u8]) {
+    pub(in crate::driver) fn take_blob(&mut self, from: ReplicaId, bytes: &Bytes) {
         let blob = Blob::of(bytes);
         let asked = self.lacking.came(from, &blob);
+        if !asked {
+            self.parts.blobs.expect_call(blob, bytes);
+        }
         if let Err(error) = self.parts.blobs.arrived((from, asked), &blob, bytes) {
             tracing::warn!(target: LOG_TARGET, %error, "cannot store a large body; free disk space");
         }
@@ -148,7 +152,7 @@ impl DriverIo {
         }
     }
 
-    fn blob_frame(&self, blob: &Blob) -> Option<bytes::Bytes> {
+    fn blob_frame(&self, blob: &Blob) -> Option<Bytes> {
         if !self.is_framed(blob) {
             return None;
         }
