@@ -123,10 +123,16 @@ fn spawn_with<T: Send + 'static>(
 ) -> Result<JoinHandle<T>, SidecarError> {
     let thread = |source| SidecarError::Thread { source };
     let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
         .enable_time()
         .build();
     let runtime = runtime.map_err(thread)?;
-    let run = move || finish(runtime.block_on(Driver::new(parts, configuration).run()));
+    let run = move || {
+        // As a task, it is woken by the links' readers without a system call.
+        let task = runtime.spawn(async { Driver::new(parts, configuration).run().await });
+        let ended = runtime.block_on(task);
+        finish(ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic())))
+    };
     let builder = std::thread::Builder::new().name("driver".to_owned());
     builder.spawn(run).map_err(thread)
 }
@@ -203,6 +209,7 @@ impl Driver {
     }
 
     async fn run(mut self) -> Ended {
+        self.world.parts.peers.read_here();
         self.prune_before_start()?;
         self.turn()?;
         self.publish();

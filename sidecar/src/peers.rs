@@ -14,6 +14,7 @@ mod lane;
 mod peer_releases;
 mod pinning;
 mod proofs;
+mod reader;
 mod releases;
 mod writer;
 
@@ -34,6 +35,7 @@ use crate::runtime::tasks::lock;
 use accept::{Inbound, Inbounds};
 use identity::Identity;
 use lane::Lane;
+use reader::Home;
 use releases::Release;
 
 pub(crate) use bodies::{BodyLinks, BodyStore};
@@ -99,6 +101,7 @@ pub struct Peers {
     longest_frame: usize,
     bodies: Option<Arc<BodyLinks>>,
     runtime: Handle,
+    home: Home,
     tasks: JoinSet<()>,
     guest_tasks: JoinSet<()>,
 }
@@ -144,6 +147,7 @@ impl Peers {
             longest_frame: neighbourhood.longest_frame,
             bodies,
             runtime: Handle::current(),
+            home: Home::default(),
             tasks,
             guest_tasks: JoinSet::new(),
         };
@@ -157,8 +161,14 @@ impl Peers {
             Arc::clone(&peers.inbound),
             peers.isolation.clone(),
             peers.bodies.clone(),
+            Arc::clone(&peers.home),
         ));
         Ok((peers, events))
+    }
+
+    /// Has the links read on the current runtime, which must outlive them.
+    pub(crate) fn read_here(&self) {
+        self.home.get_or_init(Handle::current);
     }
 
     /// Starts dialling a replica, and accepts its connections from now on.

@@ -66,6 +66,7 @@ impl Inbox {
         mut reads: Option<&mut mpsc::Receiver<ReadInput>>,
         mut horizon: Option<&mut mpsc::Receiver<HorizonCommand>>,
     ) -> Inputs {
+        let mut has_waited = false;
         let some = poll_fn(|context| {
             let mut inputs = self.collect(context, stopping);
             if let Some(reads) = &mut reads {
@@ -75,6 +76,7 @@ impl Inbox {
                 inputs.horizon_commands = drain(commands, context, COMMAND_SHARE);
             }
             if inputs.is_empty() && deadline.is_some() {
+                has_waited = true;
                 Poll::Pending
             } else {
                 Poll::Ready(inputs)
@@ -83,7 +85,13 @@ impl Inbox {
         // Work is bounded by the shares; tokio's own budget would only split turns.
         let some = tokio::task::coop::unconstrained(some);
         let deadline = deadline.unwrap_or_else(Instant::now);
-        timeout_at(deadline.into(), some).await.unwrap_or_default()
+        let mut inputs = timeout_at(deadline.into(), some).await.unwrap_or_default();
+        if !has_waited {
+            // The links are read on this thread, and have had no chance yet.
+            tokio::task::yield_now().await;
+            self.add_frames(&mut inputs.peers);
+        }
+        inputs
     }
 
     fn collect(&mut self, context: &mut Context<'_>, stopping: bool) -> Inputs {
@@ -102,6 +110,15 @@ impl Inbox {
             (inputs.drain, inputs.stop) = (message.is_some(), message.is_none());
         }
         inputs
+    }
+
+    /// Adds the events that peers have now, up to their shares.
+    fn add_frames(&mut self, taken: &mut Vec<(ReplicaId, PeerEvent)>) {
+        for (peer, events) in self.peers.iter_mut().filter(|(_, it)| !it.is_empty()) {
+            let has = taken.iter().filter(|(from, _)| from == peer).count();
+            let more = std::iter::from_fn(|| Some((*peer, events.try_recv().ok()?)));
+            taken.extend(more.take(PEER_SHARE - has));
+        }
     }
 }
 

@@ -6,9 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use byzantine_consensus::Frame;
 use byzantine_proof::ReplicaId;
-use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
@@ -16,9 +14,10 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::server::TlsStream;
 
 use super::bodies::BodyLinks;
-use super::framing::{FrameBudget, read_frame};
+use super::framing::FrameBudget;
 use super::identity::Identity;
 use super::pinning::member_of;
+use super::reader::{Home, Reader};
 use super::{PeerEvent, proofs};
 use crate::runtime::connection_limit::ConnectionSlots;
 use crate::runtime::interposer::Isolation;
@@ -66,6 +65,7 @@ pub(super) async fn run(
     inbounds: Inbounds,
     isolation: Isolation,
     bodies: Option<Arc<BodyLinks>>,
+    home: Home,
 ) {
     let (mut handshakes, mut readers) = (JoinSet::new(), Readers::default());
     let mut transfers = JoinSet::new();
@@ -93,7 +93,7 @@ pub(super) async fn run(
                 } else if let Some(Inbound { events, heard, has_dialed, budget }) = inbound {
                     has_dialed.store(true, Ordering::Relaxed);
                     heard.notify_one();
-                    let reading = read(stream, events, budget);
+                    let reading = Reader::new(stream, events, budget).run(Arc::clone(&home));
                     readers.replace(peer, until_isolated(reading, isolation.clone()));
                 }
             }
@@ -155,31 +155,6 @@ async fn handshake(
         Err(error) => {
             tracing::debug!(%address, %error, "refused a connection to the peer port");
             None
-        }
-    }
-}
-
-async fn read(
-    stream: TlsStream<TcpStream>,
-    events: mpsc::Sender<PeerEvent>,
-    budget: Arc<FrameBudget>,
-) {
-    let mut stream = BufReader::with_capacity(64 * 1024, stream);
-    loop {
-        let event = match read_frame(&mut stream, &budget).await {
-            Ok(Some((bytes, permit))) => match Frame::decode(&bytes) {
-                Some(frame) => PeerEvent::Frame {
-                    frame,
-                    room: permit,
-                },
-                None => PeerEvent::Malformed,
-            },
-            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => PeerEvent::Malformed,
-            Ok(None) | Err(_) => return,
-        };
-        let last = matches!(event, PeerEvent::Malformed);
-        if events.send(event).await.is_err() || last {
-            return;
         }
     }
 }
