@@ -50,6 +50,15 @@ const SLOW_EXIT: Duration = Duration::from_secs(3);
 /// How often the progress of a replay is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How often it is published within one percent. That wakes other threads.
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(20);
+
+/// When the progress of a replay was last made known.
+struct Reported {
+    logged: Instant,
+    published: Option<Instant>,
+}
+
 /// Replays calls, and remembers those that the app does not survive.
 pub(super) struct Replayer {
     history: Arc<dyn History>,
@@ -145,7 +154,10 @@ impl Replayer {
         if replay.calls.is_empty() {
             return Ok(());
         }
-        let mut logged = Instant::now();
+        let mut reported = Reported {
+            logged: Instant::now(),
+            published: None,
+        };
         let mut sequence = self.batch_of(replay.calls.start).await?;
         let applied = replay.calls.start - 1;
         self.prepare_voids(sequence, applied, replay.health).await?;
@@ -155,7 +167,7 @@ impl Replayer {
             let Some(last) = batches.last() else { break };
             sequence = last.sequence.next();
             for batch in &batches {
-                self.replay_batch(&mut replay, batch, &mut logged).await?;
+                self.replay_batch(&mut replay, batch, &mut reported).await?;
             }
         }
         Ok(())
@@ -165,7 +177,7 @@ impl Replayer {
         &mut self,
         replay: &mut Replay<'_>,
         batch: &Execution,
-        logged: &mut Instant,
+        reported: &mut Reported,
     ) -> Result<(), ReplayError> {
         for (position, item) in batch.items.iter().enumerate() {
             let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
@@ -200,7 +212,7 @@ impl Replayer {
                     self.differed(replay.health, item, ordinal, how)?;
                 }
             } else if !self.omits(batch, position, ordinal) {
-                replay.report_progress(ordinal, logged);
+                replay.report_progress(ordinal, reported);
                 self.replay_call(
                     replay,
                     OrderedCall {
@@ -541,10 +553,15 @@ impl Replayer {
 }
 
 impl Replay<'_> {
-    /// Publishes that call `ordinal` is being replayed, and logs it from time to time.
-    fn report_progress(&self, ordinal: u64, logged: &mut Instant) {
+    /// Publishes that call `ordinal` is being replayed, and logs it, each from time to time.
+    fn report_progress(&self, ordinal: u64, Reported { logged, published }: &mut Reported) {
         let end = self.calls.end.min(self.due.max(ordinal) + 1);
         let (done, total) = (ordinal - self.calls.start, end - self.calls.start);
+        let is_whole_percent = done % total.div_ceil(100) == 0;
+        if !is_whole_percent && published.is_some_and(|it| it.elapsed() < PUBLISH_INTERVAL) {
+            return;
+        }
+        *published = Some(Instant::now());
         if logged.elapsed() >= LOG_INTERVAL {
             *logged = Instant::now();
             tracing::info!(done, total, "replaying calls");
