@@ -21,6 +21,10 @@ mod idleness;
 mod instance;
 mod listening;
 mod outcome_log;
+mod outgoing;
+mod pass;
+mod plain;
+mod plain_connection;
 mod probe;
 mod protocol;
 mod reads;
@@ -81,6 +85,7 @@ pub use listening::listening_socket;
 #[doc(hidden)]
 pub use listening::sock_diag::listening as listening_sockets;
 use outcome_log::OutcomeLog;
+use pass::{Prepared, Sent};
 use reads::ReadQueue;
 use recovery::Recovery;
 use replay::{MAX_ATTEMPTS, Replayer, Voids};
@@ -100,8 +105,19 @@ pub use supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINA
 pub(crate) use switching::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 
+/// For the fuzzer: the response that the executor takes from these bytes without the HTTP library,
+/// and whether it keeps the connection.
+#[doc(hidden)]
+pub fn plain_response(bytes: &[u8], is_head: bool) -> Option<(AppResponse, bool)> {
+    let plain = plain::response(bytes, is_head).ok()?;
+    Some((plain.response, plain.is_open))
+}
+
 /// For how long small responses may follow one measurement of the free space.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The result of sending a call to an instance.
+type Attempt = (Instance, CallResult);
 
 /// What an executor is made of.
 pub struct ExecutorParts {
@@ -399,8 +415,8 @@ impl Executor {
         }
     }
 
-    /// One outcome per item, in order; each is noted before the next call is sent, and what a
-    /// killed process had noted is not asked for again.
+    /// One outcome per item, in order; those of a pass are noted before the next call is sent, and
+    /// what a killed process had noted is not asked for again.
     async fn execute(
         &mut self,
         execution: Execution,
@@ -416,8 +432,7 @@ impl Executor {
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }
-        // In one go: between two calls, the app's work has emptied the processor's caches.
-        let mut admitted = self.admit_all(&execution.items);
+        let (mut prepared, mut failed) = (Prepared::default(), None);
         while let Some(item) = execution.items.get(outcomes.len()) {
             if std::mem::take(&mut was_large) || measured.elapsed() >= DISK_CHECK_INTERVAL {
                 self.disk.until_call_fits().await;
@@ -429,25 +444,32 @@ impl Executor {
                 self.blobs.sync()?;
                 log.sync(certified)?;
             }
-            let rest = &execution.items[outcomes.len()..];
+            let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
             let together = self.app.concurrent(rest);
             let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
-            let next = if together > 1 && !has_results {
+            let next = if failed.is_some() || has_results {
+                vec![self.perform(&execution, item, failed.take()).await]
+            } else if together > 1 {
                 self.perform_together(&execution, &rest[..together]).await
+            } else if prepared.fill(&mut self.app, &execution, first) {
+                let next;
+                (next, failed) = self.perform_pass(&execution, first, &mut prepared).await;
+                next
             } else {
-                let base = admitted[outcomes.len()].take();
-                vec![self.perform(&execution, item, base).await]
+                vec![self.perform(&execution, item, None).await]
             };
-            for outcome in next {
-                let is_read = is_safe(&execution.items[outcomes.len()].request.method);
+            let mut has_write = false;
+            for (outcome, item) in next.into_iter().zip(rest) {
+                let is_read = is_safe(&item.request.method);
                 let outcome = Self::set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
                 // A large content is not in its answer.
                 was_large |= outcome.as_ref().is_none_or(|it| it.content.is_empty());
-                when_it_fits(|| log.note(&outcome)).await?;
-                if !is_read {
-                    log.require_sync();
-                }
+                has_write |= !is_read;
                 outcomes.push(outcome);
+            }
+            when_it_fits(|| log.note(&outcomes[first..])).await?;
+            if has_write {
+                log.require_sync();
             }
         }
         if let Some(tentative) = &mut self.tentative {
@@ -474,38 +496,60 @@ impl Executor {
         checked.collect()
     }
 
-    /// The signature base of each item that the app may get.
-    fn admit_all(&self, items: &[ExecutionItem]) -> Vec<Option<RequestBase>> {
-        let admit = |item: &ExecutionItem| {
-            let responder = &self.app.rules(item.place).responder;
-            responder.rules().check(&item.request).ok()
+    /// Runs prepared calls, from the item at `first` on. Returns their outcomes, and the attempt at
+    /// the next item if that has failed.
+    async fn perform_pass(
+        &mut self,
+        execution: &Execution,
+        first: usize,
+        prepared: &mut Prepared,
+    ) -> (Vec<Outcome>, Option<Attempt>) {
+        let number = |position: usize| ordinal(&execution.items[position]).unwrap_or_default();
+        let Some(instance) = self.recovery.bring_to(&mut self.app, number(first)).await else {
+            return (vec![None], None);
         };
-        items.iter().map(admit).collect()
+        let last = self.recovery.last_unnoted_call(&self.app);
+        let (disk, mut measured) = (&self.disk, Instant::now());
+        let goes_on = |ordinal| {
+            let is_due = measured.elapsed() >= DISK_CHECK_INTERVAL;
+            if is_due {
+                measured = Instant::now();
+            }
+            ordinal < last && (!is_due || disk.fits_call())
+        };
+        let batch = (execution, Occasion::of(execution, &*self.history));
+        let sent = prepared
+            .send(&mut self.app, batch, &instance, goes_on)
+            .await;
+        let mut outcomes = Vec::with_capacity(sent.len());
+        for (position, Sent { base, result }) in (first..).zip(sent) {
+            if result.is_err() {
+                return (outcomes, Some((instance, result)));
+            }
+            let item = &execution.items[position];
+            let concluded = self.conclude(item, &base, instance.clone(), number(position), result);
+            outcomes.push(concluded.await.flatten());
+        }
+        (outcomes, None)
     }
 
-    /// Runs one item; `base` is its signature base, if that is known.
+    /// Runs one item, of which the first attempt may have been `made`.
     async fn perform(
         &mut self,
         execution: &Execution,
         item: &ExecutionItem,
-        base: Option<RequestBase>,
+        mut made: Option<Attempt>,
     ) -> Outcome {
         let place = item.place;
+        let responder = &self.app.rules(place).responder;
         let ordinal = match item.judgement {
             Judgement::Call(ordinal) => ordinal,
             Judgement::Reused(sequence, index) => {
-                return Some(self.app.rules(place).responder.reused(
-                    place,
-                    &item.request,
-                    (sequence, index),
-                ));
+                return Some(responder.reused(place, &item.request, (sequence, index)));
             }
-            Judgement::Late => {
-                return Some(self.app.rules(place).responder.late(place, &item.request));
-            }
+            Judgement::Late => return Some(responder.late(place, &item.request)),
         };
-        let admit = || self.app.rules(place).responder.admit(place, &item.request);
-        let base = match base.map_or_else(admit, Ok) {
+        let base = match responder.admit(place, &item.request) {
             Ok(base) => base,
             Err(answer) => {
                 self.recovery.skip(ordinal);
@@ -514,9 +558,14 @@ impl Executor {
         };
         let (mut attempts, occasion) = (0, Occasion::of(execution, &*self.history));
         while attempts < MAX_ATTEMPTS {
-            let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
-            let tentative = self.tentative.as_mut();
-            let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
+            let (instance, held) = if let Some((instance, result)) = made.take() {
+                (instance, Some(result))
+            } else {
+                let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
+                let tentative = self.tentative.as_mut();
+                let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
+                (instance, held)
+            };
             let call = OrderedCall {
                 batch: execution,
                 item,

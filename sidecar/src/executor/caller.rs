@@ -9,15 +9,15 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place};
 use byzantine_proof::RequestBase;
-use http_body_util::{Either, Full};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::client::{AppClient, CallBody};
+use super::client::AppClient;
 use super::determinism::{Inputs, Occasion};
 use super::failure::CallFailure;
 use super::health::Health;
-use super::idleness::{Idleness, wait_until_idle};
+use super::idleness::{Idleness, has_watcher, wait_until_idle};
 use super::instance::{Callee, Instance, Instances};
+use super::outgoing::Outgoing;
 use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal};
@@ -192,6 +192,12 @@ impl Caller {
         self.late_timeout
     }
 
+    /// Whether the running app has agreed timing.
+    pub(super) fn has_watcher(&self) -> bool {
+        let provided = self.app.determinism.as_ref();
+        provided.is_some_and(|it| has_watcher(&it.page))
+    }
+
     /// With agreed timing, lets the app finish what its start or the last call has begun. This must
     /// come before its time and randomness change.
     pub(super) async fn wait_until_idle(&self) {
@@ -217,7 +223,7 @@ impl Caller {
         item: &ExecutionItem,
         ordinal: u64,
         occasion: Occasion,
-    ) -> io::Result<Option<http::Request<CallBody>>> {
+    ) -> io::Result<Option<Outgoing>> {
         let request = self.request(execution, item, ordinal)?;
         Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs, occasion);
         Ok(request)
@@ -234,7 +240,7 @@ impl Caller {
         }: OrderedCall<'_>,
         occasion: Occasion,
         health: &Health,
-    ) -> io::Result<Option<http::Request<CallBody>>> {
+    ) -> io::Result<Option<Outgoing>> {
         self.wait_until_idle().await;
         let deadline = Instant::now() + BODY_WAIT;
         loop {
@@ -257,36 +263,38 @@ impl Caller {
         }
     }
 
-    fn request(
+    /// The request of a call. The responses to the next calls are read under its rules.
+    pub(super) fn request(
         &self,
         execution: &Execution,
         item: &ExecutionItem,
         ordinal: u64,
-    ) -> io::Result<Option<http::Request<CallBody>>> {
+    ) -> io::Result<Option<Outgoing>> {
         let rules = self.client.use_rules_at(item.place.sequence);
-        let request = &item.request;
-        let buffered = buffered_bytes(rules.responder.rules().max_body_bytes()) as u64;
-        let body = match &request.body {
-            Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
-            Body::Blob(blob) if blob.length <= buffered => {
-                Either::Left(Full::new(self.blobs.read(blob)?))
-            }
-            Body::Blob(blob) => Either::Right(self.blobs.reader(blob)?),
-        };
+        let (request, host, rules) = (&item.request, &rules.host, rules.responder.rules());
         let stamp = Stamp::new(execution.batch, item.place, ordinal);
-        Ok(stamp.request(
-            &self.inputs,
-            rules.responder.rules(),
-            rules.host.as_str(),
-            request,
-            body,
-        ))
+        let Some(head) = stamp.request(&self.inputs, rules, host, request, ()) else {
+            return Ok(None);
+        };
+        let (head, ()) = head.into_parts();
+        let body = match &request.body {
+            Body::Inline(bytes) => bytes.clone(),
+            Body::Blob(blob) if blob.length <= buffered_bytes(rules.max_body_bytes()) as u64 => {
+                self.blobs.read_for_call(blob)?
+            }
+            Body::Blob(blob) => {
+                let request = http::Request::from_parts(head, self.blobs.reader(blob)?);
+                return Ok(Some(Outgoing::streamed(request)));
+            }
+        };
+        let request = http::Request::from_parts(head, body);
+        Ok(Some(Outgoing::in_memory(request)))
     }
 
     /// Sends a call. One that exceeds `app.timeout` continues as the late call.
     pub(super) async fn call(
         &mut self,
-        request: http::Request<CallBody>,
+        request: Outgoing,
         instance: &Instance,
         ordinal: u64,
     ) -> CallResult {

@@ -13,12 +13,14 @@ use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::failure::CallFailure;
 use super::instance::{Callee, Instance, Instances};
 use super::listening::ListeningSockets;
+use super::outgoing::{CallBody, Outgoing};
+use super::plain_connection::PlainConnection;
 use super::protocol::Protocol;
 use super::response_body::{CallProgress, receive};
 use super::stream::AppStream;
@@ -29,7 +31,6 @@ use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::resolver::connect;
 use crate::runtime::tasks::lock;
-use crate::storage::blobs::BlobReader;
 
 /// The most connections kept open: one for each read at once. With one for a call and one for a
 /// question about the app's health, the executor has 18 at most.
@@ -64,10 +65,14 @@ const EXIT_GRACE: Duration = Duration::from_millis(50);
 /// What an answer to a probe may hold.
 const MAX_PROBE_BYTES: usize = 64 * 1024;
 
-/// The body of a call: in memory, or streamed from the store.
-pub(super) type CallBody = Either<Full<Bytes>, BlobReader>;
+/// How many calls a connection carries once the HTTP library has it. A new one is plain again.
+const LIBRARY_CALLS: u32 = 256;
 
-type Connection = SendRequest<CallBody>;
+enum Connection {
+    Plain(PlainConnection),
+    /// With the number of its calls so far.
+    Library(SendRequest<CallBody>, u32),
+}
 
 /// The way to the app.
 pub(super) struct AppClient {
@@ -189,7 +194,7 @@ impl AppClient {
     /// Sends a request to this instance of the app and reads the whole response.
     pub(super) async fn call(
         &self,
-        request: http::Request<CallBody>,
+        Outgoing { request, plain }: Outgoing,
         Callee {
             instances,
             instance,
@@ -206,7 +211,7 @@ impl AppClient {
         });
         // Pinned here and boxed on its rare paths, so that each call copies little of this future.
         let exchange = pin!(self.exchange(
-            request,
+            Outgoing { request, plain },
             Callee {
                 instances,
                 instance
@@ -236,12 +241,13 @@ impl AppClient {
         }: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
-        let (mut connection, _) = self.connection(instances, instance).await.ok()?;
-        let response = connection.send_request(request).await.ok();
+        let (connection, _) = self.connection(instances, instance).await.ok()?;
+        let (mut sender, _) = self.with_library(connection).await.ok()?;
+        let response = sender.send_request(request).await.ok();
         let response = read(response.filter(|it| !is_event_stream(it))?, limit)
             .await
             .ok()?;
-        self.keep(connection, instance, &response);
+        self.keep(Connection::Library(sender, 0), instance, &response);
         Some(response)
     }
 
@@ -309,40 +315,83 @@ impl AppClient {
 
     async fn exchange(
         &self,
-        mut request: http::Request<CallBody>,
-        Callee {
-            instances,
-            instance,
-        }: Callee<'_>,
+        Outgoing { request, plain }: Outgoing,
+        callee: Callee<'_>,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
-        let last = self.is_last(request.body(), instance);
+        let last = self.is_last(request.body(), callee.instance);
+        let (mut connection, kept) = self.connection(callee.instances, callee.instance).await?;
+        if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
+            && (kept || direct.stream().is_quiet())
+        {
+            let [fields, close, framing] = head.parts(last && may_ask_to_close(&request));
+            let limit = self.rules().responder.rules().max_body_bytes();
+            let is_head = request.method() == Method::HEAD;
+            let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
+            if let Some(plain) = exchange.await {
+                if plain.is_open && !last {
+                    self.keep(connection, callee.instance, &plain.response);
+                }
+                let (response, spooled) = (plain.response, None);
+                return Ok(Received { response, spooled });
+            }
+        }
+        let first = (connection, kept);
+        Box::pin(self.exchange_with_library(request, first, callee, last, call)).await
+    }
+
+    /// Makes a call, or completes the one that was begun on a plain connection.
+    async fn exchange_with_library(
+        &self,
+        mut request: http::Request<CallBody>,
+        (mut connection, mut kept): (Connection, bool),
+        callee: Callee<'_>,
+        last: bool,
+        call: &CallProgress,
+    ) -> Result<Received, CallFailure> {
         let is_get = request.method() == Method::GET;
-        // Release `ab6b100` never sent this header, and a replay must not add it.
-        if last && request.extensions().get::<MigratedCall>().is_none() {
+        if last && may_ask_to_close(&request) {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
         }
         loop {
-            let (mut connection, kept) = self.connection(instances, instance).await?;
-            match connection.try_send_request(request).await {
+            let is_begun = matches!(&connection, Connection::Plain(it) if it.has_written());
+            let unsent = if is_begun {
+                CallFailure::Broken
+            } else {
+                CallFailure::NotSent
+            };
+            let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
+            match sender.try_send_request(request).await {
                 Ok(response) if self.behavior() >= Behavior::V2 && is_event_stream(&response) => {
-                    return Box::pin(self.read_stream(response, is_get, call)).await;
+                    return self.read_stream(response, is_get, call).await;
                 }
                 Ok(response) => {
                     let response = receive(response, &self.rules().responder, call).await?;
-                    if !last {
-                        self.keep(connection, instance, &response.response);
+                    if !last && calls < LIBRARY_CALLS {
+                        let used = Connection::Library(sender, calls + 1);
+                        self.keep(used, callee.instance, &response.response);
                     }
                     return Ok(response);
                 }
                 Err(mut error) => match error.take_message() {
                     // Nothing was written: the app had closed the connection while it was idle.
-                    Some(unsent) if kept => request = unsent,
-                    Some(_) => return Err(CallFailure::NotSent(error.into_error())),
+                    Some(message) if kept && !is_begun => request = message,
+                    Some(_) => return Err(unsent(error.into_error())),
                     None => return Err(CallFailure::of(error.into_error())),
                 },
             }
+            (connection, kept) = self.connection(callee.instances, callee.instance).await?;
+        }
+    }
+
+    async fn with_library(
+        &self,
+        connection: Connection,
+    ) -> hyper::Result<(SendRequest<CallBody>, u32)> {
+        match connection {
+            Connection::Plain(it) => Ok((handshake(it.hand_over(), self.behavior()).await?, 0)),
+            Connection::Library(sender, calls) => Ok((sender, calls)),
         }
     }
 
@@ -371,12 +420,18 @@ impl AppClient {
     ) -> Result<(Connection, bool), CallFailure> {
         while let Some(mut idle) = self.take_idle() {
             let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == instance;
-            // Its last response was read to the end, so it is ready at once, or closed.
-            if fresh && idle.connection.ready().await.is_ok() {
+            let is_usable = fresh
+                && match &mut idle.connection {
+                    Connection::Plain(plain) => plain.stream().is_quiet(),
+                    // Its last response was read to the end, so it is ready at once, or closed.
+                    Connection::Library(sender, _) => sender.ready().await.is_ok(),
+                };
+            if is_usable {
                 return Ok((idle.connection, true));
             }
         }
-        let connection = Box::pin(self.connect()).await?;
+        let stream = Box::pin(self.app_stream()).await?;
+        let connection = Connection::Plain(PlainConnection::new(stream));
         // The number is written before a process starts, so the one that accepted is this instance.
         if instances.current().as_ref() == Some(instance) {
             Ok((connection, false))
@@ -391,23 +446,15 @@ impl AppClient {
         B: Body<Data = Bytes> + Send + 'static,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
+        let sender = handshake(self.app_stream().await?, self.behavior()).await;
+        sender.map_err(CallFailure::NotSent)
+    }
+
+    async fn app_stream(&self) -> Result<AppStream, CallFailure> {
         let stream = self.stream().await?;
         // Requests are small and waited for.
         let _ = stream.set_nodelay(true);
-        let (sender, connection) = http1::Builder::new()
-            .max_buf_size(MAX_BUFFER_BYTES)
-            .max_headers(match self.behavior() {
-                Behavior::V1 => MAX_FIELDS,
-                Behavior::V2 | Behavior::V3 => MAX_FIELDS_V2,
-            })
-            .handshake(TokioIo::new(AppStream::new(stream, self.protocol())))
-            .await
-            .map_err(CallFailure::NotSent)?;
-        tokio::spawn(async move {
-            // Its failure is also that of the call.
-            let _ = connection.await;
-        });
-        Ok(sender)
+        Ok(AppStream::new(stream, self.protocol()))
     }
 
     async fn stream(&self) -> Result<TcpStream, CallFailure> {
@@ -442,6 +489,35 @@ impl AppClient {
     fn take_idle(&self) -> Option<Idle> {
         lock(&self.idle).pop()
     }
+}
+
+/// Gives a stream to the HTTP library.
+pub(super) async fn handshake<B>(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    behavior: Behavior,
+) -> hyper::Result<SendRequest<B>>
+where
+    B: Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
+{
+    let (sender, connection) = http1::Builder::new()
+        .max_buf_size(MAX_BUFFER_BYTES)
+        .max_headers(match behavior {
+            Behavior::V1 => MAX_FIELDS,
+            Behavior::V2 | Behavior::V3 => MAX_FIELDS_V2,
+        })
+        .handshake(TokioIo::new(stream))
+        .await?;
+    tokio::spawn(async move {
+        // Its failure is also that of the call.
+        let _ = connection.await;
+    });
+    Ok(sender)
+}
+
+/// Release `ab6b100` never sent `Connection: close`, and a replay must not add it.
+fn may_ask_to_close<B>(request: &http::Request<B>) -> bool {
+    request.extensions().get::<MigratedCall>().is_none()
 }
 
 /// Whether a response is an event stream that does not state its length. Its head alone decides:

@@ -8,7 +8,7 @@ use std::io;
 
 use byzantine_config::Config;
 use byzantine_consensus::Execution;
-use byzantine_determinism::{Outbound, OutboundPolicy, Page, Secret, Start};
+use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start};
 use byzantine_proof::Digest;
 
 use crate::config::Behavior;
@@ -39,6 +39,12 @@ impl Occasion {
             Self::New
         }
     }
+}
+
+/// The time and randomness of one request.
+pub(super) struct Moment {
+    time: u64,
+    key: Key,
 }
 
 /// The time and randomness of one app.
@@ -149,10 +155,15 @@ impl Inputs {
         self.page.is_some()
     }
 
-    /// Tells an unmodified app what the next request finds.
-    pub(super) fn begin(&mut self, time: u64, public: &Digest, occasion: Occasion) {
+    /// What a request with this time and public seed finds.
+    pub(super) fn moment(&self, time: u64, public: &Digest) -> Moment {
         let key = self.secret.key(public.as_bytes());
-        self.write(|page| page.begin(time, &key));
+        Moment { time, key }
+    }
+
+    /// Tells an unmodified app what the next request finds.
+    pub(super) fn enter(&mut self, Moment { time, key }: &Moment, occasion: Occasion) {
+        self.write(|page| page.begin(*time, key));
         self.declare(occasion);
     }
 

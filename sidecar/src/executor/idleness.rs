@@ -20,14 +20,19 @@ pub enum Idleness {
     Unknown,
 }
 
+/// Whether the app that uses `page` was started with agreed timing.
+pub(super) fn has_watcher(page: &Path) -> bool {
+    // The app can write to this directory, so a link is not followed.
+    let socket = byzantine_determinism::idle_socket(page).symlink_metadata();
+    socket.is_ok_and(|it| it.file_type().is_socket())
+}
+
 /// Waits until the app that uses `page` is idle, for at most `limit`.
 pub async fn wait_until_idle(page: &Path, limit: Duration) -> Idleness {
-    let socket = byzantine_determinism::idle_socket(page);
-    // The app can write to this directory, so a link is not followed.
-    let is_socket = socket.symlink_metadata().map(|it| it.file_type());
-    if !is_socket.is_ok_and(|it| it.is_socket()) {
+    if !has_watcher(page) {
         return Idleness::Idle;
     }
+    let socket = byzantine_determinism::idle_socket(page);
     let idle = async { unix_socket::connect(&socket).await?.read_u8().await };
     match tokio::time::timeout(limit, idle).await {
         Ok(Ok(_)) => Idleness::Idle,

@@ -1,7 +1,7 @@
 //! The outcomes of batches that are not certified yet, kept where a killed process leaves them.
 //!
-//! A durable app returns its last response again, but no earlier one; so each outcome is written
-//! before the next call is sent. It stays while later batches run, since the driver may not have
+//! A durable app returns its last response again, but no earlier one; so each of its outcomes is
+//! written before the next call is sent. An outcome stays while later batches run, since the driver may not have
 //! journaled it yet. The outcome of a durable app's write is also synced before the next call, unless
 //! its batch is certified by then. A power failure can lose the others: those of reads, which have no
 //! effect, and those of apps that are rebuilt by replay.
@@ -111,9 +111,10 @@ impl OutcomeLog {
         directory.map_or(Ok(()), |it| byzantine_files::sync_directory(&it))
     }
 
-    /// Notes the next outcome of the batch. It may be repeated after an error.
-    pub(super) fn note(&mut self, outcome: &Outcome) -> io::Result<()> {
-        self.parts[0].write(&frame(self.sequence, &encode(outcome)))
+    /// Notes the next outcomes of the batch. It may be repeated after an error.
+    pub(super) fn note(&mut self, outcomes: &[Outcome]) -> io::Result<()> {
+        let frames = outcomes.iter().map(|it| frame(self.sequence, &encode(it)));
+        self.parts[0].write(&frames.collect::<Vec<_>>().concat())
     }
 }
 
@@ -215,15 +216,15 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(log.begin(Sequence(5), Sequence(4)).unwrap(), []);
-        log.note(&Some(answer(b"one"))).unwrap();
-        log.note(&None).unwrap();
+        log.note(&[Some(answer(b"one"))]).unwrap();
+        log.note(&[None]).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(
             log.begin(Sequence(5), Sequence(4)).unwrap(),
             [Some(answer(b"one")), None]
         );
-        log.note(&Some(answer(b"three"))).unwrap();
+        log.note(&[Some(answer(b"three"))]).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(log.begin(Sequence(5), Sequence(4)).unwrap().len(), 3);
@@ -250,7 +251,7 @@ mod tests {
                 assert_eq!(&resumed, expected, "seed {seed}, batch {next}");
                 for index in expected.len()..random.usize(..4) {
                     expected.push(outcome(next, index));
-                    log.note(&expected[index]).unwrap();
+                    log.note(&expected[index..=index]).unwrap();
                 }
                 certified = certified.max(next.saturating_sub(random.u64(..5)));
                 next += 1;
@@ -272,7 +273,7 @@ mod tests {
         let mut log = OutcomeLog::open(&path).unwrap();
         for sequence in (1..=5001).map(Sequence) {
             log.begin(sequence, sequence).unwrap();
-            log.note(&Some(answer(b"one"))).unwrap();
+            log.note(&[Some(answer(b"one"))]).unwrap();
         }
         for file in [path.with_file_name(MORE_OUTCOMES), path] {
             assert!(std::fs::metadata(file).unwrap().len() < 100);
@@ -285,9 +286,9 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5), Sequence(4)).unwrap();
-        log.note(&Some(answer(b"read"))).unwrap();
+        log.note(&[Some(answer(b"read"))]).unwrap();
         assert!(!log.needs_sync(Sequence(4)));
-        log.note(&Some(answer(b"write"))).unwrap();
+        log.note(&[Some(answer(b"write"))]).unwrap();
         log.require_sync();
         log.begin(Sequence(6), Sequence(4)).unwrap();
         assert!(log.needs_sync(Sequence(4)) && !log.needs_sync(Sequence(5)));
@@ -302,7 +303,7 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5), Sequence(4)).unwrap();
-        log.note(&Some(answer(b"one"))).unwrap();
+        log.note(&[Some(answer(b"one"))]).unwrap();
         for _ in 0..2 {
             let mut log = OutcomeLog::open(&path).unwrap();
             assert_eq!(log.begin(Sequence(6), Sequence(5)).unwrap(), []);
@@ -315,8 +316,8 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5), Sequence(4)).unwrap();
-        log.note(&Some(answer(b"one"))).unwrap();
-        log.note(&Some(answer(b"two"))).unwrap();
+        log.note(&[Some(answer(b"one"))]).unwrap();
+        log.note(&[Some(answer(b"two"))]).unwrap();
         let mut bytes = std::fs::read(&path).unwrap();
         let last = bytes.len() - 1;
         bytes[last] ^= 1;

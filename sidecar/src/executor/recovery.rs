@@ -254,6 +254,16 @@ impl Recovery {
         }
     }
 
+    /// The last call that may directly follow the one that [`Recovery::bring_to`] was just asked for,
+    /// before any of their outcomes is noted. Only an app that a crash rebuilds gets such calls.
+    pub(super) fn last_unnoted_call(&self, app: &Caller) -> u64 {
+        if !app.kind().is_replayed() || self.tracker.replayer.has_unconfirmed() {
+            return 0;
+        }
+        let points = self.strategy.points();
+        points.map_or(u64::MAX, RestartPoints::last_call)
+    }
+
     /// The instance that can take the call `ordinal` of a new batch as it is, without any repair.
     pub(super) fn ready(&self, app: &Caller, batch: Sequence, ordinal: u64) -> Option<Instance> {
         let AppState::Current { instance, applied } = &self.tracker.state else {

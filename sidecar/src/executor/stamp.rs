@@ -7,10 +7,18 @@ use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
 use http::{HeaderName, HeaderValue, header};
 
 use crate::config::Behavior;
-use crate::executor::determinism::{Inputs, Occasion};
+use crate::executor::determinism::{Inputs, Moment, Occasion};
 use crate::message::idempotency::KEY_HEADER;
 use crate::message::legacy::migrated::MigratedCall;
 use crate::message::request::RequestRules;
+
+const TIME: HeaderName = HeaderName::from_static("byzantine-time");
+const KEY: HeaderName = HeaderName::from_static(KEY_HEADER);
+const SEED: HeaderName = HeaderName::from_static("byzantine-seed");
+const ORDINAL: HeaderName = HeaderName::from_static("byzantine-ordinal");
+
+/// About how many fields the sidecar adds to a request.
+const OWN_FIELDS: usize = 9;
 
 /// What replicas tell the app besides the request; equal on all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +52,12 @@ impl Stamp {
 
     /// Lets an unmodified app see them from its next request on.
     pub(super) fn begin(&self, inputs: &mut Inputs, occasion: Occasion) {
-        inputs.begin(self.time.0, &self.public_seed, occasion);
+        inputs.enter(&self.moment(inputs), occasion);
+    }
+
+    /// The same in two steps, of which this is the first.
+    pub(super) fn moment(&self, inputs: &Inputs) -> Moment {
+        inputs.moment(self.time.0, &self.public_seed)
     }
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,
@@ -63,20 +76,24 @@ impl Stamp {
         let key = rules.key_field(request)?;
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
-            .uri(request.target.as_str())
-            // First: by it an unmodified app is seen to read a request.
-            .header("byzantine-time", self.time.0);
+            .uri(request.target.as_str());
+        let fields = OWN_FIELDS + request.headers.len();
+        builder.headers_mut()?.try_reserve(fields).ok()?;
+        // First: by it an unmodified app is seen to read a request.
+        builder = builder.header(TIME, self.time.0);
         for (name, value) in rules.site_fields(request, fixed_host) {
-            builder = builder.header(name, value);
+            builder = builder.header(HeaderName::from_static(name), value);
         }
+        let mut seed = [0; 64];
+        hex::encode_to_slice(inputs.seed(&self.public_seed), &mut seed).ok()?;
         builder = builder
-            .header(header::ACCEPT_ENCODING, "identity")
-            .header(KEY_HEADER, key)
             .header(
-                "byzantine-seed",
-                hex::encode(inputs.seed(&self.public_seed)),
+                header::ACCEPT_ENCODING,
+                HeaderValue::from_static("identity"),
             )
-            .header("byzantine-ordinal", self.ordinal);
+            .header(KEY, key)
+            .header(SEED, &seed[..])
+            .header(ORDINAL, self.ordinal);
         if let Some(client) = rules.signatures().client(request) {
             builder = builder.header(CLIENT_HEADER, client);
         }

@@ -8,7 +8,7 @@
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -35,6 +35,15 @@ impl AppStream {
             in_pieces: false,
             protocol: Some(protocol),
         }
+    }
+
+    /// Whether the app has neither closed the connection nor sent anything, as far as is known.
+    pub(super) fn is_quiet(&self) -> bool {
+        let mut context = Context::from_waker(Waker::noop());
+        let peeked = self
+            .stream
+            .poll_peek(&mut context, &mut ReadBuf::new(&mut [0]));
+        peeked.is_pending()
     }
 
     /// Acknowledges a piece at once, for an app that needs it: that costs a packet.

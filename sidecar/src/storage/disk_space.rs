@@ -198,6 +198,11 @@ impl DiskMonitor {
         self.has_part(READS)
     }
 
+    /// Whether the app may get a call.
+    pub(crate) fn fits_call(&self) -> bool {
+        self.has_part(CALLS)
+    }
+
     /// Waits until the app may get a call.
     pub(crate) async fn until_call_fits(&self) {
         if !self.has_part(CALLS) {

@@ -265,6 +265,21 @@ impl Bench {
         ) = started;
     }
 
+    /// Ends the executor wherever it is.
+    pub(crate) async fn stop_executor(&mut self) {
+        self.executor.abort();
+        let _ = (&mut self.executor).await;
+    }
+
+    /// Starts another one, and hands the first batch over again.
+    pub(crate) async fn resume_with(&mut self, first: Execution) {
+        let next = std::mem::replace(&mut self.next, (1, 1));
+        self.calls.0.lock().unwrap().clear();
+        self.restart_executor();
+        self.next = next;
+        self.send(first).await;
+    }
+
     /// A batch of calls, `METHOD target` each.
     pub(crate) fn batch(&mut self, calls: &[&str]) -> Execution {
         let (sequence, mut ordinal) = self.next;

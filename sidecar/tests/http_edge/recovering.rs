@@ -321,3 +321,48 @@ async fn a_call_that_breaks_the_app_costs_two_starts_of_it() {
     let _app = bench.start_app(&Shared::default()).await;
     assert_eq!(bench.run(&["POST /b"]).await, ["200 2"]);
 }
+
+#[tokio::test]
+async fn responses_before_a_crash_in_the_same_pass_are_kept() {
+    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    first.lock().unwrap().stall_at = Some(3);
+    let app = bench.start_app(&first).await;
+    let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
+    bench.send(execution).await;
+    while !first.lock().unwrap().stalled {
+        tokio::task::yield_now().await;
+    }
+    app.kill().await;
+    let second = Shared::default();
+    let _app = bench.start_app(&second).await;
+    assert_eq!(bench.outcomes().await, ["200 1", "200 2", "200 3", "200 4"]);
+    assert_eq!(second.lock().unwrap().ordinals, [1, 2, 3, 4]);
+}
+
+/// An app that is rebuilt responds again. The others must not get a call twice, so their responses
+/// must have been noted.
+#[tokio::test]
+async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
+    for kind in [StateKind::Memory, StateKind::Durable, StateKind::None] {
+        let (mut bench, mut state) = (Bench::new(kind).await, Shared::default());
+        state.lock().unwrap().stall_at = Some(3);
+        let app = bench.start_app(&state).await;
+        let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
+        bench.send(execution.clone()).await;
+        while !state.lock().unwrap().stalled {
+            tokio::task::yield_now().await;
+        }
+        bench.stop_executor().await;
+        app.kill().await;
+        if kind == StateKind::Memory {
+            state = Shared::default();
+        }
+        state.lock().unwrap().stall_at = None;
+        state.lock().unwrap().stalled = false;
+        let _app = bench.start_app(&state).await;
+        bench.resume_with(execution).await;
+        let outcomes = bench.outcomes().await;
+        assert_eq!(outcomes, ["200 1", "200 2", "200 3", "200 4"], "{kind:?}");
+        assert_eq!(state.lock().unwrap().ordinals, [1, 2, 3, 4], "{kind:?}");
+    }
+}

@@ -14,6 +14,7 @@ mod leaf;
 mod listing;
 mod manifest;
 mod migration;
+mod plain;
 mod policy;
 mod proof;
 mod read;
@@ -31,7 +32,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 25] = [
+pub const DECODERS: [(&str, Check); 26] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -46,6 +47,7 @@ pub const DECODERS: [(&str, Check); 25] = [
     ("listing", listing::check),
     ("manifest", manifest::check),
     ("migration", migration::check),
+    ("plain", plain::check),
     ("policy", policy::check),
     ("proof", proof::check),
     ("read", read::check),
