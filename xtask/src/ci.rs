@@ -57,6 +57,8 @@ const STEPS: &[Step] = &[
         cargo test --locked"),
     step("check", 5, "cargo xtask check").needs(BUILT),
     step("tests", 25, "cargo test").needs(BUILT),
+    step("costs", 5, "cargo test --locked --workspace --test costs -- --ignored --nocapture")
+        .needs(BUILT),
     step("preload-musl", 5, "cargo test --locked --workspace --test preload -- --ignored musl::")
         .needs(BUILT),
     step("preload-old-glibc", 5, "cargo test --locked --workspace --test preload -- \

@@ -1,0 +1,66 @@
+//! What a request costs a sidecar in allocations and system calls. Unlike times, these counts hardly
+//! depend on the machine.
+//!
+//! One sidecar runs in this process, whose allocator counts, and another under `strace`. How requests
+//! fall into batches depends on timing, so each limit has a part for requests, batches and seconds.
+
+#![allow(
+    clippy::unwrap_used,
+    reason = "a failed unwrap fails the test, as it should"
+)]
+
+mod service;
+#[allow(dead_code, reason = "the other tests use the rest")]
+#[path = "../node/support.rs"]
+mod support;
+
+use std::alloc::System;
+use std::time::Instant;
+
+use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+
+use service::Service;
+
+#[global_allocator]
+static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+/// The most for each request, batch and second.
+const ALLOCATIONS: [u64; 3] = [160, 320, 3000];
+const SYSTEM_CALLS: [u64; 3] = [7, 33, 250];
+
+/// Clients at each gateway, and the requests of each.
+const LOADS: [(usize, u64); 2] = [(50, 5), (1, 25)];
+
+#[test]
+#[ignore = "needs strace"]
+fn a_request_stays_within_its_allocations_and_system_calls() {
+    let service = Service::start();
+    let mut excesses = Vec::new();
+    for (clients, rounds) in LOADS {
+        let mut load = service.connect(clients);
+        load.round();
+        let (sequence, calls) = (service.sequence(), service.system_calls());
+        let (started, before) = (Instant::now(), allocations());
+        let requests: u64 = (0..rounds).map(|_| load.round()).sum();
+        let (allocated, seconds) = (allocations() - before, started.elapsed().as_secs() + 1);
+        let called = service.system_calls() - calls;
+        let work = [requests, service.sequence() - sequence, seconds];
+        for (what, count, limits) in [
+            ("allocations", allocated, ALLOCATIONS),
+            ("system calls", called, SYSTEM_CALLS),
+        ] {
+            let limit: u64 = work.iter().zip(limits).map(|(it, each)| it * each).sum();
+            println!(
+                "{count} {what} of at most {limit}, for {work:?} requests, batches and seconds"
+            );
+            assert!(count > requests, "the {what} were not counted");
+            excesses.extend((count > limit).then_some(what));
+        }
+    }
+    assert_eq!(excesses, [""; 0]);
+}
+
+fn allocations() -> u64 {
+    let stats = ALLOCATOR.stats();
+    (stats.allocations + stats.reallocations) as u64
+}

@@ -1,0 +1,192 @@
+//! Four replicas of a `Memory` app, and their clients. Apps and clients allocate nothing per request.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use byzantine_proof::ReplicaId;
+use byzantine_sidecar::sidecar::serve_until;
+use byzantine_sidecar::{Config, Honest};
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use serde_json::json;
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+use crate::support::{Members, Sidecar, eventually, free_address, key_directory, page};
+
+/// Without a body, since an unknown app gets a new connection after each one.
+const REQUEST: &[u8] = b"POST /add HTTP/1.1\r\nhost: test\r\ncontent-length: 0\r\n\r\n";
+const RESPONSE: &[u8] =
+    b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: 5\r\n\r\n<out>";
+
+/// All but the calls that wait, wake or manage memory: how many those are depends on the scheduler.
+const TRACED: &str = "trace=!futex,/^epoll,sched_yield,/^clock_,%memory";
+
+/// The calls that each app has executed.
+static CALLS: [AtomicU64; 4] = [const { AtomicU64::new(0) }; 4];
+
+pub(crate) struct Service {
+    _counted: Runtime,
+    traced: Child,
+    _others: [Sidecar; 2],
+    gateways: [SocketAddr; 4],
+    admin: SocketAddr,
+    directory: TempDir,
+}
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        let group = Pid::from_raw(self.traced.id().cast_signed());
+        // Nothing can be done about processes that are gone already.
+        let _ = killpg(group, Signal::SIGKILL);
+        let _ = self.traced.wait();
+    }
+}
+
+impl Service {
+    pub(crate) fn start() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let home = directory.path();
+        Members::new(home);
+        std::fs::write(home.join("secret"), "5".repeat(64)).unwrap();
+        std::fs::write(home.join("behavior"), "3\n").unwrap();
+        std::fs::write(home.join("instance"), "1").unwrap();
+        let [gateways, peers, admins] = [(); 3].map(|()| [(); 4].map(|()| free_address()));
+        let config = |id| configure(home, id, [&gateways, &peers, &admins]);
+        let (counted, settings) = (Runtime::new().unwrap(), std::fs::read(config(0)).unwrap());
+        let settings: Config = serde_json::from_slice(&settings).unwrap();
+        counted.spawn(serve_until(
+            settings.into(),
+            Box::new(Honest),
+            std::future::pending(),
+        ));
+        let traced = Command::new("strace")
+            .args(["-f", "--seccomp-bpf", "-s0", "-e", TRACED, "-o"])
+            .arg(home.join("trace"))
+            .args([env!("CARGO_BIN_EXE_byzantine-sidecar"), "--config"])
+            .arg(config(1))
+            .process_group(0)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        let service = Self {
+            _counted: counted,
+            traced: traced.expect("this test needs strace; on Debian: apt-get install strace"),
+            _others: [2, 3].map(|id| Sidecar::start(id, &config(id))),
+            gateways,
+            admin: admins[2],
+            directory,
+        };
+        let is_linked = |it: &SocketAddr| {
+            page(*it, "/metrics").is_ok_and(|(_, it)| it.contains("byzantine_peers_connected 3"))
+        };
+        eventually("all links", || admins.iter().all(is_linked));
+        let answers = |it: &SocketAddr| matches!(page(*it, "/"), Ok((200, _)));
+        eventually("an answer", || gateways.iter().all(answers));
+        service
+    }
+
+    pub(crate) fn connect(&self, clients: usize) -> Load {
+        let connect = |gateway: &SocketAddr| {
+            let stream = TcpStream::connect(gateway).unwrap();
+            stream
+                .set_read_timeout(Some(Duration::from_mins(1)))
+                .unwrap();
+            stream
+        };
+        let gateways = self.gateways.iter().cycle().take(4 * clients);
+        Load(gateways.map(connect).collect())
+    }
+
+    /// The last batch that has run.
+    pub(crate) fn sequence(&self) -> u64 {
+        let (_, status) = page(self.admin, "/status").unwrap();
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        status["executedSequence"].as_u64().unwrap()
+    }
+
+    pub(crate) fn system_calls(&self) -> u64 {
+        let trace = std::fs::read_to_string(self.directory.path().join("trace")).unwrap();
+        trace.lines().filter(|it| !it.contains(" resumed>")).count() as u64
+    }
+}
+
+pub(crate) struct Load(Vec<TcpStream>);
+
+impl Load {
+    /// Sends a request on each connection, waits for all responses and apps, and returns how many
+    /// there were.
+    pub(crate) fn round(&mut self) -> u64 {
+        for stream in &mut self.0 {
+            stream.write_all(REQUEST).unwrap();
+        }
+        for stream in &mut self.0 {
+            read_until(stream, |it| it.ends_with(b"<out>")).unwrap();
+        }
+        let calls = || CALLS.each_ref().map(|it| it.load(Ordering::Relaxed));
+        eventually("all calls", || calls() == [calls()[0]; 4]);
+        self.0.len() as u64
+    }
+}
+
+fn configure(home: &Path, id: u8, [gateways, peers, admins]: [&[SocketAddr; 4]; 3]) -> PathBuf {
+    let (own, at) = (home.join(format!("replica-{id}")), usize::from(id));
+    let settings = json!({
+        "replica": id,
+        "membership": home.join("membership"),
+        "keys": key_directory(home, ReplicaId(id)),
+        "data": own.join("data"),
+        "listen": {"http": gateways[at], "peer": peers[at], "admin": admins[at]},
+        "peers": peers,
+        "consensus": {"requestTimeout": "30s"},
+        "app": {
+            "address": app(&CALLS[at]),
+            "secret": home.join("secret"),
+            "instanceFile": home.join("instance"),
+            "determinism": {"library": own.join("library.so"), "page": own.join("page"), "start": 1},
+            "state": {"type": "Memory"},
+        },
+    });
+    std::fs::write(own.join("sidecar.json"), settings.to_string()).unwrap();
+    own.join("sidecar.json")
+}
+
+fn app(calls: &'static AtomicU64) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            thread::spawn(move || answer(stream, calls));
+        }
+    });
+    address
+}
+
+fn answer(mut stream: TcpStream, calls: &AtomicU64) -> io::Result<()> {
+    loop {
+        let mut is_write = false;
+        read_until(&mut stream, |it| {
+            is_write = it.starts_with(b"POST");
+            it.ends_with(b"\r\n\r\n")
+        })?;
+        calls.fetch_add(u64::from(is_write), Ordering::Relaxed);
+        stream.write_all(RESPONSE)?;
+    }
+}
+
+fn read_until(stream: &mut TcpStream, mut is_whole: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
+    let (mut buffer, mut length) = ([0; 8192], 0);
+    while !is_whole(&buffer[..length]) {
+        match stream.read(&mut buffer[length..])? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            read => length += read,
+        }
+    }
+    Ok(())
+}
