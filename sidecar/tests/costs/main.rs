@@ -26,7 +26,7 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// The most for each request, batch and second.
 const ALLOCATIONS: [u64; 3] = [160, 320, 3000];
-const SYSTEM_CALLS: [u64; 3] = [7, 33, 250];
+const SYSTEM_CALLS: [u64; 3] = [7, 30, 100];
 
 /// Clients at each gateway, and the requests of each.
 const LOADS: [(usize, u64); 2] = [(50, 5), (1, 25)];
