@@ -43,8 +43,9 @@ proptest! {
     ) {
         let (original, mut vector) = (transfer(), transfer());
         splice(header(&mut vector), place, removed, inserted);
-        // White space around a field value is no part of it.
-        let same = header(&mut vector).trim_ascii() == header(&mut original.clone()).as_slice();
+        // Spaces and tabs around a field value are no part of it. A line end is.
+        let damaged = String::from_utf8_lossy(header(&mut vector)).into_owned();
+        let same = damaged.trim_matches([' ', '\t']).as_bytes() == header(&mut original.clone()).as_slice();
         prop_assert_eq!(vector.verify().is_ok(), same);
     }
 
