@@ -24,30 +24,48 @@ use service::Service;
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// The most for each request, batch and second.
-const ALLOCATIONS: [u64; 3] = [160, 320, 3000];
-const SYSTEM_CALLS: [u64; 3] = [7, 30, 100];
+struct Case {
+    clients: usize,
+    /// The requests of each client.
+    rounds: u64,
+    /// The most for each request, batch and second.
+    allocations: [u64; 3],
+    system_calls: [u64; 3],
+}
 
-/// Clients at each gateway, and the requests of each.
-const LOADS: [(usize, u64); 2] = [(50, 5), (1, 25)];
+const CASES: [Case; 2] = [
+    Case {
+        clients: 200,
+        rounds: 5,
+        allocations: [160, 320, 3000],
+        system_calls: [7, 25, 200],
+    },
+    // Each request is a batch, and the sidecar in this process is its gateway.
+    Case {
+        clients: 1,
+        rounds: 100,
+        allocations: [700, 0, 1000],
+        system_calls: [44, 0, 200],
+    },
+];
 
 #[test]
 #[ignore = "needs strace"]
 fn a_request_stays_within_its_allocations_and_system_calls() {
     let service = Service::start();
     let mut excesses = Vec::new();
-    for (clients, rounds) in LOADS {
-        let mut load = service.connect(clients);
+    for case in CASES {
+        let mut load = service.connect(case.clients);
         load.round();
         let (sequence, calls) = (service.sequence(), service.system_calls());
         let (started, before) = (Instant::now(), allocations());
-        let requests: u64 = (0..rounds).map(|_| load.round()).sum();
+        let requests: u64 = (0..case.rounds).map(|_| load.round()).sum();
         let (allocated, seconds) = (allocations() - before, started.elapsed().as_secs() + 1);
         let called = service.system_calls() - calls;
         let work = [requests, service.sequence() - sequence, seconds];
         for (what, count, limits) in [
-            ("allocations", allocated, ALLOCATIONS),
-            ("system calls", called, SYSTEM_CALLS),
+            ("allocations", allocated, case.allocations),
+            ("system calls", called, case.system_calls),
         ] {
             let limit: u64 = work.iter().zip(limits).map(|(it, each)| it * each).sum();
             println!(

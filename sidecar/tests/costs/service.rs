@@ -100,7 +100,7 @@ impl Service {
                 .unwrap();
             stream
         };
-        let gateways = self.gateways.iter().cycle().take(4 * clients);
+        let gateways = self.gateways.iter().cycle().take(clients);
         Load(gateways.map(connect).collect())
     }
 
