@@ -134,6 +134,13 @@ async fn answer(
     Ok(response)
 }
 
+/// Waits until the call at which the app stalls has arrived.
+pub(crate) async fn until_stalled(state: &Shared) {
+    while !state.lock().unwrap().stalled {
+        tokio::task::yield_now().await;
+    }
+}
+
 fn stalls(state: &Shared, ordinal: u64) -> bool {
     let mut state = state.lock().unwrap();
     state.stalled |= state.stall_at == Some(ordinal);

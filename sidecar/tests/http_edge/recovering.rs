@@ -3,7 +3,7 @@
 use byzantine_consensus::Sequence;
 use byzantine_sidecar::config::StateKind;
 
-use crate::app::{Bench, Shared};
+use crate::app::{Bench, Shared, until_stalled};
 
 #[tokio::test]
 async fn a_new_instance_in_memory_is_rebuilt_by_replay() {
@@ -41,9 +41,7 @@ async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
     first.lock().unwrap().stall_at = Some(2);
     let execution = bench.batch(&["POST /b", "POST /c"]);
     bench.send(execution).await;
-    while !first.lock().unwrap().stalled {
-        tokio::task::yield_now().await;
-    }
+    until_stalled(&first).await;
     app.kill().await;
     let second = Shared::default();
     let _app = bench.start_app(&second).await;
@@ -104,9 +102,7 @@ async fn an_instance_that_was_busy_when_the_sidecar_restarted_is_not_used_again(
     first.lock().unwrap().stall_at = Some(2);
     let stalling = bench.batch(&["POST /a"]);
     bench.send(stalling).await;
-    while !first.lock().unwrap().stalled {
-        tokio::task::yield_now().await;
-    }
+    until_stalled(&first).await;
     bench.restart_executor();
     bench.until(|health| health.diverged.is_some()).await;
     assert_eq!(bench.run(&["POST /b"]).await, ["lost"]);
@@ -176,9 +172,7 @@ async fn durable_data_that_is_outvoted_during_a_call_is_not_used_after_a_kill() 
     disk.lock().unwrap().stall_at = Some(2);
     let stalling = bench.batch(&["POST /b"]);
     bench.send(stalling).await;
-    while !disk.lock().unwrap().stalled {
-        tokio::task::yield_now().await;
-    }
+    until_stalled(&disk).await;
     bench.diverged.send(Some(Sequence(1))).unwrap();
     tokio::task::yield_now().await;
     bench.restart_executor();
@@ -329,9 +323,7 @@ async fn responses_before_a_crash_in_the_same_pass_are_kept() {
     let app = bench.start_app(&first).await;
     let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
     bench.send(execution).await;
-    while !first.lock().unwrap().stalled {
-        tokio::task::yield_now().await;
-    }
+    until_stalled(&first).await;
     app.kill().await;
     let second = Shared::default();
     let _app = bench.start_app(&second).await;
@@ -349,9 +341,7 @@ async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
         let app = bench.start_app(&state).await;
         let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
         bench.send(execution.clone()).await;
-        while !state.lock().unwrap().stalled {
-            tokio::task::yield_now().await;
-        }
+        until_stalled(&state).await;
         bench.stop_executor().await;
         app.kill().await;
         if kind == StateKind::Memory {
