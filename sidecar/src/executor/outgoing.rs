@@ -10,7 +10,7 @@ use crate::storage::blobs::BlobReader;
 /// The body of a call: in memory, or streamed from the store.
 pub(super) type CallBody = Either<Full<Bytes>, BlobReader>;
 
-/// The longest body that is written without the HTTP library. A socket takes no more at once.
+/// The longest body that is written without the HTTP library. A socket seldom takes more at once.
 const PLAIN_BODY_BYTES: usize = 128 << 10;
 
 /// The request of a call, ready to be sent.

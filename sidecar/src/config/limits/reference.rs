@@ -165,7 +165,8 @@ fn page() -> String {
         page,
         "| **Total** | **{:.0}** | |\n\nMore replicas need more memory: \
          the largest protocol message grows with their number. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
-         files, and use memory only while they are sent. With behavior version 1 and a body limit of 1 MiB, a memory limit of 256Mi is enough.\n",
+         files. They use memory while they are sent, and up to 4 MiB of new request bodies of at most 128 KiB stay in memory\n\
+         until the app gets them. With behavior version 1 and a body limit of 1 MiB, a memory limit of 256Mi is enough.\n",
         megabytes(sum)
     )
     .unwrap();
