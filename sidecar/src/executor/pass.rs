@@ -4,7 +4,7 @@
 //! done for many calls at once: all requests are prepared, then sent, and then the answers are built.
 //! The app still gets a call only after it has responded to the one before.
 //!
-//! A replay has no passes: no call may follow one whose response differs.
+//! A replay prepares its calls too, but checks each response before the next call.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -67,6 +67,25 @@ impl Prepared {
         !self.0.is_empty()
     }
 
+    /// Sends the first call, and returns its ordinal too. `has_watcher` is what
+    /// [`Caller::has_watcher`] has said of this instance.
+    pub(super) async fn send_next(
+        &mut self,
+        app: &mut Caller,
+        occasion: Occasion,
+        instance: &Instance,
+        has_watcher: bool,
+    ) -> Option<(u64, Sent)> {
+        let call = self.0.pop_front()?;
+        if has_watcher {
+            Box::pin(app.wait_until_idle()).await;
+        }
+        app.inputs().enter(&call.moment, occasion);
+        let result = app.call(call.request, instance, call.ordinal).await;
+        let base = call.base;
+        Some((call.ordinal, Sent { base, result }))
+    }
+
     /// Sends the calls in turn, until one has anything but a short response or `goes_on` is false for
     /// its ordinal. So only the last result can be a failure.
     pub(super) async fn send(
@@ -80,17 +99,10 @@ impl Prepared {
         app.client().use_rules_at(batch.sequence);
         let (started, has_watcher) = (Instant::now(), app.has_watcher());
         let mut sent = Vec::with_capacity(self.0.len());
-        while let Some(call) = self.0.pop_front() {
-            if has_watcher {
-                Box::pin(app.wait_until_idle()).await;
-            }
-            app.inputs().enter(&call.moment, occasion);
-            let result = app.call(call.request, instance, call.ordinal).await;
-            let is_followed = result
-                .as_ref()
-                .is_ok_and(|it| is_short(it) && goes_on(call.ordinal));
-            let base = call.base;
-            sent.push(Sent { base, result });
+        while let Some((ordinal, next)) = self.send_next(app, occasion, instance, has_watcher).await
+        {
+            let is_followed = next.result.as_ref().is_ok_and(is_short) && goes_on(ordinal);
+            sent.push(next);
             if !is_followed || started.elapsed() >= PASS_TIME {
                 break;
             }

@@ -16,6 +16,7 @@ use super::failed_writes::{Certified, FailedWrites};
 use super::failure::{CallFailure, ReplayError};
 use super::health::Health;
 use super::instance::Instance;
+use super::pass::{Prepared, Sent};
 use super::replay_check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write};
 use super::skipped_calls::SkippedCalls;
 use super::stamp::ordinal;
@@ -179,6 +180,10 @@ impl Replayer {
         batch: &Execution,
         reported: &mut Reported,
     ) -> Result<(), ReplayError> {
+        let positions = 0..batch.items.len();
+        let certified: Vec<_> = positions.map(|it| Expected::of(batch, it)).collect();
+        let (mut prepared, has_watcher) = (Prepared::default(), replay.app.has_watcher());
+        let occasion = Occasion::of(batch, &*self.history);
         for (position, item) in batch.items.iter().enumerate() {
             let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
                 continue;
@@ -190,39 +195,26 @@ impl Replayer {
                 self.pause_after(replay, item, ordinal).await?;
                 continue;
             }
-            let expected = Expected::of(batch, position);
+            let expected = certified[position].as_ref();
             if expected.is_some() && self.checker.is_strict_about(item) {
                 self.insist_on(replay.health, item, ordinal)?;
             }
-            let is_convicted = self.suspects.convicts(ordinal);
-            if is_convicted {
-                // A response that is not certified yet may be on its way to the client.
-                if is_write(item) && (expected.is_some() || batch.recorded.is_none()) {
-                    let how = "made the app exit or hang after its response, each time";
-                    self.did_not_survive(replay.health, item, ordinal, how)?;
-                }
-                self.skip_from_now_on(ordinal);
-            }
-            if self.skipped.contains(ordinal) {
-                self.skipped.witness(ordinal);
-                if is_write(item) && batch.recorded.is_none() {
-                    self.skipped.await_confirmation(ordinal, batch.sequence);
-                } else if is_write(item) && expected.is_some() && !is_convicted {
-                    let how = "was skipped, because the app crashes or hangs on it";
-                    self.differed(replay.health, item, ordinal, how)?;
-                }
-            } else if !self.omits(batch, position, ordinal) {
+            let call = OrderedCall {
+                batch,
+                item,
+                ordinal,
+            };
+            if !self.skips(replay.health, call, expected.is_some())?
+                && !self.omits((batch, position), expected, ordinal)
+            {
                 replay.report_progress(ordinal, reported);
-                self.replay_call(
-                    replay,
-                    OrderedCall {
-                        batch,
-                        item,
-                        ordinal,
-                    },
-                    expected,
-                )
-                .await?;
+                // If any call is prepared, this one is the first.
+                prepared.fill(replay.app, batch, position);
+                let sent = prepared.send_next(replay.app, occasion, replay.instance, has_watcher);
+                match sent.await {
+                    Some((_, sent)) => self.check(replay, call, expected, sent).await?,
+                    None => self.replay_call(replay, call, expected).await?,
+                }
             }
             replay.state.set_applied(replay.instance.clone(), ordinal);
             self.pause_after(replay, item, ordinal).await?;
@@ -230,11 +222,49 @@ impl Replayer {
         Ok(())
     }
 
-    fn omits(&mut self, batch: &Execution, position: usize, ordinal: u64) -> bool {
-        let outcome = || match has_failed(batch, position) {
-            false => Certified::Success,
-            true if Expected::of(batch, position).is_some() => Certified::Failure,
-            true => Certified::Unknown,
+    /// Whether a call is left out because the app does not survive it.
+    fn skips(
+        &mut self,
+        health: &mut Health,
+        OrderedCall {
+            batch,
+            item,
+            ordinal,
+        }: OrderedCall<'_>,
+        is_expected: bool,
+    ) -> Result<bool, ReplayError> {
+        let is_convicted = self.suspects.convicts(ordinal);
+        if is_convicted {
+            // A response that is not certified yet may be on its way to the client.
+            if is_write(item) && (is_expected || batch.recorded.is_none()) {
+                let how = "made the app exit or hang after its response, each time";
+                self.did_not_survive(health, item, ordinal, how)?;
+            }
+            self.skip_from_now_on(ordinal);
+        }
+        if !self.skipped.contains(ordinal) {
+            return Ok(false);
+        }
+        self.skipped.witness(ordinal);
+        if is_write(item) && batch.recorded.is_none() {
+            self.skipped.await_confirmation(ordinal, batch.sequence);
+        } else if is_write(item) && is_expected && !is_convicted {
+            let how = "was skipped, because the app crashes or hangs on it";
+            self.differed(health, item, ordinal, how)?;
+        }
+        Ok(true)
+    }
+
+    fn omits(
+        &mut self,
+        (batch, position): (&Execution, usize),
+        expected: Option<&Expected<'_>>,
+        ordinal: u64,
+    ) -> bool {
+        let outcome = || match expected {
+            Some(expected) if expected.is_failure() => Certified::Failure,
+            None if has_failed(batch, position) => Certified::Unknown,
+            _ => Certified::Success,
         };
         let omits =
             is_write(&batch.items[position]) && self.failed_writes.omits(ordinal, outcome());
@@ -342,7 +372,7 @@ impl Replayer {
         &mut self,
         replay: &mut Replay<'_>,
         call: OrderedCall<'_>,
-        expected: Option<Expected<'_>>,
+        expected: Option<&Expected<'_>>,
     ) -> Result<(), ReplayError> {
         let OrderedCall {
             batch,
@@ -365,8 +395,21 @@ impl Replayer {
         let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
         };
+        let result = replay.app.call(request, replay.instance, ordinal).await;
+        self.check(replay, call, expected, Sent { base, result })
+            .await
+    }
+
+    /// Compares what came of a replayed call with the certified response.
+    async fn check(
+        &mut self,
+        replay: &mut Replay<'_>,
+        OrderedCall { item, ordinal, .. }: OrderedCall<'_>,
+        expected: Option<&Expected<'_>>,
+        Sent { base, result }: Sent,
+    ) -> Result<(), ReplayError> {
         self.snapshots.note_replayed();
-        let result = match replay.app.call(request, replay.instance, ordinal).await {
+        let result = match result {
             Err(CallFailure::Late) => self.wait_for(replay, item).await,
             result => result,
         };

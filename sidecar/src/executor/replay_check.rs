@@ -40,7 +40,14 @@ impl<'a> Expected<'a> {
         (leaf.index == batch.items.get(position)?.place.index).then_some(Self { answer, leaf })
     }
 
+    pub(super) const fn is_failure(&self) -> bool {
+        self.leaf.status >= 500
+    }
+
     pub(super) fn is_met_by(&self, replayed: &Answer) -> bool {
+        if replayed.leaf == self.answer.leaf {
+            return true;
+        }
         let parts = |it: &ResponseLeaf| (it.status, it.fields, it.content);
         leaf(replayed).is_some_and(|it| parts(&it) == parts(&self.leaf))
     }
