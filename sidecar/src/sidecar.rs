@@ -489,6 +489,7 @@ impl Stores {
         let in_ledger = |digest: &Digest| ledger.names_blob(digest).unwrap_or(true);
         let versions = Arc::new(Versions::new(config));
         let blobs = BlobStore::open(path.clone(), in_ledger);
+        let blobs = blobs.map(|it| it.packing(behavior >= Behavior::V3));
         Ok(Self {
             growth: Arc::new(Growth::open(&config.data)),
             app_volume: Arc::new(AppVolume::of(config)),

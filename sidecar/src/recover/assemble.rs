@@ -171,6 +171,9 @@ impl Assembly<'_> {
         if place.exists() {
             return Ok(());
         }
+        if let Some(bytes) = self.sources.iter().find_map(|it| it.packed.read(blob)) {
+            return files::write(&place, bytes);
+        }
         let found = self
             .sources
             .iter()
@@ -178,7 +181,8 @@ impl Assembly<'_> {
         let found = found.ok_or_else(|| {
             refused(
                 format!("no data here has an intact copy of the large body {name}"),
-                "put that file into a survivor's directory `blobs`, from another survivor or a backup",
+                "put that file into a survivor's directory `blobs`, from another survivor or a backup; \
+                 if they lack it, add the files of their `blobs/packs` under new names",
             )
         })?;
         files::copy(&found, &place)

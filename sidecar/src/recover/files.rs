@@ -11,6 +11,7 @@ use byzantine_proof::ContentHasher;
 
 use super::Result;
 use super::error::{failed, refused};
+use crate::storage::blobs::PackedBodies;
 use crate::storage::directory::LOCK;
 
 /// The directory of the large bodies, in a data directory.
@@ -51,8 +52,8 @@ pub(super) fn remove(path: &Path) -> Result<()> {
     byzantine_files::remove_all(path).map_err(failed(path))
 }
 
-pub(super) fn write(path: &Path, text: &str) -> Result<()> {
-    byzantine_files::write_atomically(path, text.as_bytes()).map_err(failed(path))
+pub(super) fn write(path: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
+    byzantine_files::write_atomically(path, contents.as_ref()).map_err(failed(path))
 }
 
 /// Moves a file or directory durably, if it exists.
@@ -115,6 +116,10 @@ fn copy_down(from: &Path, to: &Path, depth: usize) -> Result<()> {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(failed(from)(error)),
         _ => Ok(()),
     }
+}
+
+pub(super) fn packed_bodies(data: &Path) -> PackedBodies {
+    PackedBodies::of(&data.join(BLOBS))
 }
 
 /// The intact file of a large body in a data directory. One that was not synced has an extension.

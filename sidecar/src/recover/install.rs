@@ -178,7 +178,7 @@ fn write_records(plan: &Plan, site: &Site) -> Result<()> {
         }
     }
     let number = plan.chain.current().number();
-    files::write(&site.keys.join(VOTE_MARK), &format!("{number}\n"))
+    files::write(&site.keys.join(VOTE_MARK), format!("{number}\n"))
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use super::files::{self, BLOBS, Scratch};
 use super::holdings::{Holdings, Snapshot};
 use super::{RecoveryError, Result, Service};
 use crate::driver::{JournalLog, Opening};
-use crate::storage::blobs::BlobStore;
+use crate::storage::blobs::{BlobStore, PackedBodies};
 use crate::storage::directory::{self, JOURNAL, LEDGER};
 use crate::storage::directory_snapshots::{self, CHUNKS, RECORDS, STORE};
 use crate::storage::ledger::{Ledger, LedgerError};
@@ -24,6 +24,7 @@ use crate::storage::versions::{self, SNAPSHOTS, VERSIONS};
 /// The data directory of a stopped replica, a copy of one, or an unpacked backup.
 pub struct Survivor {
     pub(super) data: PathBuf,
+    pub(super) packed: PackedBodies,
     pub(super) ledger: Ledger,
     pub(super) holdings: Holdings,
     /// The prepared proofs above the ledger, and the batches.
@@ -109,7 +110,8 @@ impl Survivor {
         records = recovered.records;
         records.retain(|it| is_in_window(it, &ledger));
         let count = records.len();
-        records.retain(|it| has_bodies(it, data));
+        let packed = files::packed_bodies(data);
+        records.retain(|it| has_bodies(it, data, &packed));
         Ok(Some(Self {
             holdings: Holdings {
                 end,
@@ -120,6 +122,7 @@ impl Survivor {
             remembers_votes: remembers_votes && records.len() == count,
             window: records,
             data: data.to_owned(),
+            packed,
             ledger,
             _scratch: scratch,
             _lock: lock,
@@ -181,8 +184,9 @@ fn is_in_window(record: &Record, ledger: &Ledger) -> bool {
     sequence > Some(ledger.sequence())
 }
 
-fn has_bodies(record: &Record, data: &Path) -> bool {
-    large_bodies(record).all(|it| files::find_body(data, &it).is_some())
+fn has_bodies(record: &Record, data: &Path, packed: &PackedBodies) -> bool {
+    large_bodies(record)
+        .all(|it| packed.read(&it).is_some() || files::find_body(data, &it).is_some())
 }
 
 /// Those of the requests in the record of a batch.

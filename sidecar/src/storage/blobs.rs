@@ -1,10 +1,14 @@
-//! Long bodies on disk: each is a file named by its digest, so equal ones are there once.
+//! Long bodies on disk: each is a file named by its digest, or a part of a pack. Equal ones are there
+//! once, except that a file replaces a corrupt part.
 //!
 //! What a record of the journal or an entry of the ledger names is durable before it is:
 //! [`BlobStore::sync`] comes before the journal's. The ledger says what it needs no more. All else
 //! goes only when the journal has just been renewed, and so names nothing that the core does not.
 
 mod damage;
+mod pack_file;
+mod packed_bodies;
+mod packs;
 mod quota;
 mod reader;
 mod recent;
@@ -12,7 +16,7 @@ mod spool;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
@@ -22,12 +26,16 @@ use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES};
 use byzantine_consensus::{Blob, Sequence};
 use byzantine_proof::{Digest, ReplicaId};
 use rustix::fs::{Advice, fadvise};
+use rustix::io::Errno;
 
 use crate::runtime::tasks::lock;
 use crate::storage::disk_space::Space;
 use damage::Damage;
+use pack_file::PACKS;
+use packs::Packs;
 use recent::{Recent, SHORT_BYTES};
 
+pub use packed_bodies::PackedBodies;
 pub(crate) use quota::{NoSpace, Quota, Reservation, Sender};
 pub(crate) use reader::BlobReader;
 pub(crate) use spool::{PartFile, Spool};
@@ -38,6 +46,9 @@ const UNASKED_BYTES: u64 = 2 * BLOB_BYTES as u64;
 /// The same of what was asked for: the contents of one batch, which are needed together.
 const ASKED_BYTES: u64 = (BATCH_REQUESTS * BLOB_BYTES) as u64;
 
+/// About the most that one sweep or release moves out of packs that are mostly unused.
+const MOVED_BYTES: u64 = 4 << 20;
+
 /// How the name of a file ends that is not synced yet.
 const DRAFT: &str = "new";
 
@@ -45,6 +56,8 @@ const DRAFT: &str = "new";
 #[derive(Debug)]
 pub struct BlobStore {
     directory: PathBuf,
+    /// Whether new short bodies go into packs.
+    is_packing: bool,
     parts: AtomicU64,
     state: Mutex<State>,
     recent: Mutex<Recent>,
@@ -76,6 +89,7 @@ struct State {
     /// Those that are not synced yet. The number tells a draft from an earlier file of its name.
     drafts: BTreeMap<Digest, u64>,
     drafted: u64,
+    packs: Packs,
     /// Those that something besides the ledger may name.
     needed: BTreeMap<Digest, Need>,
     /// What each peer sent since the last sweep, unasked or asked.
@@ -105,6 +119,9 @@ impl BlobStore {
         for file in fs::read_dir(&directory)? {
             let path = file?.path();
             let name = path.file_stem().and_then(|name| name.to_str());
+            if path.ends_with(PACKS) {
+                continue;
+            }
             let Some(digest) = name.and_then(Digest::from_hex) else {
                 fs::remove_file(&path)?;
                 continue;
@@ -121,7 +138,11 @@ impl BlobStore {
                 state.need(digest).made = true;
             }
         }
-        state.renamed = true;
+        let packs = Packs::open(&directory)?;
+        for digest in packs.digests().filter(|it| !in_ledger(it)) {
+            state.need(*digest).made = true;
+        }
+        (state.packs, state.renamed) = (packs, true);
         let (removals, removed) = mpsc::channel::<PathBuf>();
         // A file that cannot be removed is tried again at the next start.
         let remove = move || removed.iter().for_each(|path| drop(fs::remove_file(path)));
@@ -135,11 +156,18 @@ impl BlobStore {
             removals,
             executed_bytes: AtomicU64::new(0),
             directory,
+            is_packing: false,
             parts: AtomicU64::new(0),
             state: Mutex::new(state),
             recent: Mutex::default(),
             sync_failed: Mutex::new(false),
         })
+    }
+
+    /// Puts new short bodies into packs, which no release before behavior version 3 can read.
+    #[must_use]
+    pub(crate) fn packing(self, is_packing: bool) -> Self {
+        Self { is_packing, ..self }
     }
 
     /// Keeps bytes under their name.
@@ -203,7 +231,7 @@ impl BlobStore {
             return Ok(held);
         }
         let mut bytes = Vec::new();
-        self.file(blob)?.read_to_end(&mut bytes)?;
+        self.file(blob)?.take(blob.length).read_to_end(&mut bytes)?;
         Ok(bytes.into())
     }
 
@@ -226,16 +254,40 @@ impl BlobStore {
         &self.damage
     }
 
+    /// A file at the start of a body, which other bytes may follow.
     fn file(&self, blob: &Blob) -> io::Result<File> {
         // Opened under the lock, since a sync renames it.
         let state = lock(&self.state);
-        let file = File::open(self.path(&state, &blob.digest))?;
+        let file = match (
+            File::open(self.path(&state, &blob.digest)),
+            state.packs.place(blob),
+        ) {
+            (Err(error), Some(place)) if error.kind() == ErrorKind::NotFound => {
+                return self.pack_at(blob, place);
+            }
+            (file, _) => file?,
+        };
         drop(state);
         if file.metadata()?.len() == blob.length {
             return Ok(file);
         }
+        if lock(&self.state).packs.place(blob).is_some() {
+            // The file hides the packed copy, so it must be replaced.
+            self.damage.note_corrupt(*blob);
+        }
         let text = format!("the body {} has another length", blob.digest);
         Err(io::Error::new(ErrorKind::InvalidData, text))
+    }
+
+    fn pack_at(&self, blob: &Blob, (pack, offset): (&Path, u64)) -> io::Result<File> {
+        let mut file = File::open(pack).inspect_err(|error| {
+            let errno = Errno::from_io_error(error);
+            if !matches!(errno, Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM)) {
+                self.damage.note_corrupt(*blob);
+            }
+        })?;
+        file.seek(SeekFrom::Start(offset))?;
+        Ok(file)
     }
 
     pub(crate) fn pin(self: &Arc<Self>, blob: Blob) -> Pinned {
@@ -273,9 +325,9 @@ impl BlobStore {
     /// The bytes behind a name; `InvalidData` where they are not what they were. A failure has the body
     /// fetched again.
     pub fn read(&self, blob: &Blob) -> io::Result<Bytes> {
-        let mut file = self.file(blob).inspect_err(|_| self.damage.want(*blob))?;
-        let mut bytes = Vec::new();
-        let read = file.read_to_end(&mut bytes);
+        let file = self.file(blob).inspect_err(|_| self.damage.want(*blob))?;
+        let mut bytes = Vec::with_capacity(usize::try_from(blob.length).unwrap_or(0));
+        let read = file.take(blob.length).read_to_end(&mut bytes);
         if read.is_ok() && Blob::of(&bytes) == *blob {
             self.damage.clear(&blob.digest);
             return Ok(bytes.into());
@@ -291,7 +343,37 @@ impl BlobStore {
         if *failed {
             return Err(io::Error::other("an earlier sync of large bodies failed"));
         }
-        self.sync_drafts().inspect_err(|_| *failed = true)
+        let synced = self.sync_packs().and_then(|()| self.sync_drafts());
+        synced.inspect_err(|_| *failed = true)
+    }
+
+    fn sync_packs(&self) -> io::Result<()> {
+        let Some(unsynced) = lock(&self.state).packs.unsynced() else {
+            return Ok(());
+        };
+        unsynced.sync()?;
+        lock(&self.state).packs.note_synced(&unsynced)
+    }
+
+    /// Frees the space of packs that are mostly unused. Each goes only when its copies are durable.
+    fn compact_packs(&self) -> io::Result<()> {
+        let (mut state, mut emptied, mut moved) = (lock(&self.state), Vec::new(), 0);
+        while let Some(bytes) = state.packs.next_move().filter(|_| moved < MOVED_BYTES) {
+            // The copies must not take the space that pruning needs.
+            let length = usize::try_from(bytes).unwrap_or(usize::MAX);
+            if Space::of(&self.directory).admit_body(length).is_err() {
+                break;
+            }
+            moved += bytes;
+            emptied.extend(state.packs.empty_sparse_pack(|it| self.place(it).exists()));
+        }
+        drop(state);
+        if emptied.is_empty() {
+            return Ok(());
+        }
+        self.sync()?;
+        let packs = &mut lock(&self.state).packs;
+        emptied.into_iter().try_for_each(|id| packs.review(id))
     }
 
     fn sync_drafts(&self) -> io::Result<()> {
@@ -348,7 +430,7 @@ impl BlobStore {
     /// Whether a sweep would find nothing to do.
     pub fn is_swept(&self) -> bool {
         let state = lock(&self.state);
-        state.needed.is_empty() && state.arrived.is_empty()
+        state.needed.is_empty() && state.arrived.is_empty() && state.packs.next_move().is_none()
     }
 
     /// Frees the peers' shares, and drops what nothing has named since the sweep before. `named` is
@@ -369,7 +451,9 @@ impl BlobStore {
             .extract_if(.., |_, need| !need.lasts(certified, committed));
         let over: Vec<Digest> = over.map(|(digest, _)| digest).collect();
         let mut unnamed = over.iter().filter(|digest| !in_ledger(digest));
-        unnamed.try_for_each(|digest| self.remove_unneeded(&mut state, digest))
+        unnamed.try_for_each(|digest| self.remove_unneeded(&mut state, digest))?;
+        drop(state);
+        self.compact_packs()
     }
 
     /// The ledger names these no more, durably.
@@ -378,7 +462,8 @@ impl BlobStore {
         for digest in digests {
             self.remove_unneeded(&mut state, digest)?;
         }
-        Ok(())
+        drop(state);
+        self.compact_packs()
     }
 
     fn next_part(&self) -> PathBuf {
@@ -407,7 +492,7 @@ impl BlobStore {
 
     fn write(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
         Space::of(&self.directory).admit_body(bytes.len())?;
-        if bytes.len() <= SHORT_BYTES && self.write_draft(blob, bytes)? {
+        if bytes.len() <= SHORT_BYTES && self.write_short(blob, bytes)? {
             return Ok(());
         }
         let part = self.next_part();
@@ -428,9 +513,17 @@ impl BlobStore {
     }
 
     /// Writes a short body under the lock, which saves a rename; `false` if it must replace a file.
-    fn write_draft(&self, blob: &Blob, bytes: &[u8]) -> io::Result<bool> {
+    fn write_short(&self, blob: &Blob, bytes: &[u8]) -> io::Result<bool> {
         let (mut state, draft) = (lock(&self.state), self.draft(&blob.digest));
         if self.is_here(&state, blob) {
+            return Ok(true);
+        }
+        // A file of its name would hide the packed body.
+        let is_new =
+            || !state.packs.lists(&blob.digest) && !self.path(&state, &blob.digest).exists();
+        if self.is_packing && state.packs.has_room() && is_new() {
+            state.packs.append(blob, bytes)?;
+            self.note_written(&mut state, blob);
             return Ok(true);
         }
         let mut file = match File::create_new(&draft) {
@@ -459,6 +552,7 @@ impl BlobStore {
         }
         let path = self.path(state, digest);
         state.drafts.remove(digest);
+        state.packs.remove(digest)?;
         self.damage.clear(digest);
         let removed = if fs::metadata(&path).is_ok_and(|file| file.len() > BLOB_BYTES as u64) {
             let part = self.next_part();
@@ -473,8 +567,11 @@ impl BlobStore {
     }
 
     fn is_here(&self, state: &State, blob: &Blob) -> bool {
-        let file = fs::metadata(self.path(state, &blob.digest));
-        file.is_ok_and(|file| file.len() == blob.length) && !self.damage.is_corrupt(blob)
+        let has_file = || {
+            let file = fs::metadata(self.path(state, &blob.digest));
+            file.is_ok_and(|file| file.len() == blob.length)
+        };
+        (state.packs.place(blob).is_some() || has_file()) && !self.damage.is_corrupt(blob)
     }
 
     fn path(&self, state: &State, digest: &Digest) -> PathBuf {
@@ -523,7 +620,7 @@ impl Drop for Pinned {
         } else if pin.unclaimed {
             // A file that stays is swept after the next start.
             let _ = store.remove_unneeded(&mut state, &digest);
-        } else if store.path(&state, &digest).exists() {
+        } else if state.packs.lists(&digest) || store.path(&state, &digest).exists() {
             // The pin may have prevented its removal, so a sweep must look at it again.
             state.need(digest);
         }
@@ -555,6 +652,9 @@ impl Need {
         std::mem::take(&mut self.seen) || self.until > certified
     }
 }
+
+#[cfg(test)]
+mod pack_tests;
 
 #[cfg(test)]
 mod tests {

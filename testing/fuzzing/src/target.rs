@@ -14,6 +14,7 @@ mod leaf;
 mod listing;
 mod manifest;
 mod migration;
+mod pack;
 mod plain;
 mod policy;
 mod proof;
@@ -32,7 +33,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 26] = [
+pub const DECODERS: [(&str, Check); 27] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -47,6 +48,7 @@ pub const DECODERS: [(&str, Check); 26] = [
     ("listing", listing::check),
     ("manifest", manifest::check),
     ("migration", migration::check),
+    ("pack", pack::check),
     ("plain", plain::check),
     ("policy", policy::check),
     ("proof", proof::check),

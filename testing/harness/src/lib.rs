@@ -43,6 +43,7 @@ pub mod servers;
 pub mod service;
 pub mod signing;
 pub mod size;
+pub mod stored_bodies;
 pub mod traffic;
 pub mod unmodified;
 pub mod volume;

@@ -11,9 +11,9 @@ use byzantine_harness::comeback::ledgers_are_equal;
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::exchange::Http;
 use byzantine_harness::service::{Part, Service};
+use byzantine_harness::stored_bodies::{corrupt, is_intact, place};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Client, Launch};
-use byzantine_proof::Digest;
 use http::Request;
 use http_body_util::Full;
 use tokio::task::JoinSet;
@@ -229,30 +229,30 @@ async fn damaged_bodies_are_fetched_from_the_only_peer_that_has_them() {
         assert_eq!(service.client().call(&upload, 0).await.status(), 200);
     }
     let blobs = [0, 2, 3].map(|it| service.replica_directory(it).join("ledger/blobs"));
-    let files = || {
-        let named = bodies.iter().map(|it| (Digest::of(it).to_string(), it));
-        named.flat_map(|(name, body)| blobs.each_ref().map(|it| (it.join(&name), body)))
+    let stored = || {
+        bodies
+            .iter()
+            .flat_map(|body| blobs.each_ref().map(|it| (it, body)))
     };
     service.client().call(&Call::get("/", "last"), 1).await;
-    let stored = async || files().all(|(file, _)| file.exists()).then_some(());
-    eventually("the bodies are stored", stored).await;
+    let are_stored = async || {
+        stored()
+            .all(|(it, body)| place(it, body).is_some())
+            .then_some(())
+    };
+    eventually("the bodies are stored", are_stored).await;
     service.stop().await;
-    for (file, body) in files() {
-        let damaged = match body.len() % 2 {
-            0 => std::fs::write(file, vec![8; body.len()]),
-            _ => std::fs::remove_file(file),
-        };
-        damaged.expect("the file can be changed");
+    for (store, body) in stored() {
+        corrupt(store, body, 0).expect("the file can be changed");
+    }
+    // The short bodies share a file, which replica 0 keeps.
+    for (store, body) in stored().filter(|(it, body)| *it != &blobs[0] && body.len() % 2 == 1) {
+        let (file, _) = place(store, body).expect("the body is stored");
+        std::fs::remove_file(file).expect("the file can be removed");
     }
     service.start().await;
-    eventually("the bodies are repaired", async || {
-        let is_intact = |file: &Path, body: &[u8]| std::fs::read(file).is_ok_and(|it| it == body);
-        let mut files = files();
-        files
-            .all(|(it, body)| is_intact(&it, body) || is_intact(&it.with_extension("new"), body))
-            .then_some(())
-    })
-    .await;
+    let are_intact = async || stored().all(|(it, body)| is_intact(it, body)).then_some(());
+    eventually("the bodies are repaired", are_intact).await;
     service.stop().await;
 }
 

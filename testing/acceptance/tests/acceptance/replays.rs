@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
-use byzantine_harness::{Call, Launch, Service};
+use byzantine_harness::{Call, Launch, Service, stored_bodies};
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -212,8 +212,7 @@ async fn a_replay_waits_for_a_corrupt_body_instead_of_skipping_its_write() {
     until("replica 3 has it", status, |it| *it == Some(1)).await;
     counter.service.stop().await;
     let blobs = counter.service.replica_directory(3).join("ledger/blobs");
-    let mut files = fs::read_dir(blobs).unwrap().map(|it| it.unwrap().path());
-    fs::write(files.find(|it| it.is_file()).unwrap(), "y".repeat(20_002)).unwrap();
+    stored_bodies::corrupt(&blobs, &upload.body, 1).unwrap();
     counter.service.start().await;
     counter.has(1).await;
     assert!(

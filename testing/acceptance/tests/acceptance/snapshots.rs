@@ -201,10 +201,22 @@ async fn unverifiable_snapshots_allow_no_pruning_and_no_transfer_and_the_status_
 
 pub(crate) fn corrupt_all_bodies(service: &Service) {
     for replica in service.replicas() {
-        let blobs = fs::read_dir(service.replica_directory(replica).join("ledger/blobs")).unwrap();
-        for file in blobs.map(|it| it.unwrap().path()).filter(|it| it.is_file()) {
+        let blobs = service.replica_directory(replica).join("ledger/blobs");
+        let entries = [fs::read_dir(&blobs), fs::read_dir(blobs.join("packs"))];
+        let files = entries
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|it| it.unwrap().path());
+        for file in files.filter(|it| it.is_file()) {
             let mut bytes = fs::read(&file).unwrap();
-            bytes[0] ^= 1;
+            // The table of a pack stays intact.
+            let start = if file.parent() == Some(&blobs) {
+                0
+            } else {
+                16 << 10
+            };
+            bytes[start..].iter_mut().for_each(|it| *it ^= 1);
             fs::write(file, bytes).unwrap();
         }
     }

@@ -1,15 +1,16 @@
 //! The ledger of a stopped replica, with the files beside it.
 
 use std::fs::File;
-use std::io::{Read as _, Take};
+use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use byzantine_config::{Config, Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
 use byzantine_sidecar::SidecarError;
+use byzantine_sidecar::storage::blobs::PackedBodies;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
 use byzantine_sidecar::storage::ledger_archive::LedgerArchive;
@@ -30,6 +31,7 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 pub(in super::super) struct Stopped {
     ledger: Ledger,
     archive: LedgerArchive,
+    packed: OnceLock<PackedBodies>,
     config: Config,
     membership: Arc<Membership>,
     /// The data directory of `byz run`, if it is in one.
@@ -110,6 +112,7 @@ impl Stopped {
             error => unusable(&error.into()),
         })?;
         Ok(Self {
+            packed: OnceLock::new(),
             membership: first,
             ledger,
             archive: LedgerArchive::default(),
@@ -199,13 +202,18 @@ impl Stopped {
     }
 
     /// A body that was not synced yet has an extension.
-    pub(super) fn body(&self, body: &Blob) -> Result<Take<File>, Stop> {
-        let path = self.config.data.join("blobs").join(body.digest.to_string());
+    pub(super) fn body(&self, body: &Blob) -> Result<Box<dyn Read>, Stop> {
+        let directory = self.config.data.join("blobs");
+        let packed = self.packed.get_or_init(|| PackedBodies::of(&directory));
+        if let Some(bytes) = packed.read(body) {
+            return Ok(Box::new(Cursor::new(bytes)));
+        }
+        let path = directory.join(body.digest.to_string());
         let own = [path.clone(), path.with_extension("new")].into_iter();
         let mut names = own.chain(self.archive.bodies(body));
         let file = names.find(|it| it.is_file()).map(File::open);
         match file {
-            Some(Ok(file)) => Ok(file.take(body.length)),
+            Some(Ok(file)) => Ok(Box::new(file.take(body.length))),
             _ => Err(unavailable(format!("cannot read {}", path.display()))),
         }
     }

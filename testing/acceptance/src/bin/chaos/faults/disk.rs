@@ -1,11 +1,11 @@
 //! Faults of the ledger's volume.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_harness::service::Part;
-use byzantine_proof::Digest;
+use byzantine_harness::stored_bodies;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -86,17 +86,18 @@ async fn stay_up(world: &World) -> Checked {
 pub(super) async fn flip_body(world: &mut World, fault: &Fault) -> Checked {
     let write = world.clients.write_of(LARGE_BYTES);
     world.clients.send(write, world.patience).await;
-    let digest = Digest::of(&body_of(write.id, LARGE_BYTES));
-    let name: String = digest.as_bytes().map(|it| format!("{it:02x}")).concat();
-    let files = fault
+    let body = body_of(write.id, LARGE_BYTES);
+    let stores = fault
         .targets
         .iter()
-        .map(|it| world.ledger(*it).join("blobs").join(&name));
-    let files: Vec<_> = files.collect();
-    within(world.patience, async || files.iter().all(|it| it.exists())).await;
+        .map(|it| world.ledger(*it).join("blobs"));
+    let stores: Vec<_> = stores.collect();
+    let is_stored = |it: &PathBuf| stored_bodies::place(it, &body).is_some();
+    within(world.patience, async || stores.iter().all(is_stored)).await;
     world.stop().await?;
-    for file in files {
-        flip(&file, &mut fault.random())?;
+    for store in stores {
+        let at = fault.random().usize(..body.len());
+        harness(stored_bodies::corrupt(&store, &body, at))?;
     }
     world.spawn(&[]).await;
     Ok(())
@@ -117,7 +118,7 @@ pub(super) async fn flip_bit(world: &mut World, fault: &Fault) -> Checked {
 }
 
 /// The files with contents whose path in the ledger's directory contains `kind`.
-pub(super) fn files_of(world: &World, replica: u8, kind: &str) -> Vec<std::path::PathBuf> {
+pub(super) fn files_of(world: &World, replica: u8, kind: &str) -> Vec<PathBuf> {
     let ledger = world.ledger(replica);
     let mut files = files_below(&ledger);
     files.retain(|file| {

@@ -1,0 +1,185 @@
+//! A pack: one file with many short bodies, which one sync makes durable.
+//!
+//! It begins with a table of 256 rows of 64 bytes, and the bodies follow. A row ends with the CRC-32C of
+//! its other bytes, and none spans two sectors. Numbers are big-endian.
+//!
+//! | Row | Contents |
+//! |---|---|
+//! | 0 | `byzantine-pack/1`, and how many of the next rows have been synced (4 bytes) |
+//! | 1 to 255 | A body's digest, offset (4 bytes) and length (4 bytes); or zeros |
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Seek as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use byzantine_consensus::Blob;
+use byzantine_proof::Digest;
+
+use super::recent::SHORT_BYTES;
+
+/// The directory of the packs, within that of the bodies.
+pub(super) const PACKS: &str = "packs";
+
+const FORMAT: &[u8; 16] = b"byzantine-pack/1";
+const ROW_BYTES: u32 = 64;
+const BODIES: u32 = 255;
+pub(super) const TABLE_BYTES: u32 = (1 + BODIES) * ROW_BYTES;
+
+/// A pack takes no more bodies from this length on.
+const FULL_BYTES: u32 = 4 << 20;
+
+type Row = [u8; ROW_BYTES as usize];
+
+/// Where a body lies in its pack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Extent {
+    pub(super) offset: u32,
+    pub(super) length: u32,
+}
+
+impl Extent {
+    /// The bytes, if they have that digest.
+    pub(super) fn read(self, file: &File, digest: &Digest) -> io::Result<Option<Bytes>> {
+        let mut bytes = vec![0; self.length as usize];
+        file.read_exact_at(&mut bytes, self.offset.into())?;
+        Ok((Digest::of(&bytes) == *digest).then(|| bytes.into()))
+    }
+}
+
+/// An intact row of a table.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Listed {
+    pub(super) digest: Digest,
+    pub(super) extent: Extent,
+    /// If not, a power failure may have kept the row and lost the body.
+    pub(super) is_synced: bool,
+}
+
+/// What a pack says that it holds.
+#[derive(Debug)]
+pub(super) struct Table {
+    pub(super) bodies: Vec<Listed>,
+    /// Whether a row is corrupt, so that the file may have a body that is not listed.
+    pub(super) is_damaged: bool,
+    pub(super) file_bytes: u64,
+}
+
+impl Table {
+    pub(super) fn read(mut file: &File) -> io::Result<Self> {
+        file.rewind()?;
+        let mut bytes = Vec::with_capacity(TABLE_BYTES as usize);
+        file.take(TABLE_BYTES.into()).read_to_end(&mut bytes)?;
+        Ok(Self::parse(&bytes, file.metadata()?.len()))
+    }
+
+    fn parse(bytes: &[u8], file_bytes: u64) -> Self {
+        let rows: &[Row] = bytes.as_chunks().0;
+        let synced = rows.first().and_then(contents);
+        let synced = synced.and_then(|it| number(it.strip_prefix(FORMAT)?));
+        let (mut bodies, mut is_damaged) = (Vec::new(), false);
+        for (position, row) in (0..).zip(rows).skip(1) {
+            let Some((digest, extent)) = contents(row).and_then(body_of) else {
+                is_damaged |= *row != [0; ROW_BYTES as usize];
+                continue;
+            };
+            if u64::from(extent.offset) + u64::from(extent.length) <= file_bytes {
+                let is_synced = Some(position) <= synced;
+                bodies.push(Listed {
+                    digest,
+                    extent,
+                    is_synced,
+                });
+            }
+        }
+        Self {
+            bodies,
+            is_damaged,
+            file_bytes,
+        }
+    }
+}
+
+fn body_of(contents: &[u8]) -> Option<(Digest, Extent)> {
+    let (digest, rest) = contents.split_first_chunk()?;
+    let (offset, length) = (number(rest)?, number(rest.get(4..)?)?);
+    let is_valid = offset >= TABLE_BYTES && length as usize <= SHORT_BYTES;
+    is_valid.then_some((Digest::from_bytes(*digest), Extent { offset, length }))
+}
+
+fn number(bytes: &[u8]) -> Option<u32> {
+    bytes.first_chunk().copied().map(u32::from_be_bytes)
+}
+
+fn contents(row: &Row) -> Option<&[u8]> {
+    let (contents, checksum) = row.split_last_chunk()?;
+    (crc32c::crc32c(contents).to_be_bytes() == *checksum).then_some(contents)
+}
+
+fn row(parts: &[&[u8]]) -> Vec<u8> {
+    let mut row = parts.concat();
+    row.resize(ROW_BYTES as usize - 4, 0);
+    row.extend(crc32c::crc32c(&row).to_be_bytes());
+    row
+}
+
+/// The packs in a directory of bodies. Links and special files are left out.
+pub(super) fn paths(bodies: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(bodies.join(PACKS)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut paths = Vec::new();
+    for entry in entries {
+        let entry = entry?;
+        paths.extend(entry.file_type()?.is_file().then(|| entry.path()));
+    }
+    Ok(paths)
+}
+
+/// How far a pack is filled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Fill {
+    bodies: u32,
+    end: u32,
+}
+
+impl Fill {
+    pub(super) const EMPTY: Self = Self {
+        bodies: 0,
+        end: TABLE_BYTES,
+    };
+
+    pub(super) const fn is_full(self) -> bool {
+        self.bodies == BODIES || self.end >= FULL_BYTES
+    }
+
+    /// Appends a short body to a pack that is not full. After an error it is filled as before.
+    pub(super) fn append(&mut self, file: &File, blob: &Blob, bytes: &[u8]) -> io::Result<Extent> {
+        let (offset, length) = (
+            self.end,
+            u32::try_from(bytes.len()).map_err(io::Error::other)?,
+        );
+        file.write_all_at(bytes, offset.into())?;
+        let listed = row(&[
+            blob.digest.as_bytes(),
+            &offset.to_be_bytes(),
+            &length.to_be_bytes(),
+        ]);
+        file.write_all_at(&listed, ((1 + self.bodies) * ROW_BYTES).into())?;
+        (self.bodies, self.end) = (self.bodies + 1, offset + length);
+        Ok(Extent { offset, length })
+    }
+
+    /// Records that the pack is synced this far. If that is lost, a start only checks more bodies.
+    pub(super) fn note_synced(self, file: &File) -> io::Result<()> {
+        file.write_all_at(&row(&[FORMAT, &self.bodies.to_be_bytes()]), 0)
+    }
+
+    /// Takes the later bodies out of the table.
+    pub(super) fn cut(self, file: &File) -> io::Result<()> {
+        let zeros = vec![0; ((BODIES - self.bodies) * ROW_BYTES) as usize];
+        file.write_all_at(&zeros, ((1 + self.bodies) * ROW_BYTES).into())
+    }
+}
