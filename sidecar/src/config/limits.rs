@@ -131,6 +131,15 @@ pub(crate) const FETCHED_HASHES: u64 = 1 << 14;
 /// A file of the ledger's archive ends with the piece that reaches this length.
 pub(crate) const SEGMENT_BYTES: usize = 8 << 20;
 
+/// The longest body that is cached when it is new, and packed. It is part of the format of a pack.
+pub(crate) const SHORT_BYTES: usize = 128 << 10;
+
+/// A pack takes no more bodies from this length on.
+pub(crate) const PACK_BYTES: u32 = 4 << 20;
+
+/// The most packed bodies. Further ones get files of their own.
+pub(crate) const PACKED_BODIES: usize = 1 << 18;
+
 /// Client signatures that are remembered as valid: four times what four gateways have in flight.
 pub(crate) const VERIFIED_SIGNATURES: usize = 4096;
 

@@ -28,12 +28,13 @@ use byzantine_proof::{Digest, ReplicaId};
 use rustix::fs::{Advice, fadvise};
 use rustix::io::Errno;
 
+use crate::config::limits::SHORT_BYTES;
 use crate::runtime::tasks::lock;
 use crate::storage::disk_space::Space;
 use damage::Damage;
 use pack_file::PACKS;
 use packs::Packs;
-use recent::{Recent, SHORT_BYTES};
+use recent::Recent;
 
 pub use packed_bodies::PackedBodies;
 pub(crate) use quota::{NoSpace, Quota, Reservation, Sender};

@@ -24,6 +24,9 @@ const PROGRAM_BYTES: usize = 15_000_000;
 /// A row of 88 bytes in a B-tree whose nodes are half full.
 const DEFERRED_KEY_BYTES: usize = 176;
 
+/// A row of 44 bytes in such a B-tree.
+const PACKED_BODY_BYTES: usize = 88;
+
 /// An idle or waiting connection, and what HTTP/2 adds to it; both are estimates.
 const CONNECTION_BYTES: usize = 2_000;
 const HTTP2_BYTES: usize = 24_000;
@@ -171,6 +174,7 @@ fn page() -> String {
     )
     .unwrap();
     page + &long_fields()
+        + &packs()
         + &streaming()
         + &backpressure()
         + &others()
@@ -238,6 +242,16 @@ fn long_fields() -> String {
          Give the sidecars of such a service 320Mi.\n\n",
         megabytes(more),
         megabytes(DEFERRED_KEYS * DEFERRED_KEY_BYTES)
+    )
+}
+
+fn packs() -> String {
+    format!(
+        "From behavior version 3, up to {PACKED_BODIES} bodies of at most {} KiB are packed into shared files of {} MiB, and their index takes up to {:.0} MB. Further\n\
+         bodies get files of their own, which is slower. A shared file is rewritten once three quarters of it are no longer needed.\n\n",
+        SHORT_BYTES >> 10,
+        PACK_BYTES >> 20,
+        megabytes(PACKED_BODIES * PACKED_BODY_BYTES)
     )
 }
 

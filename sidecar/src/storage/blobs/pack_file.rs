@@ -17,7 +17,7 @@ use bytes::Bytes;
 use byzantine_consensus::Blob;
 use byzantine_proof::Digest;
 
-use super::recent::SHORT_BYTES;
+use crate::config::limits::{PACK_BYTES, SHORT_BYTES};
 
 /// The directory of the packs, within that of the bodies.
 pub(super) const PACKS: &str = "packs";
@@ -26,9 +26,6 @@ const FORMAT: &[u8; 16] = b"byzantine-pack/1";
 const ROW_BYTES: u32 = 64;
 const BODIES: u32 = 255;
 pub(super) const TABLE_BYTES: u32 = (1 + BODIES) * ROW_BYTES;
-
-/// A pack takes no more bodies from this length on.
-const FULL_BYTES: u32 = 4 << 20;
 
 type Row = [u8; ROW_BYTES as usize];
 
@@ -152,7 +149,7 @@ impl Fill {
     };
 
     pub(super) const fn is_full(self) -> bool {
-        self.bodies == BODIES || self.end >= FULL_BYTES
+        self.bodies == BODIES || self.end >= PACK_BYTES
     }
 
     /// Appends a short body to a pack that is not full. After an error it is filled as before.

@@ -15,9 +15,7 @@ use byzantine_proof::Digest;
 use rustix::fs::{Advice, fadvise};
 
 use super::pack_file::{self, Extent, Fill, Listed, PACKS, TABLE_BYTES, Table};
-
-/// Their index takes about 20 MB. Further bodies get files of their own.
-const MAX_BODIES: usize = 1 << 18;
+use crate::config::limits::PACKED_BODIES;
 
 /// The bodies of a pack move once they take less than this part of it.
 const SPARSE_PART: u64 = 4;
@@ -156,7 +154,7 @@ impl Packs {
     }
 
     pub(super) fn has_room(&self) -> bool {
-        self.places.len() < MAX_BODIES
+        self.places.len() < PACKED_BODIES
     }
 
     pub(super) fn append(&mut self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {

@@ -7,8 +7,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use byzantine_consensus::Blob;
 
-/// The longest body that is held.
-pub(super) const SHORT_BYTES: usize = 128 << 10;
+use crate::config::limits::SHORT_BYTES;
 
 /// What all take together. The oldest gives way, and is read from its file.
 const TOTAL_BYTES: usize = 4 << 20;
