@@ -2,6 +2,7 @@
 //!
 //! A failure stops only the steps that need the failed one, so one run shows all there is to fix.
 
+mod excerpt;
 mod outcome;
 mod process;
 mod schedule;

@@ -12,6 +12,8 @@ pub(super) struct Outcome {
     pub(super) processor: Duration,
     /// Lines of its output that the summary repeats.
     pub(super) notes: Vec<String>,
+    /// The lines of a failed step's output that are most likely to say why.
+    pub(super) excerpt: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -30,6 +32,7 @@ impl Outcome {
             elapsed: Duration::ZERO,
             processor: Duration::ZERO,
             notes: Vec::new(),
+            excerpt: Vec::new(),
         }
     }
 
@@ -63,5 +66,9 @@ fn times(elapsed: Duration, processor: Duration) -> String {
 pub(super) fn summary(outcomes: &[Outcome], elapsed: Duration) -> String {
     let lines: Vec<_> = outcomes.iter().map(Outcome::to_string).collect();
     let total = times(elapsed, outcomes.iter().map(|it| it.processor).sum());
-    format!("\n== summary\n{}\n   {total}  all", lines.join("\n"))
+    let explained = outcomes.iter().filter(|it| !it.excerpt.is_empty());
+    let causes =
+        explained.map(|it| format!("\n== why {} failed\n{}\n", it.name, it.excerpt.join("\n")));
+    let (causes, lines) = (causes.collect::<String>(), lines.join("\n"));
+    format!("{causes}\n== summary\n{lines}\n   {total}  all")
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
+use super::excerpt;
 use super::outcome::{Outcome, Verdict};
 use super::step::{Lane, Step};
 use crate::command::{command, output, root};
@@ -78,8 +79,10 @@ impl Process {
         let seconds = times.split_whitespace().flat_map(str::parse::<u64>);
         let output = self.output();
         let notes = output.lines().filter(|line| line.starts_with(NOTE));
+        let has_failed = verdict != Verdict::Passed;
         Some(Outcome {
             name: self.step.name,
+            excerpt: excerpt::of(if has_failed { &output } else { "" }),
             verdict,
             elapsed: self.started.elapsed(),
             processor: Duration::from_secs(seconds.sum()),

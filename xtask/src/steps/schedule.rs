@@ -78,6 +78,7 @@ fn may_start(step: &Step, steps: &[Step], running: &[Process], ended: &[Outcome]
 
 #[cfg(test)]
 mod tests {
+    use super::super::outcome::summary;
     use super::super::step::{Lane, step};
     use super::*;
     use crate::scratch::Scratch;
@@ -157,6 +158,19 @@ mod tests {
         ];
         let skips = Skips::new("listed: a reason", "listed,unlisted", []);
         assert_eq!(failed(&steps, &skips), ["empty", "unlisted"]);
+    }
+
+    #[test]
+    fn the_summary_repeats_why_a_step_failed() {
+        let steps = [
+            step("explained", 1, "echo 'panicked at here'; seq 1000; false"),
+            step("fine", 1, "echo 'panicked at will'"),
+        ];
+        let summary = summary(&outcomes(&steps, &Skips::default()), Duration::ZERO);
+        let cause = "== why explained failed\npanicked at here\n1\n";
+        assert!(summary.contains(cause), "{summary}");
+        assert!(summary.contains("\n1000\n") && !summary.contains("\n500\n"));
+        assert!(!summary.contains("at will"), "{summary}");
     }
 
     #[test]
