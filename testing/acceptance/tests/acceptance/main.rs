@@ -29,6 +29,7 @@ mod large_bodies;
 mod nondeterminism;
 mod online_backups;
 mod outbound;
+mod packs;
 mod parsing;
 mod projects;
 mod proxy;
