@@ -53,10 +53,11 @@ pub struct Recovery {
 pub async fn kill_app(service: &Service, node: &Node, replica: u64, program: &str) -> Recovery {
     let (admin, pod) = (Admin::of(service, replica), service.pod_uid(replica));
     let replayed = |status: &Value| number(status, "/past/replayedCalls");
-    let before = replayed(&admin.status().await);
+    let is_ready = |status: &Value| status["ready"] == true;
+    let before = replayed(&admin.until("no replay is running", is_ready).await);
     node.kill(&pod, program);
     let killed = Instant::now();
-    let rebuilt = |status: &Value| replayed(status) > before && status["ready"] == true;
+    let rebuilt = |status: &Value| replayed(status) > before && is_ready(status);
     let status = admin.until("the app is rebuilt", rebuilt).await;
     Recovery {
         time: killed.elapsed(),

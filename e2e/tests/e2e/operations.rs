@@ -172,9 +172,13 @@ fn the_plugin_shows_the_status(service: &Service) {
         let start = [&path, "kubectl", "byz", "status", "-n", service.namespace()];
         command::run("env", &[&start, words].concat(), "")
     };
-    let text = status(&[service.name()]).expected();
+    // The pod that was evicted last stays ready while its replica catches up.
+    let text = eventually("the plugin shows four ready replicas", LIMIT, || {
+        let text = status(&[service.name()]).expected();
+        let is_ready = text.contains("4 of 4 replicas ready") && text.contains("Ready=True");
+        is_ready.then(|| text.clone()).ok_or(text)
+    });
     println!("{text}");
-    assert!(text.contains("4 of 4 replicas ready") && text.contains("Ready=True"));
 
     let context = Cluster::find().kubectl(&["config", "current-context"]);
     let json = status(&[service.name(), "--context", context.trim(), "--output=json"]).expected();
