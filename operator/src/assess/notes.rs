@@ -3,6 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::conditions::{RECONCILING, STALLED};
+use super::readiness::is_brief_silence;
 use super::{PruningReason, Reason};
 use crate::action::Note;
 use crate::crd::Status;
@@ -100,6 +101,7 @@ fn is_notable(old: &Status, new: &Status, condition: &Condition) -> bool {
     };
     before.reason != condition.reason
         || before.status != condition.status
+        || is_brief_silence(before) != is_brief_silence(condition)
         || has_other_subject && before.message != condition.message
 }
 
@@ -123,7 +125,7 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
     let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause));
     let (kind, message) = (&condition.type_, &condition.message);
     Note {
-        warning: condition.status != good && !is_placed && !is_calm,
+        warning: condition.status != good && !is_placed && !is_calm && !is_brief_silence(condition),
         reason: condition.reason.clone(),
         action: "Observe",
         message: shortened(&format!("{kind}: {message}")),

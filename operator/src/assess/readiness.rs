@@ -1,10 +1,23 @@
 //! Conditions Ready and `QuorumAvailable`.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+
 use super::reconfiguration::is_reconnecting;
 use super::{Assessment, Reason, Verdict, conflicts, execution, losses, members};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::pod::Trouble;
+
+/// Seconds for which an overloaded node, or a throttled operator, may explain missing reports.
+const SILENCE: i64 = 30;
+
+/// How the message of `NoReports` begins after that time.
+const LASTING: &str = "still ";
+
+/// Whether reports are missing, but not yet for long enough to alarm anybody.
+pub(super) fn is_brief_silence(condition: &Condition) -> bool {
+    Reason::NoReports.is(&condition.reason) && !condition.message.starts_with(LASTING)
+}
 
 /// Whether clients are answered.
 pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
@@ -123,8 +136,10 @@ pub(super) fn voting(assessment: &Assessment<'_>) -> u32 {
 pub(super) fn no_reports(assessment: &Assessment<'_>) -> Option<Verdict> {
     let situation = assessment.situation;
     let is_ready = situation.pods.values().any(|pod| pod.ready);
+    let lasts = assessment.duration_of("QuorumAvailable", "Unknown") >= SILENCE;
+    let lasting = if lasts { LASTING } else { "" };
     let message = format!(
-        "no sidecar answers the operator, so only the pods' readiness is known and rollouts wait. \
+        "{lasting}no sidecar answers the operator, so only the pods' readiness is known and rollouts wait. \
          Next: allow the operator to reach the pods on port {}, in network policies and in a \
          service mesh",
         crate::names::ADMIN_PORT

@@ -319,6 +319,28 @@ fn without_reports_ready_follows_the_pods() {
 }
 
 #[test]
+fn missing_reports_are_a_warning_only_once_they_last() {
+    let mut scene = Scene::serving();
+    let reports = scene.observed.reports.clone();
+    for _ in 0..2 {
+        scene.observed.reports.clear();
+        scene.stall_after(100);
+        scene.stall_after(29);
+        assert_eq!(scene.condition("Degraded").1, "NoReports");
+        scene.observed.reports = reports.clone();
+        scene.stall_after(1);
+    }
+    assert_eq!(scene.warnings(), []);
+    scene.observed.reports.clear();
+    for seconds in [1, 30, 30] {
+        scene.stall_after(seconds);
+    }
+    let warnings = scene.warnings();
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert!(warnings[0].message.contains("port 15082"), "{warnings:?}");
+}
+
+#[test]
 fn replicas_on_dead_nodes_are_not_presumed_well() {
     let mut scene = Scene::serving();
     scene.observed.reports.retain(|ordinal, _| *ordinal == 0);
