@@ -114,11 +114,16 @@ async fn the_alerts_are_loaded(prometheus: &Prometheus) {
 
 /// The others leave the view, and their metric says so.
 async fn a_dead_primary_shows(prometheus: &Prometheus, service: &Service, customer: &mut Customer) {
-    let query =
-        "max(sum without (reason) (byzantine_view_changes_total{byzantine_dev_service='watched'}))";
-    let before = prometheus.value(query).await.unwrap_or(0.0);
-    let primary = service.primary();
     customer.more(2).await;
+    // A slow start may have ended a view, which the resource's status shows only later.
+    let primary = service.replica_status(0).await["primary"].as_u64();
+    let primary = primary.expect("there is a primary");
+    let others = format!(
+        "byzantine_dev_service='watched',pod!='{}'",
+        service.pod(primary)
+    );
+    let query = &format!("sum(byzantine_view_changes_total{{{others}}})");
+    let before = prometheus.value(query).await.unwrap_or(0.0);
     service.delete_pod(primary);
     customer.more(5).await;
     prometheus.until(query, |series| series.iter().any(|value| *value > before));
