@@ -4,12 +4,14 @@ import asyncio
 import gzip
 import selectors
 from contextlib import suppress
+from dataclasses import replace
 
 import anyio
 import httpx
 import pytest
 
 import byzantine
+from byzantine._call import Call
 from counterfeit import CONTENT, POLICY, Log
 
 pytestmark = pytest.mark.anyio
@@ -367,6 +369,59 @@ async def test_of_two_continuations_at_once_only_one_is_accepted():
 
     stage.faults = dict.fromkeys(range(4), two_faced)
     assert sum(await asyncio.gather(is_accepted("/2"), is_accepted("/3"))) == 1
+
+
+async def admit_at_once(stage, checkpoint, firsts):
+    """The times at which calls with one checkpoint end. Each asks its own gateway first."""
+    call, start = Call(httpx.Request("POST", SERVERS[0])), anyio.current_time()
+
+    async def admit(first):
+        servers = SERVERS[first:] + SERVERS[:first]
+        await stage.transport._history.admit(call, checkpoint, servers, start + 30)
+        return anyio.current_time() - start
+
+    return await asyncio.gather(*map(admit, firsts), return_exceptions=True)
+
+
+async def one_call_behind():
+    stage, other = Stage(), Stage()
+    other.log = stage.log
+    await stage.call()
+    await other.call()
+    return stage, other.transport.checkpoint
+
+
+async def test_the_responses_of_one_batch_share_a_consistency_proof():
+    (stage, checkpoint), pages = await one_call_behind(), []
+
+    async def counted(log, request):
+        pages.append(request.url.path)
+        await anyio.sleep(0.1)
+        return await log.serve(request)
+
+    stage.faults = dict.fromkeys(range(4), counted)
+    assert await admit_at_once(stage, checkpoint, [0, 1, 2, 3] * 5) == [pytest.approx(0.1)] * 20
+    assert (len(pages), stage.transport.checkpoint) == (1, checkpoint)
+
+
+async def test_a_failed_comparison_admits_none_of_the_calls_that_waited_for_it():
+    stage, checkpoint = await one_call_behind()
+    fork = replace(checkpoint, root=bytes(32))
+    for _ in range(2):
+        ends = await admit_at_once(stage, fork, range(4))
+        assert [type(end) for end in ends] == [byzantine.Forked] * 4
+
+
+async def test_a_call_stops_waiting_for_another_that_gets_no_proof():
+    (stage, checkpoint), pages = await one_call_behind(), []
+
+    async def silent_at_first(log, request):
+        pages.append(request.url.path)
+        await anyio.sleep(20 if len(pages) <= 4 else 0)
+        return await log.serve(request)
+
+    stage.faults = dict.fromkeys(range(4), silent_at_first)
+    assert await admit_at_once(stage, checkpoint, [0, 1]) == pytest.approx([20, 1])
 
 
 @pytest.mark.parametrize("lost", [{0}, {0, 1, 2}])

@@ -1,9 +1,11 @@
 """Step 16 over many calls: every checkpoint accepted is a beginning of the largest one."""
 
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+import anyio
 import httpx
 
 from ._call import Call
@@ -19,6 +21,11 @@ MAX_PATH_BYTES = 4096
 
 # Seconds until the next gateway is asked, too. Short: a path needs no agreement.
 PATIENCE = 0.25
+
+# Seconds for which a call waits for another one that is comparing the same checkpoint.
+SHARED_PATIENCE = 1.0
+
+MAX_REMEMBERED = 64
 
 
 class Behind(Unavailable):
@@ -45,8 +52,27 @@ class History:
         self._wire = wire
         self._epochs = epochs
         self._discard_expired = discard_expired
+        self._admitted: deque[Checkpoint] = deque(maxlen=MAX_REMEMBERED)
+        self._admitting: dict[Checkpoint, anyio.Event] = {}
 
     async def admit(
+        self, call: Call, new: Checkpoint, servers: Sequence[str], deadline: float
+    ) -> None:
+        """The responses of a batch have one checkpoint, so the first compares it for all."""
+        if other := self._admitting.get(new):
+            with anyio.move_on_after(min(SHARED_PATIENCE, deadline - anyio.current_time())):
+                await other.wait()
+        if new in self._admitted:
+            return
+        ended = self._admitting[new] = anyio.Event()
+        try:
+            await self._compare(call, new, servers, deadline)
+            self._admitted.append(new)
+        finally:
+            self._admitting.pop(new, None)
+            ended.set()
+
+    async def _compare(
         self, call: Call, new: Checkpoint, servers: Sequence[str], deadline: float
     ) -> None:
         # Repeats if another call moved on meanwhile: two extensions of one log may be a fork.
@@ -94,6 +120,7 @@ class History:
                 f"Idempotency-Key: {call.key}"
             )
             raise CheckpointExpired(message, call.key, failures)
+        self._admitted.clear()
 
     async def _path(self, server: str, seen: Checkpoint, new: Checkpoint) -> list[bytes]:
         first, second = sorted((seen.size, new.size))
