@@ -15,8 +15,9 @@ from ._blocking import Transport
 from ._epochs import Epochs
 from ._gateways import Lie
 from ._policy import Policy
+from ._pools import Pools
 from ._text import require
-from ._transport import DEADLINE, LIMITS, AsyncTransport
+from ._transport import DEADLINE, AsyncTransport
 from ._tree import Checkpoint
 
 T = TypeVar("T")
@@ -148,4 +149,4 @@ def _wire(
         return wire
     remedy = "pass only `wire=httpx.AsyncHTTPTransport(proxy=...)`"
     require(wire is None, f"`proxy` does not apply to your own `wire`; {remedy}")
-    return httpx.AsyncHTTPTransport(proxy=proxy, limits=LIMITS)
+    return Pools(proxy)

@@ -15,6 +15,7 @@ from ._errors import KeyTaken, VerificationError
 from ._gateways import Gateways, Lie
 from ._history import History
 from ._policy import Policy
+from ._pools import Pools
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._read import SAFE_METHODS
@@ -32,9 +33,6 @@ DEADLINE = 30.0
 
 # A body this long is not sent twice at once to one address, since the copies would share the link.
 LONG_BODY_BYTES = 256 << 10
-
-# No limit on connections: a silent gateway could hold them all.
-LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
 
 
 class AsyncTransport(httpx.AsyncBaseTransport):
@@ -79,7 +77,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         self._signer = None if identity is None else Signer(identity, policy.origin)
         self._deadline = deadline
         self._unordered_reads = unordered_reads
-        self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
+        self._wire = wire or Pools()
         self._history = History(self._epochs, self._wire, seen, discard_expired)
         self._agreed_time = AgreedTime(self._epochs, self._wire)
 
