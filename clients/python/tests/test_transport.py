@@ -424,6 +424,23 @@ async def test_a_call_stops_waiting_for_another_that_gets_no_proof():
     assert await admit_at_once(stage, checkpoint, [0, 1]) == pytest.approx([20, 1])
 
 
+async def test_a_checkpoint_that_was_compared_with_a_discarded_one_is_not_remembered():
+    earlier, seen = await one_call_behind()
+    stage, old = Stage(seen=seen, discard_expired=lambda _: True), earlier.transport.checkpoint
+    stage.log = earlier.log
+
+    async def pruned_but_for_the_old(log, request):
+        if not request.url.path.endswith("/1/2"):
+            return httpx.Response(410)
+        await anyio.sleep(5)
+        return await log.serve(request)
+
+    stage.faults = dict.fromkeys(range(4), pruned_but_for_the_old)
+    await asyncio.gather(*(admit_at_once(stage, it, [0]) for it in (old, replace(old, size=9))))
+    assert stage.transport.checkpoint.size == 9
+    assert [type(end) for end in await admit_at_once(stage, old, [0])] == [byzantine.NoAnswer]
+
+
 @pytest.mark.parametrize("lost", [{0}, {0, 1, 2}])
 async def test_the_only_address_is_asked_again_while_it_leads_to_a_dead_machine(lost):
     log, keys = Log(), []

@@ -62,12 +62,13 @@ class History:
         if other := self._admitting.get(new):
             with anyio.move_on_after(min(SHARED_PATIENCE, deadline - anyio.current_time())):
                 await other.wait()
-        if new in self._admitted:
+        admitted = self._admitted
+        if new in admitted:
             return
         ended = self._admitting[new] = anyio.Event()
         try:
             await self._compare(call, new, servers, deadline)
-            self._admitted.append(new)
+            admitted.append(new)
         finally:
             self._admitting.pop(new, None)
             ended.set()
@@ -120,7 +121,8 @@ class History:
                 f"Idempotency-Key: {call.key}"
             )
             raise CheckpointExpired(message, call.key, failures)
-        self._admitted.clear()
+        # Calls that are still comparing with `seen` add to the old list.
+        self._admitted = deque(maxlen=MAX_REMEMBERED)
 
     async def _path(self, server: str, seen: Checkpoint, new: Checkpoint) -> list[bytes]:
         first, second = sorted((seen.size, new.size))

@@ -12,8 +12,9 @@ import httpx
 POOL_REQUESTS = 4
 MAX_POOLS = 16
 
-# No limit on connections: requests that a gateway never answers could hold them all.
-LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=POOL_REQUESTS)
+# No limit on connections: requests that a gateway never answers could hold them all. A pool has
+# more than `POOL_REQUESTS` while bodies are being read, and must keep those too.
+LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
 
 
 @dataclass
