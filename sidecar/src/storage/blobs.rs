@@ -360,9 +360,7 @@ impl BlobStore {
     fn compact_packs(&self) -> io::Result<()> {
         let (mut state, mut emptied, mut moved) = (lock(&self.state), Vec::new(), 0);
         while let Some(bytes) = state.packs.next_move().filter(|_| moved < MOVED_BYTES) {
-            // The copies must not take the space that pruning needs.
-            let length = usize::try_from(bytes).unwrap_or(usize::MAX);
-            if Space::of(&self.directory).admit_body(length).is_err() {
+            if !Space::of(&self.directory).admits_move(bytes) {
                 break;
             }
             moved += bytes;

@@ -11,6 +11,7 @@
 //! | a third | The executor waits |
 //! | a quarter | The driver only prunes |
 //! | an eighth | No large body is written |
+//! | a sixteenth | No body is moved out of a pack that is mostly unused |
 //! | [`WRITABLE`] | Nothing is written, and a starting replica waits |
 
 use std::fs;
@@ -47,6 +48,9 @@ const NONE: u64 = 4;
 const READS: u64 = 2;
 const CALLS: u64 = 3;
 const BODIES: u64 = 8;
+
+/// The part that moved bodies leave free. One pack's take less than the difference to [`BODIES`].
+const MOVES: u64 = 16;
 
 /// The least free space with which opening and pruning the ledger are attempted.
 const WRITABLE: u64 = 64 << 10;
@@ -91,6 +95,11 @@ impl Space {
         let fits = self.free >= self.low() / BODIES + bytes as u64;
         fits.then_some(())
             .ok_or_else(|| ErrorKind::StorageFull.into())
+    }
+
+    /// Whether so many bytes may be copied to free a pack. That must work where bodies have filled the disk.
+    pub(crate) fn admits_move(self, bytes: u64) -> bool {
+        self.free >= self.low() / MOVES + bytes
     }
 
     /// With less free space than this, no streamed upload is accepted.
@@ -278,6 +287,17 @@ fn classify(total: u64, free: u64) -> FreeSpace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pack_can_be_emptied_where_bodies_have_filled_the_disk() {
+        let quarter_of_a_pack = u64::from(crate::config::limits::PACK_BYTES) / 4 + (64 << 10);
+        for total in [64 << 20, 1 << 30, 1 << 40] {
+            let free = Space { total, free: 0 }.low() / BODIES;
+            let full = Space { total, free };
+            assert!(full.admit_body(1).is_err() && full.admits_move(quarter_of_a_pack));
+            assert!(!full.admits_move(free));
+        }
+    }
 
     #[test]
     fn a_small_disk_keeps_a_larger_part_free() {

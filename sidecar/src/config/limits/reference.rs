@@ -24,8 +24,8 @@ const PROGRAM_BYTES: usize = 15_000_000;
 /// A row of 88 bytes in a B-tree whose nodes are half full.
 const DEFERRED_KEY_BYTES: usize = 176;
 
-/// A row of 44 bytes in such a B-tree.
-const PACKED_BODY_BYTES: usize = 88;
+/// A row of 48 bytes in such a B-tree.
+const PACKED_BODY_BYTES: usize = 96;
 
 /// An idle or waiting connection, and what HTTP/2 adds to it; both are estimates.
 const CONNECTION_BYTES: usize = 2_000;

@@ -6,7 +6,7 @@
 //! | Row | Contents |
 //! |---|---|
 //! | 0 | `byzantine-pack/1`, and how many of the next rows have been synced (4 bytes) |
-//! | 1 to 255 | A body's digest, offset (4 bytes) and length (4 bytes); or zeros |
+//! | 1 to 255 | A body's digest, offset (4 bytes) and length (4 bytes); `removed`; or zeros, if it was never written |
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Seek as _};
@@ -23,6 +23,7 @@ use crate::config::limits::{PACK_BYTES, SHORT_BYTES};
 pub(super) const PACKS: &str = "packs";
 
 const FORMAT: &[u8; 16] = b"byzantine-pack/1";
+const REMOVED: &[u8] = b"removed";
 const ROW_BYTES: u32 = 64;
 const BODIES: u32 = 255;
 pub(super) const TABLE_BYTES: u32 = (1 + BODIES) * ROW_BYTES;
@@ -34,9 +35,27 @@ type Row = [u8; ROW_BYTES as usize];
 pub(super) struct Extent {
     pub(super) offset: u32,
     pub(super) length: u32,
+    row: u8,
 }
 
 impl Extent {
+    /// It sorts before all others.
+    pub(super) const LOWEST: Self = Self {
+        offset: 0,
+        length: 0,
+        row: 0,
+    };
+
+    /// Takes the body out of the table. If that is lost, a start finds the body again.
+    pub(super) fn mark_removed(self, pack: &Path) -> io::Result<()> {
+        let file = File::options().write(true).open(pack)?;
+        file.write_all_at(&row(&[REMOVED]), u64::from(self.row) * u64::from(ROW_BYTES))
+    }
+
+    pub(super) fn end(self) -> u64 {
+        u64::from(self.offset) + u64::from(self.length)
+    }
+
     /// The bytes, if they have that digest.
     pub(super) fn read(self, file: &File, digest: &Digest) -> io::Result<Option<Bytes>> {
         let mut bytes = vec![0; self.length as usize];
@@ -58,7 +77,7 @@ pub(super) struct Listed {
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) bodies: Vec<Listed>,
-    /// Whether a row is corrupt, so that the file may have a body that is not listed.
+    /// Whether the file may have a body, or a part of one, that was synced and is not listed.
     pub(super) is_damaged: bool,
     pub(super) file_bytes: u64,
 }
@@ -75,19 +94,20 @@ impl Table {
         let rows: &[Row] = bytes.as_chunks().0;
         let synced = rows.first().and_then(contents);
         let synced = synced.and_then(|it| number(it.strip_prefix(FORMAT)?));
-        let (mut bodies, mut is_damaged) = (Vec::new(), false);
-        for (position, row) in (0..).zip(rows).skip(1) {
-            let Some((digest, extent)) = contents(row).and_then(body_of) else {
-                is_damaged |= *row != [0; ROW_BYTES as usize];
-                continue;
-            };
-            if u64::from(extent.offset) + u64::from(extent.length) <= file_bytes {
-                let is_synced = Some(position) <= synced;
-                bodies.push(Listed {
+        let is_blank = |row: &Row| *row == [0; ROW_BYTES as usize];
+        let has_lost_start = file_bytes > TABLE_BYTES.into() && rows.iter().take(2).all(is_blank);
+        let (mut bodies, mut is_damaged, removed) = (Vec::new(), has_lost_start, row(&[REMOVED]));
+        for (position, row) in (0..=u8::MAX).zip(rows).skip(1) {
+            let is_synced = Some(u32::from(position)) <= synced;
+            match contents(row).and_then(|it| body_of(it, position)) {
+                Some((digest, extent)) if extent.end() <= file_bytes => bodies.push(Listed {
                     digest,
                     extent,
                     is_synced,
-                });
+                }),
+                None if *removed == *row => {}
+                None if !is_blank(row) => is_damaged = true,
+                _ => is_damaged |= is_synced,
             }
         }
         Self {
@@ -98,11 +118,18 @@ impl Table {
     }
 }
 
-fn body_of(contents: &[u8]) -> Option<(Digest, Extent)> {
+fn body_of(contents: &[u8], row: u8) -> Option<(Digest, Extent)> {
     let (digest, rest) = contents.split_first_chunk()?;
     let (offset, length) = (number(rest)?, number(rest.get(4..)?)?);
     let is_valid = offset >= TABLE_BYTES && length as usize <= SHORT_BYTES;
-    is_valid.then_some((Digest::from_bytes(*digest), Extent { offset, length }))
+    is_valid.then_some((
+        Digest::from_bytes(*digest),
+        Extent {
+            offset,
+            length,
+            row,
+        },
+    ))
 }
 
 fn number(bytes: &[u8]) -> Option<u32> {
@@ -158,6 +185,7 @@ impl Fill {
             self.end,
             u32::try_from(bytes.len()).map_err(io::Error::other)?,
         );
+        let position = u8::try_from(1 + self.bodies).map_err(io::Error::other)?;
         file.write_all_at(bytes, offset.into())?;
         let listed = row(&[
             blob.digest.as_bytes(),
@@ -166,7 +194,11 @@ impl Fill {
         ]);
         file.write_all_at(&listed, ((1 + self.bodies) * ROW_BYTES).into())?;
         (self.bodies, self.end) = (self.bodies + 1, offset + length);
-        Ok(Extent { offset, length })
+        Ok(Extent {
+            offset,
+            length,
+            row: position,
+        })
     }
 
     /// Records that the pack is synced this far. If that is lost, a start only checks more bodies.

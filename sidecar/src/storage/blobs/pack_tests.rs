@@ -162,7 +162,6 @@ fn released_bodies_free_their_space_although_some_stay_in_every_pack() {
         "{} of {full}",
         pack_bytes(&home)
     );
-    // A start finds released bodies again.
     let named: BTreeSet<_> = (0..1000)
         .filter(stays)
         .map(|it| body(it).0.digest)
@@ -231,6 +230,59 @@ fn a_pack_with_a_corrupt_row_is_set_aside_instead_of_deleted() {
         .join(pack.file_name().unwrap());
     assert!(!pack.exists() && aside.exists());
     assert!(open(&home).is_swept());
+}
+
+#[test]
+fn a_pack_that_has_lost_synced_rows_or_bodies_is_set_aside() {
+    let damages: [fn(&File) -> io::Result<()>; 3] = [
+        |pack| pack.write_all_at(&[0; 4096], 0),
+        |pack| pack.write_all_at(&[0; 64], 128),
+        |pack| pack.set_len(pack.metadata()?.len() - 1),
+    ];
+    for (number, damage) in damages.iter().enumerate() {
+        let home = tempfile::tempdir().unwrap();
+        let store = open(&home);
+        store_all(&store, 0..2);
+        store.sync().unwrap();
+        damage(&File::options().write(true).open(&packs(&home)[0]).unwrap()).unwrap();
+        open(&home).release(&[body(0).0.digest]).unwrap();
+        let aside = fs::read_dir(home.path().join(PACKS).join("damaged"));
+        assert_eq!(aside.map(Iterator::count).ok(), Some(1), "damage {number}");
+    }
+}
+
+#[test]
+fn a_start_does_not_find_removed_bodies_again() {
+    let home = tempfile::tempdir().unwrap();
+    let store = open(&home);
+    store_all(&store, 0..4);
+    store.sync().unwrap();
+    let digests = [0, 1, 2, 3].map(|it| body(it).0.digest);
+    store.release(&digests[..2]).unwrap();
+    store_all(&store, [1]);
+    store.sync().unwrap();
+    let store = BlobStore::open(home.path().to_owned(), |it| *it != digests[0]).unwrap();
+    assert!((0..4).all(|it| has_intact(&store, it) == (it != 0)));
+    // On a full disk nothing is certified, so no sweep would remove a body that was found again.
+    store.release(&digests[1..]).unwrap();
+    assert_eq!(fs::read_dir(home.path().join(PACKS)).unwrap().count(), 0);
+}
+
+#[test]
+fn a_peer_fills_few_packs_between_two_sweeps() {
+    let home = tempfile::tempdir().unwrap();
+    let (store, mut junk) = (open(&home), vec![0; SHORT_BYTES]);
+    for number in 0..1500_u32 {
+        junk[..4].copy_from_slice(&number.to_be_bytes());
+        let blob = Blob::of(&junk);
+        store.arrived((ReplicaId(3), false), &blob, &junk).unwrap();
+        if number.is_multiple_of(28) {
+            store_all(&store, [number]);
+            store.sync().unwrap();
+        }
+    }
+    assert!(pack_bytes(&home) < 100 << 20, "{}", pack_bytes(&home));
+    assert!((0..1500).step_by(28).all(|it| has_intact(&store, it)));
 }
 
 #[test]

@@ -49,14 +49,8 @@ impl PackedBodies {
     }
 
     fn copies(&self, blob: &Blob) -> impl Iterator<Item = (&Path, Extent)> + use<'_> {
-        let (Blob { digest, length }, lowest) = (
-            *blob,
-            Extent {
-                offset: 0,
-                length: 0,
-            },
-        );
-        let listed = self.listed.range((digest, 0, lowest)..);
+        let Blob { digest, length } = *blob;
+        let listed = self.listed.range((digest, 0, Extent::LOWEST)..);
         listed
             .take_while(move |it| it.0 == digest)
             .filter(move |it| u64::from(it.2.length) == length)

@@ -1,7 +1,7 @@
 //! The packs of a store: which body is in which, and when a pack can go.
 //!
-//! Removing a body changes no file. A pack is deleted with its last body, and the bodies of one that is
-//! mostly unused move to a new one. A start finds the removed bodies again, and sweeps them again.
+//! Removing a body changes only its row. A pack is deleted with its last body, and the bodies of one
+//! that is mostly unused move to a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -19,6 +19,9 @@ use crate::config::limits::PACKED_BODIES;
 
 /// The bodies of a pack move once they take less than this part of it.
 const SPARSE_PART: u64 = 4;
+
+/// With so many packs waiting for that, new bodies get files, whose space is freed at once.
+const MAX_SPARSE: usize = 16;
 
 /// Where damaged packs go instead of being deleted, and how many.
 const ASIDE: &str = "damaged";
@@ -70,7 +73,7 @@ impl Packs {
         for path in pack_file::paths(bodies)? {
             if let Err(error) = packs.add_found(&path) {
                 let file = path.display();
-                tracing::warn!(%error, %file, "cannot read a pack, so its bodies are fetched from the other replicas; check the disk");
+                tracing::warn!(%error, %file, "cannot read a pack, so its bodies are fetched from the other replicas; check the disk, and restart the sidecar to read it again");
             }
         }
         if !packs.files.is_empty() {
@@ -126,16 +129,14 @@ impl Packs {
         self.places.insert(digest, (id, extent));
         if let Some(pack) = self.files.get_mut(&id) {
             pack.used_bytes += u64::from(extent.length);
-            pack.file_bytes = pack
-                .file_bytes
-                .max(u64::from(extent.offset) + u64::from(extent.length));
+            pack.file_bytes = pack.file_bytes.max(extent.end());
         }
     }
 
-    fn unlist(&mut self, digest: &Digest) -> Option<PackId> {
+    fn unlist(&mut self, digest: &Digest) -> Option<(PackId, Extent)> {
         let (id, extent) = self.places.remove(digest)?;
         self.files.get_mut(&id)?.used_bytes -= u64::from(extent.length);
-        Some(id)
+        Some((id, extent))
     }
 
     pub(super) fn digests(&self) -> impl Iterator<Item = &Digest> {
@@ -154,7 +155,7 @@ impl Packs {
     }
 
     pub(super) fn has_room(&self) -> bool {
-        self.places.len() < PACKED_BODIES
+        self.places.len() < PACKED_BODIES && self.sparse.len() < MAX_SPARSE
     }
 
     pub(super) fn append(&mut self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
@@ -193,7 +194,15 @@ impl Packs {
     }
 
     pub(super) fn remove(&mut self, digest: &Digest) -> io::Result<()> {
-        self.unlist(digest).map_or(Ok(()), |id| self.review(id))
+        let Some((id, extent)) = self.unlist(digest) else {
+            return Ok(());
+        };
+        self.review(id)?;
+        // A damaged pack stays as it was found.
+        if let Some(pack) = self.files.get(&id).filter(|it| !it.is_damaged) {
+            let _ = extent.mark_removed(&pack.path);
+        }
+        Ok(())
     }
 
     /// Deletes a pack without bodies, and notes a closed one with few.
@@ -202,9 +211,7 @@ impl Packs {
             return Ok(());
         };
         if pack.used_bytes == 0 {
-            if !(pack.is_damaged && self.set_aside(&pack.path).is_ok()) {
-                byzantine_files::ignore_missing(fs::remove_file(&pack.path))?;
-            }
+            self.discard(pack)?;
             self.files.remove(&id);
             self.sparse.remove(&id);
             self.open.retain(|it| it.id != id);
@@ -214,6 +221,18 @@ impl Packs {
             self.sparse.insert(id);
         }
         Ok(())
+    }
+
+    fn discard(&self, pack: &Pack) -> io::Result<()> {
+        if pack.is_damaged {
+            let file = pack.path.display();
+            let Err(error) = self.set_aside(&pack.path) else {
+                tracing::warn!(%file, "moved a damaged pack to `{ASIDE}`; check the disk");
+                return Ok(());
+            };
+            tracing::warn!(%error, %file, "cannot move a damaged pack to `{ASIDE}`, so it is deleted; check the disk");
+        }
+        byzantine_files::ignore_missing(fs::remove_file(&pack.path))
     }
 
     fn set_aside(&self, pack: &Path) -> io::Result<()> {
