@@ -38,7 +38,7 @@ async fn leave_space_inside(aging: &mut Aging) -> Volume {
     aging.service.start().await;
     send_padded(aging, "old", 280).await;
     let last = aging.service.status(0).await.unwrap().settled_sequence;
-    // These stay at the end of the file, which would otherwise shrink by itaging.
+    // These stay at the end of the file, which would otherwise shrink by itself.
     aging.machine.advance(12 * 3600);
     send_padded(aging, "new", 30).await;
     aging.machine.advance(13 * 3600);
