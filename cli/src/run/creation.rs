@@ -1,6 +1,6 @@
 //! What is decided when a service is created: its behavior version, its restart rule and its base.
 //!
-//! Until a service has been ready or has ordered a request, these decisions are provisional, and
+//! Until a service has been ready or has executed a request, these decisions are provisional, and
 //! a corrected command replaces the service.
 
 use std::fs;
@@ -11,6 +11,7 @@ use byzantine_proof::ReplicaId;
 use byzantine_resource::{ByzantineService, Http};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateDirectory;
+use byzantine_sidecar::driver::JournalLog;
 use byzantine_sidecar::storage::ledger::Ledger;
 
 use super::legacy;
@@ -101,11 +102,17 @@ fn restore_restart_record(directory: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Whether the service was never ready and has certified nothing. In doubt, it has served.
+/// Whether the service was never ready and has executed nothing. In doubt, it has served.
 pub(super) fn never_served(directory: &Path) -> bool {
     let is_unused = |(number, replica): (u8, ReplicaDirectory)| {
-        let file = replica.ledger().join(LEDGER_FILE);
+        let (file, journal) = (
+            replica.ledger().join(LEDGER_FILE),
+            replica.ledger().join(JOURNAL),
+        );
         let open = |membership| Ledger::open(&file, Arc::new(membership), ReplicaId(number)).ok();
+        if JournalLog::may_have_responses(&journal) {
+            return false;
+        }
         if !file.exists() {
             return true;
         }
@@ -113,7 +120,7 @@ pub(super) fn never_served(directory: &Path) -> bool {
             Ok(Some(ledger)) => ledger.sequence().0 == 0,
             // A sidecar that is killed while it creates the file leaves an unreadable one. It
             // creates its journal afterwards, and cannot vote before that.
-            Ok(None) => matches!(replica.ledger().join(JOURNAL).try_exists(), Ok(false)),
+            Ok(None) => matches!(journal.try_exists(), Ok(false)),
             Err(_) => false,
         }
     };

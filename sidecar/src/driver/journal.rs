@@ -6,6 +6,7 @@ use std::sync::Arc;
 use byzantine_consensus::limits::extended_frame_bytes;
 use byzantine_consensus::{Abstention, Record};
 use byzantine_journal::{Journal, JournalError, Limits, RealDisk};
+use byzantine_proof::MAX_MEMBERS;
 use prometheus::Histogram;
 
 use crate::config::limits::JOURNAL_BYTES;
@@ -66,6 +67,34 @@ impl JournalLog {
             fsync,
         };
         Ok(Opening::Read { log, records })
+    }
+
+    /// Whether the journal of a stopped replica shows that its app has responded, or cannot be read.
+    /// After a kill, the ledger may lack responses that clients have received.
+    pub fn may_have_responses(directory: &Path) -> bool {
+        let precedes_responses = |record: Record| match record {
+            Record::Base(ledger) => ledger.0 == 0,
+            Record::View(_)
+            | Record::Abstaining(_)
+            | Record::Batch(..)
+            | Record::Prepared(_)
+            | Record::Committed(_)
+            | Record::Promised(_) => true,
+            Record::Ran(..)
+            | Record::Results(..)
+            | Record::Attested(_)
+            | Record::Entry(..)
+            | Record::Certified(_) => false,
+        };
+        if matches!(directory.try_exists(), Ok(false)) {
+            return false;
+        }
+        let disk = RealDisk::open(directory).ok();
+        let opened = disk.and_then(|it| Journal::open(it, limits(MAX_MEMBERS)).ok());
+        opened.is_none_or(|(_, recovered)| {
+            let mut records = recovered.records.iter().map(|it| Record::decode(it));
+            !records.all(|it| it.is_some_and(precedes_responses))
+        })
     }
 
     /// Begins a journal in place of one whose records are lost or cannot be relied on: all that it

@@ -195,6 +195,28 @@ async fn a_corrected_command_replaces_a_service_that_never_became_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_service_whose_responses_are_only_in_the_journals_is_not_replaced() {
+    let project = Project::copy_of("orders");
+    let mut service = project.launch(&["node", "server.js"]).start().await;
+    post(&service, "/orders", "order").await;
+    service.kill_everything();
+    // `byz run` had no time to see it ready, and the sidecars had none to write their ledgers.
+    fs::write(service.data().join("starting"), "").unwrap();
+    for replica in service.replicas() {
+        fs::remove_file(
+            service
+                .replica_directory(replica)
+                .join("ledger/ledger.redb"),
+        )
+        .unwrap();
+    }
+    service.reconfigure(project.launch(&["node", "./server.js"]));
+    service.spawn();
+    printed(&service, "add --switch to change the service").await;
+    assert!(!service.data().join("never-ready").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_crash_at_start_is_shown_once_from_its_first_line() {
     let console = failed_start("require('expres')").await;
     let cause = "Cannot find module 'expres'";
