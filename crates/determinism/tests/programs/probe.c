@@ -38,15 +38,16 @@ static void say(void) {
     fflush(stdout);
 }
 
-/// How long 200 ms last, when one waits for them by the wall clock.
+/// How long 200 ms last, when one waits for them by the wall clock. The kernel's wall clock may be set
+/// meanwhile, which moves the end of the wait. `CLOCK_TAI` is set with it, and the library leaves it alone.
 static void wait_until(void) {
     pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     pthread_cond_t never = PTHREAD_COND_INITIALIZER;
-    int64_t began = now(CLOCK_MONOTONIC), deadline = now(CLOCK_REALTIME) + 200000000;
+    int64_t began = now(CLOCK_TAI), deadline = now(CLOCK_REALTIME) + 200000000;
     struct timespec at = {deadline / 1000000000, deadline % 1000000000};
     pthread_mutex_lock(&mutex);
     pthread_cond_timedwait(&never, &mutex, &at);
-    printf("%ld\n", (long)((now(CLOCK_MONOTONIC) - began) / 1000000));
+    printf("%ld\n", (long)((now(CLOCK_TAI) - began) / 1000000));
 }
 
 /// The nanoseconds that one look at the clock takes.
