@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use byzantine_resource::app_detail;
 use byzantine_status::{Status, SuccessorStatus};
 use http::Uri;
 use serde::de::DeserializeOwned;
@@ -35,6 +36,16 @@ pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
 pub(crate) fn faults_left(statuses: &[Option<Status>], tolerated: usize) -> usize {
     let well = |status: &&Option<Status>| status.as_ref().is_some_and(|status| status.ready);
     tolerated.saturating_sub(statuses.len() - statuses.iter().filter(well).count())
+}
+
+/// The next step if more than f replicas wait for the body of a request.
+pub(crate) fn lost_body_advice(statuses: &[Option<Status>]) -> Option<&'static str> {
+    let reports = || statuses.iter().flatten();
+    let waiting = reports().filter(|it| app_detail::awaits_body(&it.app.detail));
+    (waiting.count() > reports().map(|it| it.fault_tolerance).max()?).then_some(
+        "start any missing replica. If none has the body that the others wait for, restore it\n  \
+         from a backup: see docs/operations/backup-and-recovery.md#restore-a-large-body",
+    )
 }
 
 /// Such as `2 of 3 approvals`. A replica counts them only once it approves, so until then this says

@@ -19,7 +19,7 @@ use super::outbound::OutboundWarnings;
 use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
-use crate::admin::{ask, faults_left};
+use crate::admin::{ask, faults_left, lost_body_advice};
 use crate::console::Console;
 use crate::data::gateway_port;
 use crate::http_client::{HttpClient, document};
@@ -252,7 +252,9 @@ impl Watcher {
             // Writing to a String cannot fail.
             let _ = write!(text, "\n  replica {replica}: {reason}");
         }
-        if statuses.iter().flatten().any(|status| !status.app.healthy) {
+        if let Some(advice) = lost_body_advice(statuses) {
+            let _ = write!(text, "\n  next: {advice}");
+        } else if statuses.iter().flatten().any(|status| !status.app.healthy) {
             text.push_str(
                 "\n  next: check that the app listens on 127.0.0.1, on the port in the PORT variable \
                  or in {port}, and that it responds to GET / or to its --health-path",

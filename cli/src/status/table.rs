@@ -10,7 +10,7 @@ use comfy_table::{Table, presets::UTF8_HORIZONTAL_ONLY};
 
 use super::configuration;
 use super::verdict::{self, Verdict};
-use crate::admin::faults_left;
+use crate::admin::{faults_left, lost_body_advice};
 use crate::output;
 use reports::{divergences, observations};
 
@@ -34,6 +34,8 @@ pub(super) fn text(
     let defers = is_quorum_lost && verdict == Verdict::NoQuorum;
     let advice = if defers {
         Some(SEE_OPERATOR)
+    } else if matches!(verdict, Verdict::NoQuorum | Verdict::AppsFail) {
+        lost_body_advice(statuses).or(verdict.advice())
     } else {
         verdict.advice()
     };

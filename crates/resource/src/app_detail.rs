@@ -15,6 +15,11 @@ pub fn speaks_only_http2(detail: &str) -> bool {
     detail.contains("speaks only HTTP/2")
 }
 
+/// Whether the app's next request has a body that its replica cannot read.
+pub fn awaits_body(detail: &str) -> bool {
+    detail.contains("Waiting for the body of request")
+}
+
 /// If a replay has stopped at a write that can be voided: what happened, and the write's
 /// `SEQUENCE.INDEX`, which is safe to put into a command.
 pub fn stopped_write(detail: &str) -> Option<(&str, &str)> {

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::until;
 use byzantine_harness::machine::files_below;
-use byzantine_harness::programs::{program, repository};
+use byzantine_harness::programs::{byz, program, repository};
 use byzantine_harness::recovery::{destroy, digest, recover};
 use byzantine_harness::{Call, Launch, Service, stored_bodies};
 use serde_json::json;
@@ -88,6 +89,13 @@ async fn packs_of_one_backup_repair_a_body_that_all_replicas_have_lost() {
     for replica in service.replicas() {
         corrupt(&service, replica, 1);
     }
+    service.spawn();
+    let data = service.data().display().to_string();
+    let advice = async || [service.console(), byz(["status", "--data", &data]).output];
+    let is_given =
+        |texts: &[String; 2]| texts.iter().all(|it| it.contains("#restore-a-large-body"));
+    until("the next step is named", advice, is_given).await;
+    service.stop().await;
     for (number, pack) in backup.iter().enumerate() {
         fs::write(packs.join(format!("backup-{number}")), pack).unwrap();
     }
