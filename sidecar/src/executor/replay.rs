@@ -1,5 +1,6 @@
 //! Sends an app the calls that its state lacks, and checks its responses.
 
+mod omissions;
 mod voids;
 
 use std::ops::Range;
@@ -32,6 +33,7 @@ use crate::storage::snapshots::Snapshots;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayProgress;
 
+use omissions::Omissions;
 pub(super) use voids::Voids;
 
 /// How often a call that the app does not survive is sent. Once may be an accident; each further
@@ -75,6 +77,7 @@ pub(super) struct Replayer {
     failed_writes: FailedWrites,
     /// The last call whose replay differed in the running instance.
     last_difference: u64,
+    omissions: Omissions,
     /// Without it, no call is void.
     voids: Option<Voids>,
 }
@@ -111,6 +114,7 @@ impl Replayer {
             suspects: Suspects::default(),
             failed_writes: FailedWrites::default(),
             last_difference: 0,
+            omissions: Omissions::default(),
             voids: None,
         }
     }
@@ -129,6 +133,7 @@ impl Replayer {
         self.failed_writes.start_over();
         self.skipped.start_over();
         self.last_difference = 0;
+        self.omissions.start_over();
         health.set_differences(self.checker.reported());
     }
 
@@ -152,6 +157,7 @@ impl Replayer {
 
     /// Sends the calls, and records in the state how far that went.
     pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), ReplayError> {
+        self.omissions.begin_replay();
         if replay.calls.is_empty() {
             return Ok(());
         }
@@ -206,6 +212,7 @@ impl Replayer {
             };
             if !self.skips(replay.health, call, expected.is_some())?
                 && !self.omits((batch, position), expected, ordinal)
+                && !self.omits_on_trial(batch, position, ordinal)
             {
                 replay.report_progress(ordinal, reported);
                 // If any call is prepared, this one is the first.
@@ -317,11 +324,18 @@ impl Replayer {
             return Ok(());
         }
         let mut verdict = self.differed(health, item, ordinal, how);
+        if let Some(omitted) = self.trial_before(ordinal) {
+            // All data that lacks the write is wrong, even if the app has not stored this call.
+            verdict = Err(ReplayError::Mismatch(
+                self.checker.reject(item, omitted, how),
+            ));
+        }
         if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
             verdict = Err(ReplayError::Mismatch(how.to_owned()));
         }
         if verdict.is_err() && !self.checker.is_new_version() {
             self.failed_writes.note_difference(ordinal);
+            self.omissions.note_difference(ordinal);
         }
         verdict
     }

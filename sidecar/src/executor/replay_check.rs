@@ -154,19 +154,28 @@ impl ReplayChecker {
         ordinal: u64,
         how: &str,
     ) -> Result<(), String> {
+        if self.is_strict_about(item) {
+            return Err(self.reject(item, ordinal, how));
+        }
+        self.report(self.explained(item, how));
+        Ok(())
+    }
+
+    /// Records that a state with the call `ordinal` must not be used, and returns the message for
+    /// the operator.
+    pub(super) fn reject(&self, item: &ExecutionItem, ordinal: u64, how: &str) -> String {
+        let message = format!("{} {}", self.explained(item, how), self.ways_forward());
+        self.mark(ordinal, &message);
+        message
+    }
+
+    fn explained(&self, item: &ExecutionItem, how: &str) -> String {
         let found = finding(item, how);
-        let found = if self.is_new_version {
+        if self.is_new_version {
             found
         } else {
             format!("{found} {CAUSES}")
-        };
-        if self.is_strict_about(item) {
-            let message = format!("{found} {}", self.ways_forward());
-            self.mark(ordinal, &message);
-            return Err(message);
         }
-        self.report(found);
-        Ok(())
     }
 
     /// The message for a write that the app does not survive, and that an administrator may void.

@@ -21,6 +21,9 @@ const UNCONFIRMED: &str = "unconfirmed ";
 /// Begins the line of a void call. Earlier releases ignore it too, so the call also has a plain line.
 const VOID: &str = "void ";
 
+/// Begins the line of the write that a rebuild omits on trial. Earlier releases ignore it.
+const TRIAL: &str = "trial ";
+
 /// Their numbers.
 #[derive(Debug)]
 pub(super) struct SkippedCalls {
@@ -34,6 +37,8 @@ pub(super) struct SkippedCalls {
     /// Those that this process has seen the app's state go past. The file proves less: a `Durable`
     /// app may have stored a listed call, and a replay without it may have differed.
     witnessed: BTreeSet<u64>,
+    /// A write that the next rebuild omits, and that counts as skipped only if no response differs.
+    trial: Option<u64>,
 }
 
 impl SkippedCalls {
@@ -46,7 +51,9 @@ impl SkippedCalls {
             Some((ordinal.parse().ok()?, Sequence(batch.parse().ok()?)))
         });
         let void = text.lines().filter_map(|line| line.strip_prefix(VOID));
+        let trial = text.lines().find_map(|line| line.strip_prefix(TRIAL));
         Self {
+            trial: trial.and_then(|it| it.parse().ok()),
             void: void.filter_map(|it| it.parse().ok()).collect(),
             file,
             ordinals,
@@ -57,6 +64,16 @@ impl SkippedCalls {
 
     pub(super) fn contains(&self, ordinal: u64) -> bool {
         self.ordinals.contains(&ordinal)
+    }
+
+    pub(super) const fn trial(&self) -> Option<u64> {
+        self.trial
+    }
+
+    pub(super) fn set_trial(&mut self, trial: Option<u64>) {
+        if std::mem::replace(&mut self.trial, trial) != trial {
+            self.write();
+        }
     }
 
     /// The app's state goes past this call without it.
@@ -138,6 +155,7 @@ impl SkippedCalls {
     /// The others may have executed one of them.
     pub(super) fn clear(&mut self) {
         self.witnessed.clear();
+        self.set_trial(None);
         if !self.ordinals.is_empty() {
             self.ordinals.clear();
             self.write();
@@ -154,6 +172,7 @@ impl SkippedCalls {
     fn write(&self) {
         let lines = self.ordinals.union(&self.void).map(|it| format!("{it}\n"));
         let lines = lines.chain(self.void.iter().map(|it| format!("{VOID}{it}\n")));
+        let lines = lines.chain(self.trial.map(|it| format!("{TRIAL}{it}\n")));
         let unconfirmed = self.unconfirmed.iter();
         let lines = lines
             .chain(unconfirmed.map(|(call, batch)| format!("{UNCONFIRMED}{call} {}\n", batch.0)));

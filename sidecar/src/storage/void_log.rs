@@ -3,7 +3,7 @@
 //! Nothing of it is stored. Votes follow the calls that they name, so it reads only from the first
 //! batch that an app may still get, and one lifetime of a vote before that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Execution, ExecutionItem, Judgement, Sequence};
@@ -11,7 +11,7 @@ use byzantine_proof::Chain;
 use byzantine_recovery::{Position, Tally};
 
 use super::ledger::{History, LedgerError};
-use crate::config::limits::VOTE_LIFETIME_MS;
+use crate::config::limits::{REMEMBERED_VOTED_CALLS, VOTE_LIFETIME_MS};
 use crate::message::void_vote::{Ground, VoidVote, is_vote};
 
 /// Batches in memory at a time, as in a replay.
@@ -38,6 +38,7 @@ pub(crate) struct VoidLog {
     dispensable: Tally,
     approved: Tally,
     voids: BTreeMap<Position, Void>,
+    done_without: BTreeSet<Position>,
 }
 
 /// Where an item stands in the log.
@@ -48,6 +49,11 @@ pub(crate) const fn position(item: &ExecutionItem) -> Position {
 impl VoidLog {
     pub(crate) const fn voids(&self) -> &BTreeMap<Position, Void> {
         &self.voids
+    }
+
+    /// The newest calls that are not void, but that a correct member has once voted dispensable.
+    pub(crate) const fn done_without(&self) -> &BTreeSet<Position> {
+        &self.done_without
     }
 
     pub(crate) const fn tally(&self, ground: Ground) -> &Tally {
@@ -142,6 +148,15 @@ impl VoidLog {
                 if tally.voided_by(call).is_some() {
                     let void = Void { ground, decided_at };
                     self.voids.entry(call).or_insert(void);
+                }
+                if self.voids.contains_key(&call) {
+                    self.done_without.remove(&call);
+                } else if ground == Ground::Dispensable
+                    && tally.voters(call, time).count() >= members.weak_quorum()
+                    && self.done_without.insert(call)
+                    && self.done_without.len() > REMEMBERED_VOTED_CALLS
+                {
+                    self.done_without.pop_first();
                 }
             }
         }
@@ -288,6 +303,22 @@ mod tests {
         log.write(60);
         log.vote(3, Ground::Approved);
         assert!(log.read(1).voids().is_empty());
+    }
+
+    #[test]
+    fn a_call_counts_as_done_without_from_two_votes_until_it_is_void() {
+        let mut log = Log::of(3);
+        let is_listed = |log: &Log| log.read(1).done_without().contains(&CALL);
+        log.vote(0, Ground::Dispensable);
+        log.vote(0, Ground::Dispensable);
+        log.vote(1, Ground::Approved);
+        log.vote(2, Ground::Approved);
+        assert!(!is_listed(&log));
+        log.vote(1, Ground::Dispensable);
+        log.write(100);
+        assert!(is_listed(&log), "also after the votes have expired");
+        (0..3).for_each(|member| log.vote(member, Ground::Dispensable));
+        assert!(!is_listed(&log));
     }
 
     #[test]

@@ -7,6 +7,9 @@
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
 /quiet    Responds without the count.
 /regret   Takes effect, and gets a 500.
+/first    Gets a 500 without any effect unless the count is 0.
+/skewed   Responds with a wrong count while the file FAULTS/skewed-REPLICA exists.
+          Exits if the count is 0 while FAULTS/fragile-REPLICA exists.
 """
 
 import json
@@ -20,6 +23,8 @@ HAS_FILE = sys.argv[1] in ("Durable", "Directory")
 FILE = Path(sys.argv[2], "count.json")
 FAULTS = Path(sys.argv[3])
 SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
+FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
+SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
 if HAS_FILE and FILE.exists():
@@ -47,6 +52,11 @@ class Counter(BaseHTTPRequestHandler):
         if self.path == "/store" and (FAULTS / "full").exists():
             self.respond("full", 500)
             return
+        if self.path == "/skewed" and FRAGILE.exists() and not state["count"]:
+            os._exit(1)
+        if self.path == "/first" and state["count"]:
+            self.respond("too late", 500)
+            return
         ordinal = int(self.headers["byzantine-ordinal"])
         if ordinal != state["ordinal"]:
             state.update(count=state["count"] + amount, ordinal=ordinal)
@@ -54,7 +64,8 @@ class Counter(BaseHTTPRequestHandler):
             FILE.with_suffix(".draft").write_text(json.dumps(state))
             FILE.with_suffix(".draft").replace(FILE)
         status = 500 if self.path == "/regret" else 200
-        self.respond("done" if self.path == "/quiet" else state["count"], status)
+        skew = 10 if self.path == "/skewed" and SKEWED.exists() else 0
+        self.respond("done" if self.path == "/quiet" else state["count"] + skew, status)
         if self.path == "/explode":
             os._exit(1)
 

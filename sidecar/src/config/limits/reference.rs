@@ -215,6 +215,8 @@ fn voiding() -> String {
          | votes of one member that count, for each ground | 32 | a new one replaces the oldest |\n\
          | the time for which a vote counts | {} seconds of agreed time, within its epoch | the member votes again if its administrator's approval stands, or if another member invites it |\n\
          | approvals of [`byz void`](../guides/state-and-snapshots.md#void-a-write) that a replica holds | 1 | a new one replaces it |\n\
+         | calls with the votes of f+1 members, but not of a quorum | {REMEMBERED_VOTED_CALLS} | the oldest is forgotten |\n\
+         | replayed writes with a 502, among which a [differing replay](../guides/state-and-snapshots.md#requests-that-break-a-replay) looks for those | {REMEMBERED_502_WRITES} | the oldest is forgotten |\n\
          | void requests on `/voids`, for each ground | {LISTED_VOIDS} | earlier ones are not listed, and stay void |\n\n\
          The number of void requests is not limited. Each takes the votes of a quorum.\n",
         VOTE_LIFETIME_MS / 1000,

@@ -15,8 +15,8 @@ use crate::executor::suspects::End;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 
-const WITHOUT_FAILED_WRITES: &str = "The replay differs after a write that had failed. Restart the \
-                                     app: it is rebuilt without that write.";
+pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay differs after a write that had failed. \
+    Restart the app: it is rebuilt without that write.";
 
 /// How long calls wait for a requested restart. After that their answers are lost.
 const RESTART_WAIT: Duration = Duration::from_mins(1);
@@ -142,13 +142,19 @@ impl Tracker {
 
     /// A replay has differed: tries another without failed writes, or else stays unready. A
     /// restart does not take a write out of a `Durable` app's data.
-    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
-        if !app.kind().is_replayed() {
-            return self.halt(old, detail);
+    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, mut detail: String) {
+        if app.kind().is_replayed() {
+            match self.replayer.failed_writes().omit_more(detail) {
+                Ok(()) => return self.restart(app, old, WITHOUT_FAILED_WRITES).await,
+                Err(original) => detail = original,
+            }
         }
-        match self.replayer.failed_writes().omit_more(detail) {
-            Ok(()) => self.restart(app, old, WITHOUT_FAILED_WRITES).await,
-            Err(detail) => self.halt(old, detail),
+        self.replayer.await_votes();
+        self.omission = self.replayer.next_trial(app.kind());
+        if self.omission.is_some() {
+            self.state = AppState::Invalid { instance: old };
+        } else {
+            self.halt(old, detail);
         }
     }
 

@@ -142,10 +142,15 @@ impl Rebuilder {
             ordinal = call,
             "a write that had failed has succeeded in the replay; the next rebuild omits it"
         );
+        self.give_up_from(tracker, call);
+        true
+    }
+
+    /// This write explains the last mismatch, so the data counts as diverged instead.
+    pub(super) fn give_up_from(&mut self, tracker: &mut Tracker, call: u64) {
         self.marks.set_diverged(call);
         tracker.replayer.forget_stored_mismatch();
         tracker.forget_state();
-        true
     }
 
     /// Restores a snapshot that has the call `ordinal`. Tries again, and asks the peers for one

@@ -1,8 +1,10 @@
-//! Rule 61: what happens to an app when a call becomes void.
+//! Rule 61: what happens to an app when a call becomes void, or other replicas vote for that.
 
 use byzantine_consensus::Execution;
 
 use super::Recovery;
+use super::restarting::WITHOUT_FAILED_WRITES;
+use super::strategy::Strategy;
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
@@ -63,8 +65,10 @@ impl Recovery {
         self.tracker.replayer.note_without(ordinal);
     }
 
-    /// Replays again once the write that stopped the last replay is void.
+    /// Replays again once the write that stopped the last replay is void, or votes name a write
+    /// that may have made it differ.
     pub(super) async fn resume_if_unblocked(&mut self, app: &mut Caller) {
+        self.rebuild_without_voted_write(app).await;
         if let AppState::Invalid { instance } = &self.tracker.state
             && self.tracker.replayer.is_unblocked()
         {
@@ -73,6 +77,31 @@ impl Recovery {
             self.tracker.replayer.suspects().explained();
             self.tracker.health.rebuilding(UNBLOCKED);
             self.tracker.restart(app, instance, UNBLOCKED).await;
+        }
+    }
+
+    async fn rebuild_without_voted_write(&mut self, app: &mut Caller) {
+        let tracker = &mut self.tracker;
+        let omission = tracker.omission.take();
+        let AppState::Invalid { instance } = &tracker.state else {
+            return;
+        };
+        let instance = instance.clone();
+        let Some(ordinal) = omission.or_else(|| tracker.replayer.next_trial(app.kind())) else {
+            return;
+        };
+        tracing::warn!(
+            ordinal,
+            "other replicas have done without a write that got a 502; the next rebuild omits it"
+        );
+        tracker.mismatch = None;
+        if let Strategy::Durable(durable) = &mut self.strategy {
+            durable.rebuilder().give_up_from(tracker, ordinal);
+            tracker.replayer.begin_trial(ordinal, &mut tracker.health);
+        } else {
+            tracker.replayer.begin_trial(ordinal, &mut tracker.health);
+            tracker.health.rebuilding(WITHOUT_FAILED_WRITES);
+            tracker.restart(app, instance, WITHOUT_FAILED_WRITES).await;
         }
     }
 

@@ -46,6 +46,11 @@ impl Voids {
         }
     }
 
+    /// Whether a correct member has voted for this call.
+    pub(super) fn is_voted(&self, call: Position) -> bool {
+        self.log.done_without().contains(&call) || self.log.voids().contains_key(&call)
+    }
+
     fn publish_log(&self) {
         self.view.send_modify(|it| it.log.clone_from(&self.log));
     }
@@ -169,6 +174,7 @@ impl Replayer {
         self.skipped.contains(call)
             || self.skipped.has_done_without(call)
             || self.failed_writes.omitted().contains(&call)
+            || self.has_omitted_on_trial(call)
     }
 
     /// The state that had this void write is given up.
@@ -187,11 +193,13 @@ impl Replayer {
     }
 
     /// The app does not survive this write. Returns whether an administrator may void it: not if a
-    /// snapshot has it, because a replica that loads that snapshot would keep the write.
+    /// snapshot has it, because a replica that loads that snapshot would keep the write. Nor
+    /// during a trial, whose omission may be the cause.
     pub(super) fn offer_void(&mut self, item: &ExecutionItem, ordinal: u64) -> bool {
         let mut snapshots = self.snapshots.newest_first().into_iter();
         let is_possible = self.checker.is_strict_about(item)
             && !self.checker.is_new_version()
+            && self.trial_before(ordinal).is_none()
             && snapshots.all(|it| it.manifest.ordinal < ordinal);
         let Some(voids) = self.voids.as_mut().filter(|_| is_possible) else {
             return false;
@@ -215,6 +223,7 @@ impl Replayer {
     pub(in crate::executor) async fn publish_stance(&mut self, is_up_to_date: bool, stopped: bool) {
         let mut dispensable = BTreeSet::new();
         if is_up_to_date {
+            self.end_trial();
             dispensable = self.dispensable().await;
         }
         if let Some(voids) = &self.voids {

@@ -7,6 +7,7 @@ use byzantine_harness::Call;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_sidecar::telemetry::status::Status;
 use serde_json::Value;
 
 use super::Counter;
@@ -174,7 +175,133 @@ async fn the_only_app_that_executed_a_void_write_is_rebuilt_before_it_responds()
     tokio::join!(check("Memory"), check("Durable"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_without_it() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        counter.split_by_a_write().await;
+        // They are the likelier cause of a difference, and fail in every replay too.
+        fs::write(counter.faults.path().join("full"), "").unwrap();
+        for _ in 0..4 {
+            assert_eq!(counter.write("/store").await, 500);
+        }
+        assert_eq!(counter.write("/add").await, 200);
+        let void = async || counter.service.voids(2).await.map(|it| it.void.len());
+        until("its vote completes the quorum", void, |it| *it == Some(1)).await;
+        counter.service.resume(3);
+        counter.has(1).await;
+    };
+    tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+}
+
+/// With the skipped write, the app refuses the next one and stores nothing.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_durable_app_whose_last_stored_call_is_that_write_is_rebuilt_without_it() {
+    let mut counter = Counter::start("Durable").await;
+    counter.split_by_a_write().await;
+    assert_eq!(counter.write("/first").await, 200);
+    let status = async || counter.service.status(2).await;
+    let has_votes = |it: &Status| it.app.replay_mismatch && it.ordinal >= 4;
+    until("it stops, and two have voted", status, |it| {
+        it.as_ref().is_some_and(has_votes)
+    })
+    .await;
+    // No replay has written that data, so the replica keeps it.
+    let app = |replica| counter.service.replica_directory(replica).join("app");
+    let apps = [2, 3].map(app);
+    counter.service.resume(3);
+    counter.service.stop().await;
+    assert!(!counter.service.console().contains("its data was moved"));
+    for app in apps {
+        fs::remove_dir_all(app).unwrap();
+    }
+    counter.service.start().await;
+    let file = counter.service.replica_directory(2).join("ledger/left-out");
+    let skipped = async || fs::read_to_string(&file).unwrap_or_default();
+    until("it is skipped", skipped, |it| it.starts_with("1\n")).await;
+    counter.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_whose_omission_does_not_cure_a_replay_is_sent_again_next_time() {
+    fail_with_and_without_the_write(&["skewed-2"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_crashes_the_app_only_after_an_omission_is_not_offered_for_voiding() {
+    fail_with_and_without_the_write(&["skewed-2", "fragile-2"]).await;
+}
+
+async fn fail_with_and_without_the_write(faults: &[&str]) {
+    let mut counter = Counter::start("Durable").await;
+    counter.split_by_a_write().await;
+    let faults: Vec<_> = faults
+        .iter()
+        .map(|it| counter.faults.path().join(it))
+        .collect();
+    for fault in &faults {
+        fs::write(fault, "").unwrap();
+    }
+    assert_eq!(counter.write("/skewed").await, 200);
+    let directory = counter.service.replica_directory(2);
+    let rebuilds = || {
+        let names = fs::read_dir(&directory).unwrap();
+        let names = names.map(|it| it.unwrap().file_name().into_string().unwrap());
+        names.filter(|it| it.contains("differs")).count()
+    };
+    let progress = async || {
+        let status = counter.service.status(2).await;
+        (rebuilds(), status.is_some_and(|it| it.app.replay_mismatch))
+    };
+    until("both replays fail", progress, |it| *it == (2, true)).await;
+    tokio::time::sleep(TIME_TO_VOTE).await;
+    assert_eq!(progress().await, (2, true));
+    let voids = counter.service.voids(2).await.unwrap();
+    assert!(
+        voids.void.is_empty() && voids.blocked_by.is_none(),
+        "{voids:#?}"
+    );
+    let left_out = fs::read_to_string(directory.join("ledger/left-out"));
+    assert_eq!(left_out.unwrap(), "");
+
+    counter.service.resume(3);
+    counter.service.stop().await;
+    for fault in faults {
+        fs::remove_file(fault).unwrap();
+    }
+    fs::remove_dir_all(directory.join("app")).unwrap();
+    counter.service.start().await;
+    counter.has(1).await;
+}
+
 impl Counter {
+    /// Pauses replica 3, and sends a write that only the app of replica 2 survives.
+    async fn split_by_a_write(&self) {
+        for name in ["scarce", "spared-2", "spared-3"] {
+            fs::write(self.faults.path().join(name), "").unwrap();
+        }
+        // A member votes only if it knows the releases of all others.
+        for replica in self.service.replicas() {
+            let peers = async || Some(self.service.status(replica).await?.peers);
+            let linked = async || {
+                peers()
+                    .await
+                    .into_iter()
+                    .flatten()
+                    .filter(|it| it.connected)
+                    .count()
+            };
+            until("all are connected", linked, |it| *it == 3).await;
+        }
+        self.service.pause(3);
+        assert_eq!(self.write("/heavy").await, 502);
+        for replica in [0, 1] {
+            let file = self.service.replica_directory(replica);
+            let skipped = async || file.join("ledger/left-out").exists();
+            until("it is skipped", skipped, |it| *it).await;
+        }
+    }
+
     /// Acknowledges one harmless write and one that ends the app. Returns the latter.
     async fn explode(&self) -> String {
         assert_eq!(self.write("/add").await, 200);
