@@ -140,6 +140,9 @@ pub(crate) const PACK_BYTES: u32 = 4 << 20;
 /// The most packed bodies. Further ones get files of their own.
 pub(crate) const PACKED_BODIES: usize = 1 << 18;
 
+/// While so many packs wait to be rewritten, new bodies get files, whose space is freed at once.
+pub(crate) const SPARSE_PACKS: usize = 16;
+
 /// Client signatures that are remembered as valid: four times what four gateways have in flight.
 pub(crate) const VERIFIED_SIGNATURES: usize = 4096;
 

@@ -250,7 +250,8 @@ fn long_fields() -> String {
 fn packs() -> String {
     format!(
         "From behavior version 3, up to {PACKED_BODIES} bodies of at most {} KiB are packed into shared files of {} MiB, and their index takes up to {:.0} MB. Further\n\
-         bodies get files of their own, which is slower. A shared file is rewritten once three quarters of it are no longer needed.\n\n",
+         bodies get files of their own, which is slower. A shared file is rewritten once three quarters of it are no longer needed.\n\
+         While {SPARSE_PACKS} shared files wait for that, new bodies get files of their own too.\n\n",
         SHORT_BYTES >> 10,
         PACK_BYTES >> 20,
         megabytes(PACKED_BODIES * PACKED_BODY_BYTES)

@@ -15,13 +15,10 @@ use byzantine_proof::Digest;
 use rustix::fs::{Advice, fadvise};
 
 use super::pack_file::{self, Extent, Fill, Listed, PACKS, TABLE_BYTES, Table};
-use crate::config::limits::PACKED_BODIES;
+use crate::config::limits::{PACKED_BODIES, SPARSE_PACKS};
 
 /// The bodies of a pack move once they take less than this part of it.
 const SPARSE_PART: u64 = 4;
-
-/// With so many packs waiting for that, new bodies get files, whose space is freed at once.
-const MAX_SPARSE: usize = 16;
 
 /// Where damaged packs go instead of being deleted, and how many.
 const ASIDE: &str = "damaged";
@@ -155,7 +152,7 @@ impl Packs {
     }
 
     pub(super) fn has_room(&self) -> bool {
-        self.places.len() < PACKED_BODIES && self.sparse.len() < MAX_SPARSE
+        self.places.len() < PACKED_BODIES && self.sparse.len() < SPARSE_PACKS
     }
 
     pub(super) fn append(&mut self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
