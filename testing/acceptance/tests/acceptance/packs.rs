@@ -69,6 +69,11 @@ async fn an_audit_and_a_recovery_find_packed_bodies() {
     destroy(&service, &[0, 3]);
     corrupt(&service, 1, 1);
     corrupt(&service, 2, 2);
+    let audited = format!("{:?}", audit.output().unwrap());
+    assert!(
+        audited.contains("has no intact copy of the body"),
+        "{audited}"
+    );
     let recovered = recover(&service, &["--yes"]);
     assert_eq!(recovered.code, Some(0), "{recovered:#?}");
     let client = service.following(None);

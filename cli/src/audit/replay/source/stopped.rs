@@ -214,7 +214,14 @@ impl Stopped {
         let file = names.find(|it| it.is_file()).map(File::open);
         match file {
             Some(Ok(file)) => Ok(Box::new(file.take(body.length))),
-            _ => Err(unavailable(format!("cannot read {}", path.display()))),
+            _ => Err(unavailable(match packed.place(body) {
+                Some((pack, _)) => format!(
+                    "{} has no intact copy of the body {}",
+                    pack.display(),
+                    body.digest
+                ),
+                None => format!("cannot read {}", path.display()),
+            })),
         }
     }
 
