@@ -181,6 +181,13 @@ impl Tracker {
         });
     }
 
+    /// The state in which the last replay differed has been given up.
+    pub(super) fn forget_mismatch(&mut self) {
+        self.mismatch = None;
+        self.replayer.forget_stored_mismatch();
+        self.replayer.start_over(&mut self.health);
+    }
+
     /// Stops using an app that is far ahead, unless a snapshot from other replicas explains that.
     pub(super) fn refuse_if_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
         let near = |call: u64| applied.saturating_sub(call) <= MAX_AHEAD;

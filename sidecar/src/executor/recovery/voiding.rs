@@ -34,13 +34,20 @@ impl Recovery {
         counted: Result<(), ReplayError>,
     ) {
         let mut executed = counted.map(|()| None);
-        if let (Ok(_), Some(applied)) = (&executed, self.tracker.applied()) {
+        // A void write may be why the last replay has differed.
+        let stopped = || self.tracker.replayer.last_equal_call();
+        if let (Ok(_), Some(applied)) = (&executed, self.tracker.applied().or_else(stopped)) {
             executed = self.tracker.replayer.executed_void(applied).await;
         }
         match (executed, &self.tracker.state) {
             (Ok(Some(call)), AppState::Current { instance, .. }) => {
                 self.tracker.void_write = Some((instance.clone(), call));
                 self.discard_void_write(app).await;
+            }
+            (Ok(Some(call)), AppState::Invalid { instance }) => {
+                self.tracker.void_write = Some((instance.clone(), call));
+                self.discard_void_write(app).await;
+                self.tracker.forget_mismatch();
             }
             (Err(error), state) => {
                 tracing::warn!(%error, "cannot read the votes for void requests");

@@ -82,6 +82,15 @@ impl Replayer {
         self.omissions.awaits_votes = true;
     }
 
+    /// The last call before the differing response at which the replica has stopped.
+    pub(in crate::executor) fn last_equal_call(&self) -> Option<u64> {
+        let differed = self
+            .omissions
+            .differed
+            .filter(|_| self.omissions.awaits_votes);
+        differed?.checked_sub(1)
+    }
+
     /// The write for the next trial, newest first. After the last, replays send them all again.
     pub(in crate::executor) fn next_trial(&mut self, kind: StateKind) -> Option<u64> {
         let omissions = &mut self.omissions;

@@ -7,6 +7,7 @@ use byzantine_harness::Call;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::service::Part;
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::Value;
 
@@ -194,10 +195,29 @@ async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_withou
     tokio::join!(check("Memory"), check("Durable"), check("Directory"));
 }
 
-/// With the skipped write, the app refuses the next one and stores nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_durable_app_whose_last_stored_call_is_that_write_is_rebuilt_without_it() {
-    let mut counter = Counter::start("Durable").await;
+    let mut counter = stopped_after_the_write().await;
+    let app = counter.service.replica_directory(2).join("app");
+    fs::remove_file(app.join("count.json")).unwrap();
+    counter.service.kill(2, Part::App);
+    let void = async || counter.service.voids(2).await.map(|it| it.void.len());
+    until("its vote completes the quorum", void, |it| *it == Some(1)).await;
+    counter.service.resume(3);
+    counter.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_a_write_has_stopped_is_rebuilt_once_that_write_is_void() {
+    let mut counter = stopped_after_the_write().await;
+    fs::remove_file(counter.faults.path().join("spared-3")).unwrap();
+    counter.service.resume(3);
+    counter.has(1).await;
+}
+
+/// With the write that the others skipped, the app of replica 2 refuses the next and stores nothing.
+async fn stopped_after_the_write() -> Counter {
+    let counter = Counter::start("Durable").await;
     counter.split_by_a_write().await;
     assert_eq!(counter.write("/first").await, 200);
     let status = async || counter.service.status(2).await;
@@ -207,19 +227,8 @@ async fn a_durable_app_whose_last_stored_call_is_that_write_is_rebuilt_without_i
     })
     .await;
     // No replay has written that data, so the replica keeps it.
-    let app = |replica| counter.service.replica_directory(replica).join("app");
-    let apps = [2, 3].map(app);
-    counter.service.resume(3);
-    counter.service.stop().await;
     assert!(!counter.service.console().contains("its data was moved"));
-    for app in apps {
-        fs::remove_dir_all(app).unwrap();
-    }
-    counter.service.start().await;
-    let file = counter.service.replica_directory(2).join("ledger/left-out");
-    let skipped = async || fs::read_to_string(&file).unwrap_or_default();
-    until("it is skipped", skipped, |it| it.starts_with("1\n")).await;
-    counter.has(1).await;
+    counter
 }
 
 #[tokio::test(flavor = "multi_thread")]
