@@ -101,3 +101,12 @@ fn all_reconciles_converge_and_never_act_on_two_replicas_at_once() {
 fn an_old_plan_does_not_make_a_lost_volume_anew() {
     Story::new(93).told();
 }
+
+/// The last new pod starts, and its keys complete the membership. The operator reads the state
+/// between the two, in which a running pod is all that it can wait for.
+#[test]
+fn a_replacement_may_end_just_before_the_keys_are_pinned() {
+    for seed in [33, 139] {
+        story(seed).told();
+    }
+}

@@ -36,7 +36,13 @@ pub(crate) fn step(inner: &mut Inner, random: &mut Random) {
             None => {}
         }
     }
+    // The operator can read the state before the keys are pinned, too.
+    note_return(inner);
     pin(inner);
+    note_return(inner);
+}
+
+fn note_return(inner: &mut Inner) {
     let back = inner
         .disturbed
         .is_some_and(|ordinal| is_back(inner, ordinal));
