@@ -327,7 +327,10 @@ fn is_well(situation: &Situation<'_>, ordinal: u32, pod: &PodView) -> bool {
     let others = (0..situation.sizes.replicas).filter(|other| *other != ordinal);
     let voting = count(others.filter(|other| facts.participates(*other)));
     if voting + 1 < situation.sizes.quorum() {
-        return pod.running;
+        // The pod's status can be older than the reports, and the quorum can be missing because
+        // this very pod has gone. If no sidecar answers, the status is all that is known.
+        let reports = &situation.observed.reports;
+        return pod.running && (reports.contains_key(&ordinal) || reports.is_empty());
     }
     pod.ready && facts.is_caught_up(ordinal)
 }

@@ -22,6 +22,7 @@ mod reconfiguration;
 mod refusal;
 mod remote;
 mod replay;
+mod rollout;
 mod safekeeping;
 mod sealing;
 mod single;
