@@ -143,5 +143,6 @@ const char *provide(struct bytes file, const struct program *program, struct pag
 const char *shortfall(struct bytes file, const struct program *program) {
     if (program->kind != PROGRAM_GO || !is_in_fips_mode(file, variable("GODEBUG"))) return NULL;
     return "it runs in FIPS 140-3 mode, in which crypto/rand has its own generator, so a response or state "
-           "that depends on it differs between replicas. If the app has any, set GODEBUG=fips140=off";
+           "that depends on it or on /dev/urandom differs between replicas. If the app has any, set "
+           "GODEBUG=fips140=off";
 }

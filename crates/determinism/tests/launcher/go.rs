@@ -297,7 +297,7 @@ fn check_fips_warning(app: &Path, settings: &str, is_fips: bool) {
         let greeting = String::from_utf8(output.stdout).unwrap();
         greeting.split(' ').map(str::to_owned).collect::<Vec<_>>()
     });
-    // The time, /dev/urandom and both math/rand stay agreed.
+    // The time and both math/rand stay agreed, and so does /dev/urandom until crypto/rand is used.
     assert_eq!(numbers(&greetings[0][0]), [START], "{case}");
     assert_eq!(greetings[0][2..5], greetings[1][2..5], "{case}");
     assert!(is_fips || greetings[0] == greetings[1], "{case}");

@@ -53,10 +53,12 @@ func oldest() int64 {
 func draw() string {
 	device, _ := os.Open("/dev/urandom")
 	defer device.Close()
+	// First, because in FIPS mode crypto/rand takes a varying number of bytes from the same stream.
+	fromDevice := token(device)
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), secure.Reader)
 	name, _ := os.MkdirTemp(".", "")
 	os.Remove(name)
-	return fmt.Sprintf("%s %s %d %d %x %d%s %s", token(secure.Reader), token(device), oldest(),
+	return fmt.Sprintf("%s %s %d %d %x %d%s %s", token(secure.Reader), fromDevice, oldest(),
 		newest(), key.D, maphash.String(maphash.MakeSeed(), "text"), name, order())
 }
 
