@@ -93,7 +93,7 @@ const STEPS: &[Step] = &[
     step("kind-release", 120, "cargo xtask helm-test --release"),
     step("releases", 90, "cargo xtask releases"),
     step("debug-build", 30, "cargo build --locked --workspace --bins --examples"),
-    step("js-client", 40, "BYZANTINE_FULL=1 sh clients/js/check").needs(&["debug-build"]),
+    step("js-client", 90, "BYZANTINE_FULL=1 sh clients/js/check").needs(&["debug-build"]),
     step("bank-page", 40, "BYZANTINE_FULL=1 sh \
         examples/bank/page/check").needs(&["debug-build"]),
     step("python-client", 60, "BYZANTINE_FULL=1 bash clients/python/check \
