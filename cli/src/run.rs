@@ -24,6 +24,7 @@ mod quarantine;
 mod readiness;
 mod reconciler;
 mod replay;
+mod responses;
 mod restart;
 mod sealing;
 mod shared;

@@ -5,34 +5,25 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
 
-use byzantine_proof::ReplicaId;
 use byzantine_resource::{ByzantineService, Http};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateDirectory;
-use byzantine_sidecar::driver::JournalLog;
-use byzantine_sidecar::storage::ledger::Ledger;
 
 use super::legacy;
+use super::responses::{self, LEDGER_FILE};
 use crate::error::CliError;
 use crate::files::FileError;
-use crate::membership;
 use crate::paths::LOCK_FILE;
 use crate::paths::{ReplicaDirectory, SERVICE_FILE};
 use crate::project::{Base, ProjectArguments, Scan};
 use crate::{files, output};
-
-/// A sidecar's journal, beside its ledger.
-const JOURNAL: &str = "journal";
 
 /// Exists from the creation of a service until it is first ready.
 const STARTING_FILE: &str = "starting";
 
 /// Holds the files of the last service that was replaced without having served.
 const RETIRED_DIRECTORY: &str = "never-ready";
-
-const LEDGER_FILE: &str = "ledger.redb";
 
 /// The behavior version of the service in `directory`; `None` if it has yet to be created.
 pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
@@ -104,27 +95,7 @@ fn restore_restart_record(directory: &Path) -> Result<(), CliError> {
 
 /// Whether the service was never ready and has executed nothing. In doubt, it has served.
 pub(super) fn never_served(directory: &Path) -> bool {
-    let is_unused = |(number, replica): (u8, ReplicaDirectory)| {
-        let (file, journal) = (
-            replica.ledger().join(LEDGER_FILE),
-            replica.ledger().join(JOURNAL),
-        );
-        let open = |membership| Ledger::open(&file, Arc::new(membership), ReplicaId(number)).ok();
-        if JournalLog::may_have_responses(&journal) {
-            return false;
-        }
-        if !file.exists() {
-            return true;
-        }
-        match membership::read(directory).map(open) {
-            Ok(Some(ledger)) => ledger.sequence().0 == 0,
-            // A sidecar that is killed while it creates the file leaves an unreadable one. It
-            // creates its journal afterwards, and cannot vote before that.
-            Ok(None) => matches!(journal.try_exists(), Ok(false)),
-            Err(_) => false,
-        }
-    };
-    is_starting(directory) && (0..=u8::MAX).zip(replicas(directory)).all(is_unused)
+    is_starting(directory) && (0..=u8::MAX).all(|replica| responses::has_none(directory, replica))
 }
 
 /// Whether the service has yet to be ready for the first time.

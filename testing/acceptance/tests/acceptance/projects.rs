@@ -176,10 +176,11 @@ async fn a_corrected_command_replaces_a_service_that_never_became_ready() {
     service.spawn();
     printed(&service, "exited with code 1").await;
     let ledger = service.replica_directory(0).join("ledger");
-    let has_journal = async || ledger.join("journal").exists();
-    until("replica 0 has its files", has_journal, |it| *it).await;
+    let mark = service.replica_directory(0).join("keys/has-voted");
+    until("replica 0 has its files", async || mark.exists(), |it| *it).await;
     service.kill_everything();
     // As a sidecar leaves it that is killed while it creates its ledger.
+    fs::remove_file(mark).unwrap();
     fs::remove_dir_all(ledger.join("journal")).unwrap();
     fs::write(ledger.join("ledger.redb"), [0; 4096]).unwrap();
     service.reconfigure(project.launch(&["node", "server.js"]));

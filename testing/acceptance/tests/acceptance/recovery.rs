@@ -287,3 +287,36 @@ fn replay_needs_acceptance(service: &Service, digests: [Digest; 2]) {
         &[],
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_start_changes_no_survivor_of_a_service_that_was_never_seen_ready() {
+    let mut service = Launch::wallet().start().await;
+    let user = User::of(&service, "user");
+    // The votes for the second request make the certificate of the first durable.
+    for owner in ["early", "late"] {
+        says(&user.open(owner), 0, &[]);
+        byzantine_harness::comeback::caught_up(&mut service, 2).await;
+    }
+    service.kill_everything();
+    // `byz run` had no time to see it ready, so the next one looks for responses in each replica.
+    fs::write(service.data().join("starting"), "").unwrap();
+    destroy(&service, &[0, 3]);
+    let survivors = [1, 2].map(|it| service.replica_directory(it).join("ledger"));
+    let is_left_alone = || {
+        let before = survivors.each_ref().map(|it| contents(it));
+        start_is_refused(&service, "2 of 4 members");
+        assert_eq!(survivors.each_ref().map(|it| contents(it)), before);
+    };
+    is_left_alone();
+    // If the replica seems never to have had a journal, it looks in the ledger.
+    fs::remove_file(service.replica_directory(1).join("keys/has-voted")).unwrap();
+    fs::remove_dir_all(survivors[0].join("journal")).unwrap();
+    is_left_alone();
+
+    let recovered = recover(&service, &["--accept-loss"]);
+    says(&recovered, 0, &[]);
+    service.start().await;
+    let accepted = user.accept(digest(&recovered), &["early"]);
+    says(&accepted, 0, &["early: survived"]);
+    service.stop().await;
+}
