@@ -98,8 +98,15 @@ pub(super) fn never_served(directory: &Path) -> bool {
     is_starting(directory) && (0..=u8::MAX).all(|replica| responses::has_none(directory, replica))
 }
 
+/// [`never_served`] before the directory is claimed. It must hold a service, because the lock's
+/// file marks it as one that `--fresh` may clear.
+pub(super) fn is_replaceable(directory: &Path) -> bool {
+    is_starting(directory)
+        && crate::data::lock(directory).is_ok_and(|_lock| never_served(directory))
+}
+
 /// Whether the service has yet to be ready for the first time.
-pub(super) fn is_starting(directory: &Path) -> bool {
+fn is_starting(directory: &Path) -> bool {
     directory.join(STARTING_FILE).exists()
 }
 

@@ -70,8 +70,7 @@ pub(super) fn complete(given: &RunArguments, directory: &Path, last: &Additions)
 /// The record and the app of a service that options alone describe. An unreadable record gives
 /// nothing here, and is reported when the directory is claimed.
 fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Application)> {
-    // A corrected command line replaces a service that never became ready, without its mistake.
-    if given.fresh || given.file.is_some() || creation::is_starting(directory) {
+    if given.fresh || given.file.is_some() {
         return None;
     }
     let Description { app, overrides, .. } =
@@ -80,7 +79,9 @@ fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Ap
     if !overrides.is_empty() || app != as_options_describe(&app) {
         return None;
     }
-    Some((ServiceRecord::read(directory).ok()?, app))
+    let record = ServiceRecord::read(directory).ok()?;
+    // A corrected command line replaces a service that never served, without its mistake.
+    (!creation::is_replaceable(directory)).then_some((record, app))
 }
 
 /// `app` without the fields that only a manifest can set.

@@ -89,3 +89,18 @@ fn the_doctor_advises_it_and_then_prints_it() {
     assert_eq!(own.code, Some(2), "{own:#?}");
     assert!(own.errors.contains("--determinism provided"), "{own:#?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_that_has_served_keeps_the_option_although_it_was_never_seen_ready() {
+    let launch = Launch::command(&APP).in_project(&project());
+    let mut service = launch.clone().with_options(&[FLAG]).start().await;
+    write(&service, 0..2).await;
+    service.stop().await;
+    // `byz run` was stopped before it had looked at the replicas again.
+    std::fs::write(service.data().join("starting"), "").unwrap();
+    service.reconfigure(launch);
+    service.start().await;
+    assert!(service.console().contains("keeping --agreed-timing"));
+    write(&service, 2..4).await;
+    service.stop().await;
+}
