@@ -33,7 +33,8 @@ pub struct Outcome {
 /// Sends `count` requests to the server of that name; `None` if its installation may be skipped.
 pub async fn check(name: &str, count: usize) -> Option<Outcome> {
     let scratch = tempfile::tempdir().expect("a temporary directory can be created");
-    let mut service = launch(name, scratch.path())?.prepare().await;
+    let launch = launch(name, scratch.path())?.with_options(&["--no-project"]);
+    let mut service = launch.prepare().await;
     service.spawn();
     await_readiness(&service).await;
     let (setup, repeated) = requests(name, &service);

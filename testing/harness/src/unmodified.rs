@@ -90,7 +90,7 @@ impl Unmodified {
         let start = self.directory.join("start.sh").display().to_string();
         let options = ["--name", self.name, "--determinism", determinism];
         let launch = Launch::command(&["sh", &start]).with_options(&options);
-        launch.start().await
+        launch.with_options(&["--no-project"]).start().await
     }
 
     async fn ask(&self, client: &Client, numbers: Range<usize>) -> usize {
