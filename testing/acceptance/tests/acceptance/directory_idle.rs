@@ -259,9 +259,6 @@ async fn django_with_bursts(installation: &Path, state: Value, passed: [u64; 5])
     let [flag, file] = manifest(home.path(), state, "30s");
     let copied = home.path().join("project");
     copy(&project("django"), &copied).unwrap();
-    let settings = copied.join("pages/settings.py");
-    let text = fs::read_to_string(&settings).unwrap();
-    fs::write(settings, text.replace("django.default", "*")).unwrap();
     let launch = Launch::command(&["sh", "-c", &script]).in_project(&copied);
     let mut service = launch.with_options(&[&flag, &file]).start().await;
     for (burst, passed) in passed.into_iter().enumerate() {

@@ -43,7 +43,6 @@ async fn django_keeps_its_rows_through_a_migration() {
         project,
     )
     .unwrap();
-    edit(&project.join("pages/settings.py"), "django.default", "*");
     let script = format!(
         "{0}/python manage.py migrate && exec {0}/gunicorn --bind 127.0.0.1:$PORT pages.wsgi",
         installation.join("bin").display()

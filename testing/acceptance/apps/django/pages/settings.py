@@ -1,7 +1,7 @@
 from django.core.management.utils import get_random_secret_key
 
 SECRET_KEY = get_random_secret_key()
-ALLOWED_HOSTS = ["django.default"]
+ALLOWED_HOSTS = ["*"]
 ROOT_URLCONF = "pages.urls"
 INSTALLED_APPS = ["notes"]
 MIDDLEWARE = [

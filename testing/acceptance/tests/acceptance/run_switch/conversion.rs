@@ -263,7 +263,6 @@ impl<'a> Django<'a> {
         let source = repository().join("testing/acceptance/apps/django");
         copy(&source, project).unwrap();
         let settings = project.join("pages/settings.py");
-        edit(&settings, "django.default", "*");
         let key = "= __import__('os').environ.get('SALT', 'fixed')";
         edit(&settings, "= get_random_secret_key()", key);
         let route = "path(\"visits\", views.visits),\n]";
