@@ -306,15 +306,15 @@ fn check_fips_warning(app: &Path, settings: &str, is_fips: bool) {
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_port_and_the_host_name_are_agreed() {
-    let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
     // It stays taken, so an app that really binds it fails.
-    let taken = listen();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let seen = taken.local_addr().unwrap();
     for program in APPS.iter() {
-        let (replica, real) = (Replica::new(Behavior::V3), listen().local_addr().unwrap());
+        let replica = Replica::new(Behavior::V3);
+        let (_reserved, real) = crate::port::reserve();
         let mut command = launched(&replica, program);
         command.env("PORT", seen.port().to_string());
-        command.env("BYZANTINE_PORT", format!("{}:{}", seen.port(), real.port()));
+        command.env("BYZANTINE_PORT", format!("{}:{real}", seen.port()));
         let mut app = Process::start(&mut command);
         assert_eq!(app.ask("machine"), format!("localhost {seen} {seen}"));
     }

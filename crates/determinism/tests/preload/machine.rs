@@ -15,10 +15,9 @@ crate::on_each_libc!(
 fn the_shared_port_stands_for_the_real_one(libc: Libc) {
     // It stays taken, so an app that really binds it fails.
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let port = |it: &TcpListener| it.local_addr().expect("it is bound").port();
-    let seen = port(&taken);
+    let seen = taken.local_addr().expect("it is bound").port();
     for host in ["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1"] {
-        let real = port(&TcpListener::bind("0.0.0.0:0").expect("a free port"));
+        let (_reserved, real) = crate::port::reserve();
         let replica = Replica::new(Behavior::V3);
         let mut command = replica.command(libc.app());
         let mut app = Process::start(command.env("BYZANTINE_PORT", format!("{seen}:{real}")));

@@ -10,6 +10,7 @@ mod loading;
 mod machine;
 mod outbound;
 mod parsers;
+mod port;
 mod processes;
 mod receiving;
 mod replica;

@@ -118,7 +118,7 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
         assert_eq!(replay("again"), "sent");
         assert_eq!(replay(&dial), "connected");
         assert_eq!(replay(&format!("{dial_other} udp")), "connected");
-        let own = server().1;
+        let (_reserved, own) = crate::port::reserve();
         assert_eq!(
             replay(&format!("listen 127.0.0.1 {own}")),
             format!("{own} ").repeat(3)

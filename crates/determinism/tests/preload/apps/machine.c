@@ -20,6 +20,7 @@ void listen_on(const char *host, const char *port) {
     struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
     CHECK(!getaddrinfo(host, port, &hints, &found));
     int server = socket(found->ai_family, SOCK_STREAM, 0), client = socket(found->ai_family, SOCK_STREAM, 0);
+    CHECK(!setsockopt(server, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)));
     CHECK(!bind(server, found->ai_addr, found->ai_addrlen) && !listen(server, 8));
     CHECK(!connect(client, found->ai_addr, found->ai_addrlen));
     show_port((void *)getsockname, server);
