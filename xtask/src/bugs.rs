@@ -5,7 +5,7 @@
 mod table;
 mod weave;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,7 @@ const SWITCH: &str = "BYZANTINE_BUG";
 const SEARCH: Duration = Duration::from_mins(2);
 
 const BUILD: &str = "cargo build --locked --release --package byzantine-simulator";
+const COMPILE: &str = "cargo check --locked --release --package byzantine-simulator";
 const TEST: &str = "cargo test --locked --release --package byzantine-consensus --test replica";
 
 /// The text of each bug is still in the source, once.
@@ -26,17 +27,31 @@ pub(crate) fn check() -> Done {
     weave::woven(&table::read()?).map(drop)
 }
 
-/// Looks for the bugs that are named, or for all.
-pub(crate) fn run(names: &[String]) -> Done {
-    let mut bugs = table::read()?;
+/// Looks for the bugs that are named, or for all. With `--compile`, only checks that they compile.
+pub(crate) fn run(arguments: &[String]) -> Done {
+    let bugs = table::read()?;
+    if arguments != ["--compile"] {
+        return search(bugs, arguments);
+    }
+    command::run(&mut cargo(COMPILE, &inject(&bugs)?))?;
+    println!("{} bugs compile", bugs.len());
+    Ok(())
+}
+
+/// Returns the directory of a copy of the source that has these bugs.
+fn inject(bugs: &[Bug]) -> Result<PathBuf, String> {
+    let copy = built("bugs/source");
+    weave::copy(bugs, &copy).map(|()| copy)
+}
+
+fn search(mut bugs: Vec<Bug>, names: &[String]) -> Done {
     if let Some(name) = names
         .iter()
         .find(|name| bugs.iter().all(|bug| bug.name != **name))
     {
         return Err(format!("no bug is called {name}; see {}", table::FILE));
     }
-    let copy = built("bugs/source");
-    weave::copy(&bugs, &copy)?;
+    let copy = inject(&bugs)?;
     bugs.retain(|bug| names.is_empty() || names.contains(&bug.name));
     command::run(&mut cargo(BUILD, &copy))?;
     command::run(cargo(TEST, &copy).arg("--no-run"))?;

@@ -56,6 +56,7 @@ const STEPS: &[Step] = &[
         cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
         cargo test --locked"),
     step("check", 5, "cargo xtask check").needs(BUILT),
+    step("bugs-compile", 10, "cargo xtask bugs --compile").needs(BUILT),
     step("tests", 25, "cargo test").needs(BUILT),
     step("costs", 5, "cargo test --locked --workspace --test costs -- --ignored --nocapture")
         .needs(BUILT),

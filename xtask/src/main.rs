@@ -84,7 +84,7 @@ Usage: cargo xtask TASK
   api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
-  bugs [NAME...]                 built-in bugs: each must be found
+  bugs [NAME...]                 built-in bugs: each must be found (--compile: must compile)
   ci [--list] [STEP...]          everything that must pass before a change lands
   nightly [--list] [STEP...]     everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
