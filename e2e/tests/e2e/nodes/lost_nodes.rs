@@ -37,6 +37,8 @@ fn two_nodes_die_and_their_replicas_return_after_the_recovery() {
     }
     service.becomes("QuorumAvailable", "False");
 
+    // `byz recover` lists replicas by number.
+    lost.sort_by_key(|(replica, _)| *replica);
     let without = lost.iter().map(|(it, _)| format!("--without {it}"));
     let without = without.collect::<Vec<_>>().join(" ");
     says(
