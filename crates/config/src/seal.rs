@@ -133,7 +133,8 @@ impl SecretName {
     /// That of the secret of the version with this label; `None` for the service's first.
     pub fn of_label(label: &str) -> Option<Self> {
         Seal::of_label(label)?;
-        let text = label.rsplit('.').nth(1)?;
+        let (unsealed, _seal) = label.rsplit_once('.')?;
+        let (_version, text) = unsealed.rsplit_once('.')?;
         let (generation, epoch) = text.strip_prefix('g')?.split_once('e')?;
         let name = Self::new(generation.parse().ok()?, epoch.parse().ok()?);
         (name.to_string() == text).then_some(name)
@@ -187,6 +188,15 @@ mod tests {
         for label in ["initial", "v2-5f0c1e7a", "v1767000000.3", "1.g1e0.memory"] {
             assert_eq!(Seal::of_label(label), None, "{label}");
             assert_eq!(SecretName::of_label(label), None, "{label}");
+        }
+    }
+
+    #[test]
+    fn the_name_of_a_version_is_not_read_as_that_of_a_secret() {
+        let seal = directory(5000, None);
+        for secret in [None, Some(SecretName::new(3, 2))] {
+            let label = seal.label("g2e1", secret);
+            assert_eq!(SecretName::of_label(&label), secret, "{label}");
         }
     }
 
