@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Done;
-use crate::command::{command, output, root, run as run_command};
+use crate::command::{command, output, root, run as run_command, unless_any};
 
 /// What makes rustc count branches for libFuzzer; no nightly compiler is needed for it.
 const INSTRUMENTATION: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
@@ -22,7 +22,7 @@ const INPUT_BYTES: u64 = 4096;
 
 /// Builds with instrumentation, and lets libFuzzer look for some minutes at each decoder, or at
 /// those named. That needs a C++ compiler. What reaches something new goes to `target/fuzz/found`,
-/// where the next run begins.
+/// where the next run begins. A decoder that fails does not keep the others from being tried.
 pub(crate) fn run(arguments: &[String]) -> Done {
     let minutes = arguments
         .first()
@@ -38,11 +38,14 @@ pub(crate) fn run(arguments: &[String]) -> Done {
             .map(str::to_owned)
             .collect(),
     };
+    let mut failed = Vec::new();
     for name in names {
         println!("{name}: {minutes} min");
-        look(&program, &name, minutes.get() * 60, &corpora.join(&name))?;
+        if let Err(error) = look(&program, &name, minutes.get() * 60, &corpora.join(&name)) {
+            failed.push(format!("{name}: {error}"));
+        }
     }
-    Ok(())
+    unless_any("these decoders failed", &failed)
 }
 
 /// For a named platform, since build scripts would else be instrumented, too.
