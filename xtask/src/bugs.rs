@@ -30,8 +30,11 @@ pub(crate) fn check() -> Done {
 /// Looks for the bugs that are named, or for all. With `--compile`, only checks that they compile.
 pub(crate) fn run(arguments: &[String]) -> Done {
     let bugs = table::read()?;
-    if arguments != ["--compile"] {
+    if arguments.iter().all(|it| it != "--compile") {
         return search(bugs, arguments);
+    }
+    if arguments.len() > 1 {
+        return Err("--compile checks all bugs at once; leave out the other arguments".into());
     }
     command::run(&mut cargo(COMPILE, &inject(&bugs)?))?;
     println!("{} bugs compile", bugs.len());
