@@ -324,12 +324,6 @@ impl Replayer {
             return Ok(());
         }
         let mut verdict = self.differed(health, item, ordinal, how);
-        if let Some(omitted) = self.trial_before(ordinal) {
-            // All data that lacks the write is wrong, even if the app has not stored this call.
-            verdict = Err(ReplayError::Mismatch(
-                self.checker.reject(item, omitted, how),
-            ));
-        }
         if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
             verdict = Err(ReplayError::Mismatch(how.to_owned()));
         }
@@ -376,7 +370,11 @@ impl Replayer {
         ordinal: u64,
         how: &str,
     ) -> Result<(), ReplayError> {
-        let verdict = self.checker.differed(item, ordinal, how);
+        let verdict = match self.trial_before(ordinal) {
+            // All data that lacks the write is wrong, even if the app has not stored this call.
+            Some(omitted) => Err(self.checker.reject(item, omitted, how)),
+            None => self.checker.differed(item, ordinal, how),
+        };
         self.last_difference = ordinal;
         health.set_differences(self.checker.reported());
         verdict.map_err(ReplayError::Mismatch)

@@ -251,6 +251,8 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
     for fault in &faults {
         fs::write(fault, "").unwrap();
     }
+    // The app stores this call, so a later replay into the same data would begin after the write.
+    assert_eq!(counter.send(&Call::get("/quiet", "stored")).await.0, 200);
     assert_eq!(counter.write("/skewed").await, 200);
     let directory = counter.service.replica_directory(2);
     let rebuilds = || {
@@ -273,11 +275,14 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
     let left_out = fs::read_to_string(directory.join("ledger/left-out"));
     assert_eq!(left_out.unwrap(), "");
 
-    counter.service.resume(3);
-    counter.service.stop().await;
+    // The data still lacks the write when the fault is gone.
     for fault in faults {
         fs::remove_file(fault).unwrap();
     }
+    assert!(counter.refuses_its_data_after_a_restart().await);
+
+    counter.service.resume(3);
+    counter.service.stop().await;
     fs::remove_dir_all(directory.join("app")).unwrap();
     counter.service.start().await;
     counter.has(1).await;
@@ -309,6 +314,23 @@ impl Counter {
             let skipped = async || file.join("ledger/left-out").exists();
             until("it is skipped", skipped, |it| *it).await;
         }
+    }
+
+    async fn refuses_its_data_after_a_restart(&self) -> bool {
+        let sidecar = async || self.service.pid(2, Part::Sidecar);
+        let first = sidecar().await;
+        self.service.kill(2, Part::Sidecar);
+        until("it is back", sidecar, |it| it.is_some() && *it != first).await;
+        self.ends_in_a_mismatch().await
+    }
+
+    /// Whether replica 2 stops at a mismatch rather than becoming ready.
+    async fn ends_in_a_mismatch(&self) -> bool {
+        let verdict = async || {
+            let status = self.service.status(2).await?;
+            (status.ready || status.app.replay_mismatch).then_some(!status.ready)
+        };
+        eventually("its data is judged", verdict).await
     }
 
     /// Acknowledges one harmless write and one that ends the app. Returns the latter.
