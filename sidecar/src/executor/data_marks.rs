@@ -25,6 +25,8 @@ pub(super) struct DataMarks {
     /// Present for a `Durable` app.
     directory: Option<PathBuf>,
     diverged_at: Option<u64>,
+    /// Whether the last change to `diverged_at` could not be written.
+    is_divergence_unrecorded: bool,
     restoring: Option<Source>,
     failed_writes: BTreeSet<u64>,
     last_failed: u64,
@@ -47,6 +49,7 @@ impl DataMarks {
             last_failed: read(LAST_FAILED).map_or(0, |text| text.trim().parse().unwrap_or(0)),
             directory: Some(directory.to_owned()),
             diverged_at: read(DIVERGED).map(|text| text.trim().parse().unwrap_or(1)),
+            is_divergence_unrecorded: false,
             restoring: read(RESTORING).map(|text| match text.as_str() {
                 "" => Source::Trusted,
                 _ => Source::SinglePeer,
@@ -71,10 +74,17 @@ impl DataMarks {
         self.diverged_at = Some(ordinal);
         // On a full disk, an empty file may still fit.
         let written = self.write(DIVERGED, &ordinal.to_string());
-        if let Err(error) = written.or_else(|_| self.write(DIVERGED, "")) {
+        let written = written.or_else(|_| self.write(DIVERGED, ""));
+        self.is_divergence_unrecorded = written.is_err();
+        if let Err(error) = written {
             tracing::error!(%error, "cannot record that the app has diverged; remove its data \
                 before you restart this replica");
         }
+    }
+
+    /// Whether the next process will know that the app has diverged.
+    pub(super) const fn has_recorded_divergence(&self) -> bool {
+        self.diverged_at.is_some() && !self.is_divergence_unrecorded
     }
 
     pub(super) fn clear_diverged(&mut self) {

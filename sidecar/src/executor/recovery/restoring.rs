@@ -149,8 +149,15 @@ impl Rebuilder {
     /// This write explains the last mismatch, so the data counts as diverged instead.
     pub(super) fn give_up_from(&mut self, tracker: &mut Tracker, call: u64) {
         self.marks.set_diverged(call);
-        tracker.replayer.forget_stored_mismatch();
+        self.supersede_stored_mismatch(tracker);
         tracker.forget_state();
+    }
+
+    /// Removes the record of the last mismatch, unless it is all that keeps the data out of use.
+    pub(super) fn supersede_stored_mismatch(&self, tracker: &Tracker) {
+        if self.marks.has_recorded_divergence() {
+            tracker.replayer.forget_stored_mismatch();
+        }
     }
 
     /// Restores a snapshot that has the call `ordinal`. Tries again, and asks the peers for one

@@ -184,7 +184,6 @@ impl Tracker {
     /// The state in which the last replay differed has been given up.
     pub(super) fn forget_mismatch(&mut self) {
         self.mismatch = None;
-        self.replayer.forget_stored_mismatch();
         self.replayer.start_over(&mut self.health);
     }
 

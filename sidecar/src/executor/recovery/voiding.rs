@@ -47,6 +47,9 @@ impl Recovery {
             (Ok(Some(call)), AppState::Invalid { instance }) => {
                 self.tracker.void_write = Some((instance.clone(), call));
                 self.discard_void_write(app).await;
+                if let Strategy::Durable(durable) = &mut self.strategy {
+                    durable.rebuilder().supersede_stored_mismatch(&self.tracker);
+                }
                 self.tracker.forget_mismatch();
             }
             (Err(error), state) => {

@@ -288,6 +288,28 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
     counter.has(1).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn data_that_a_replay_spoiled_stays_refused_if_its_next_mark_cannot_be_written() {
+    let mut counter = Counter::start("Durable").await;
+    counter.split_by_a_write().await;
+    let directory = counter.service.replica_directory(2);
+    let mark = directory.join("ledger/app-diverged");
+    fs::create_dir_all(mark.join("obstacle")).unwrap();
+    assert_eq!(counter.write("/add").await, 200);
+    let console = async || counter.service.console();
+    let begins_trial = |it: &String| it.contains("the next rebuild omits it");
+    until("the trial begins", console, begins_trial).await;
+    assert!(counter.ends_in_a_mismatch().await);
+    fs::remove_dir_all(mark).unwrap();
+    assert!(counter.refuses_its_data_after_a_restart().await);
+
+    counter.service.resume(3);
+    counter.service.stop().await;
+    fs::remove_dir_all(directory.join("app")).unwrap();
+    counter.service.start().await;
+    counter.has(1).await;
+}
+
 impl Counter {
     /// Pauses replica 3, and sends a write that only the app of replica 2 survives.
     async fn split_by_a_write(&self) {
