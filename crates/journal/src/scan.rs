@@ -204,6 +204,31 @@ mod tests {
     }
 
     #[test]
+    fn a_group_whose_valid_marks_do_not_fit_together_is_not_whole() {
+        type Change = fn(&mut Mark);
+        let (bytes, seal, _) = segment(2000);
+        let open = seal + MARK_BYTES;
+        let commit = Mark::at(&bytes, open, SALT).unwrap().end - MARK_BYTES;
+        let other_start: Change = |it| it.start += SECTOR_BYTES;
+        let cases: [(&[usize], Change); 5] = [
+            (&[seal], other_start),
+            (&[open, commit], other_start),
+            (&[commit], other_start),
+            (&[open], |it| it.kind = MarkKind::Commit),
+            (&[commit], |it| it.kind = MarkKind::Open),
+        ];
+        for (case, (offsets, change)) in cases.into_iter().enumerate() {
+            let mut changed = bytes.clone();
+            for &offset in offsets {
+                let mut mark = Mark::at(&bytes, offset, SALT).unwrap();
+                change(&mut mark);
+                changed[offset..offset + MARK_BYTES].copy_from_slice(&mark.encode(SALT));
+            }
+            assert_eq!(valid_prefix(&changed, SALT).end, seal, "case {case}");
+        }
+    }
+
+    #[test]
     fn a_seal_behind_a_torn_looking_group_proves_damage() {
         let (mut bytes, first, second) = segment(2000);
         bytes[second..second + MARK_BYTES].copy_from_slice(&Mark::seal(second).encode(SALT));

@@ -1,5 +1,7 @@
 //! A request waits until it runs, and runs once: rules 1 to 4, 6 and 10 to 12.
 
+use std::ops::Range;
+
 use byzantine_consensus::limits::{HELD_BYTES, HELD_REQUESTS, INLINE_BYTES};
 use byzantine_consensus::{Body, Dropped, Event, Frame, Notice, Rejection, Request, Submitted};
 
@@ -63,6 +65,27 @@ fn a_request_that_is_named_again_before_the_ledger_has_it_runs_once() {
         (vec![2; 3], vec![200])
     );
     group.assert_at_rest();
+}
+
+#[test]
+fn the_certificate_of_an_earlier_batch_does_not_make_a_replica_forget_later_leaves() {
+    let (mut group, requests) = (Group::of_four(), [post("pay", "/"), post("pay", "/other")]);
+    group.network.withhold("ATTEST", ALL);
+    group.serve(1, 1);
+    let of_the_first: Vec<_> = (0..4).map(|id| group.replay(id, "ATTEST")).collect();
+    for request in &requests {
+        ask(&mut group, 1, request);
+    }
+    group.crash(0);
+    for (id, attestations) in of_the_first.into_iter().enumerate().skip(1) {
+        group.handle_all(id, attestations);
+    }
+    assert_eq!(group.certified(), [1; 3]);
+    group.propose(0, BACKUPS, &group.batch(4, &requests), &requests);
+    group.network.heal();
+    group.advance(TIMEOUT);
+    assert_eq!(group.certified(), [4; 3]);
+    assert_eq!(group.statuses(2), [200, 200, 422]);
 }
 
 #[test]
@@ -262,6 +285,30 @@ fn a_gateway_has_so_much_room_and_takes_none_of_anothers() {
         group.forge(2, &[1], &group.requests(&[request(9999)]));
         let room = HELD_REQUESTS.min(HELD_BYTES.div_ceil(request(0).encode().len()));
         assert_eq!(group.standing(1).waiting, room + 1);
+    }
+}
+
+#[test]
+fn a_request_that_lapses_frees_its_own_room_and_no_more() {
+    for length in [0, INLINE_BYTES] {
+        let mut group = Group::of_four();
+        group.network.isolate(1);
+        let offer = |group: &mut Group, numbers: Range<usize>| {
+            for number in numbers {
+                let request = Request {
+                    body: Body::of(vec![0; length].into()),
+                    ..post(&format!("{number:04}"), "/")
+                };
+                group.forge(3, &[1], &group.requests(&[request]));
+            }
+            group.standing(1).waiting
+        };
+        offer(&mut group, 0..1);
+        group.jump(MINUTE / 2);
+        let room = offer(&mut group, 1..HELD_REQUESTS + 1);
+        group.jump(MINUTE / 2 + TIMEOUT);
+        assert_eq!(group.standing(1).waiting, room - 1);
+        assert_eq!(offer(&mut group, 9000..9003), room);
     }
 }
 

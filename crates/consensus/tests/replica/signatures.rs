@@ -68,6 +68,18 @@ fn forgeries(own: &Request) -> Vec<Request> {
 }
 
 #[test]
+fn signatures_are_verified_from_the_first_configuration_on() {
+    let mut group = Group::signing_from_the_start();
+    let own = signed(&group, &payment(&group));
+    forge(&mut group, &forgeries(&own));
+    assert_eq!(group.calls(), [0; 4]);
+    forge(&mut group, &[own]);
+    // Replica 3 has to fetch the requests that were sent in its name.
+    group.advance(MINUTE);
+    assert_eq!(group.calls(), [1; 4]);
+}
+
+#[test]
 fn forgeries_make_no_leaf_and_the_true_request_runs_after_them() {
     let mut group = signing();
     let own = signed(&group, &payment(&group));

@@ -1,5 +1,6 @@
 //! A primary that proposes too slowly is left, and one that does what it can is not: rule 26.
 
+use byzantine_consensus::limits::SLOWNESS_DOUBLINGS;
 use byzantine_consensus::{Frame, Reason};
 
 use crate::group::clients::Clients;
@@ -40,6 +41,23 @@ fn a_primary_whose_proposals_commit_before_its_own_links_bring_them_is_left() {
     clients.run(&mut group, 3_000);
     assert_eq!(group.views(), [1; 4]);
     assert_eq!(group.reasons(2), [Reason::Slow]);
+}
+
+#[test]
+fn primaries_whose_own_links_are_all_bad_alike_are_kept_in_the_end() {
+    let (mut group, mut clients) = (group(32), Clients::new(ALL, 4));
+    group.network.lose(|sent| match sent.frame {
+        Frame::PrePrepare(it, _) => {
+            let (primary, distance) = (it.body.view.0 % 4, 1 + it.body.sequence.0 % 3);
+            sent.from as u64 == primary && sent.to as u64 != (primary + distance) % 4
+        }
+        _ => false,
+    });
+    clients.run(&mut group, 30_000);
+    let views = group.views();
+    assert!(clients.run(&mut group, 10_000) > 100);
+    assert_eq!(group.views(), views);
+    assert!(views[0] >= u64::from(SLOWNESS_DOUBLINGS), "{views:?}");
 }
 
 #[test]

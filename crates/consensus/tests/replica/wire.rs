@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use byzantine_consensus::limits::{
-    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_BYTES, GIVE_BYTES, INLINE_BYTES, NAMES,
-    PROMISE_BYTES, PROMISE_FRAME, READ_BYTES, SEQUENCES, frame_bytes, operation_bytes,
+    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, EXTENDED_FIELD_BYTES, GATEWAY_BYTES, GIVE_BYTES,
+    INLINE_BYTES, NAMES, PROMISE_BYTES, PROMISE_FRAME, READ_BYTES, SEQUENCES, extended_frame_bytes,
+    frame_bytes, operation_bytes,
 };
 use byzantine_consensus::{
     Abstention, Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate,
@@ -69,6 +70,17 @@ fn the_longest_form_of_each_frame_and_record_is_read_among_32_members() {
 fn the_longest_entry_fits_a_frame_of_the_smallest_group() {
     let frame = Frame::Give(LONGEST.entries(LONGEST.entry()));
     assert!(frame.encode().len() <= frame_bytes(4, 0));
+}
+
+#[test]
+fn the_longest_entry_with_extended_fields_is_read_and_fits_an_extended_frame() {
+    let mut entry = LONGEST.entry();
+    for answer in &mut entry.answers {
+        answer.fields = LONGEST.text(EXTENDED_FIELD_BYTES);
+    }
+    let frame = Frame::Give(LONGEST.entries(entry));
+    assert!(frame.encode().len() <= extended_frame_bytes(4, 0));
+    assert!(Frame::decode(&frame.encode()) == Some(frame));
 }
 
 #[test]

@@ -28,7 +28,7 @@ impl History {
 
     /// The members of a configuration, as the replica with this seal sees them.
     pub(super) fn members(&self, number: usize, seal: &Arc<Seal>) -> Members {
-        let first = Members::new(self.configurations[0].membership(), seal.clone());
+        let first = Members::initial(&self.configurations[0], seal.clone());
         let steps = self.endings.iter().zip(&self.configurations[1..=number]);
         steps.fold(first, |members, (ending, next)| {
             let seal = seal.in_epoch(next.membership().epoch());
@@ -75,6 +75,16 @@ impl Group {
             client_signatures,
             ..self.configuration().http().clone()
         }))
+    }
+
+    /// Four members that verify client signatures in configuration 0.
+    pub fn signing_from_the_start() -> Self {
+        let mut group = Self::of_four();
+        let http = group.with_signatures(true).http().clone();
+        let membership = group.configuration().membership().clone();
+        group.history.configurations[0] = Configuration::initial(membership, http);
+        group.reboot(super::ALL);
+        group
     }
 
     /// One with so many members, all with new keys.
