@@ -279,13 +279,7 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
     for fault in faults {
         fs::remove_file(fault).unwrap();
     }
-    assert!(counter.refuses_its_data_after_a_restart().await);
-
-    counter.service.resume(3);
-    counter.service.stop().await;
-    fs::remove_dir_all(directory.join("app")).unwrap();
-    counter.service.start().await;
-    counter.has(1).await;
+    counter.refuses_its_data_until_that_is_removed().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -301,13 +295,7 @@ async fn data_that_a_replay_spoiled_stays_refused_if_its_next_mark_cannot_be_wri
     until("the trial begins", console, begins_trial).await;
     assert!(counter.ends_in_a_mismatch().await);
     fs::remove_dir_all(mark).unwrap();
-    assert!(counter.refuses_its_data_after_a_restart().await);
-
-    counter.service.resume(3);
-    counter.service.stop().await;
-    fs::remove_dir_all(directory.join("app")).unwrap();
-    counter.service.start().await;
-    counter.has(1).await;
+    counter.refuses_its_data_until_that_is_removed().await;
 }
 
 impl Counter {
@@ -338,12 +326,18 @@ impl Counter {
         }
     }
 
-    async fn refuses_its_data_after_a_restart(&self) -> bool {
+    async fn refuses_its_data_until_that_is_removed(&mut self) {
         let sidecar = async || self.service.pid(2, Part::Sidecar);
         let first = sidecar().await;
         self.service.kill(2, Part::Sidecar);
         until("it is back", sidecar, |it| it.is_some() && *it != first).await;
-        self.ends_in_a_mismatch().await
+        assert!(self.ends_in_a_mismatch().await);
+
+        self.service.resume(3);
+        self.service.stop().await;
+        fs::remove_dir_all(self.service.replica_directory(2).join("app")).unwrap();
+        self.service.start().await;
+        self.has(1).await;
     }
 
     /// Whether replica 2 stops at a mismatch rather than becoming ready.
