@@ -386,7 +386,11 @@ impl Executor {
         let mut outcomes = None;
         if execution.recorded.is_none() {
             self.recovery.end_startup();
-            outcomes = Some(self.execute(execution, log).await?);
+            outcomes = Some(if self.recovery.leaves_to_replay(&execution) {
+                vec![None; execution.items.len()]
+            } else {
+                self.execute(execution, log).await?
+            });
         }
         if let Some(ordinal) = last_call {
             self.recovery.set_due(ordinal);

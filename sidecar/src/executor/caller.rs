@@ -415,6 +415,12 @@ impl Caller {
         self.late.is_some()
     }
 
+    /// The instance that has the late call, and its ordinal.
+    pub(super) fn late_call(&self) -> Option<(Instance, u64)> {
+        let late = self.late.as_ref()?;
+        Some((late.instance.clone(), late.ordinal))
+    }
+
     pub(super) fn cancel_late_call(&mut self) {
         self.late = None;
     }

@@ -306,7 +306,10 @@ impl Recovery {
     /// Checks an idle app: whether it is healthy, has restarted, or can be used again.
     pub(super) async fn check_app(&mut self, app: &mut Caller) {
         app.client().close_idle();
-        if app.is_busy().await {
+        if let Some((_, late)) = app.late_call()
+            && app.is_busy().await
+            && !self.tracker.may_be_blocked_by_void(late).await
+        {
             return self.tracker.health.set_blocked(true);
         }
         self.settle_late_call(app).await;

@@ -460,17 +460,17 @@ impl Replayer {
              skipped if it takes longer than {limit}.",
             item.place.sequence, item.place.index
         ));
-        let late = self.finish_late_call(replay.app).await;
-        late.map_or(Err(CallFailure::Late), |late| late.result)
+        let late = replay.app.finish_late_call().await;
+        let late = late.ok_or(CallFailure::Late)?;
+        self.skip_abandoned(&late);
+        late.result
     }
 
-    /// Waits for the late call, if there is one. Later replays skip it if it is abandoned.
-    pub(super) async fn finish_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
-        let late = app.finish_late_call().await?;
+    /// Later replays skip the calls that were abandoned at the end of this one.
+    pub(super) fn skip_abandoned(&mut self, late: &LateResult) {
         for ordinal in &late.abandoned {
             self.skip_from_now_on(*ordinal);
         }
-        Some(late)
     }
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.

@@ -70,6 +70,12 @@ impl VoidLog {
         earlier.any(|it| it.ground == Ground::Approved && ordinal < it.decided_at)
     }
 
+    /// Whether a call of this batch or an earlier one is voided by a vote after the call `ordinal`.
+    pub(crate) fn voids_later(&self, batch: Sequence, ordinal: u64) -> bool {
+        let mut earlier = self.voids.range(..Position::new(batch.next().0, 0));
+        earlier.any(|(_, void)| ordinal < void.decided_at)
+    }
+
     /// Takes the next batch if that needs no reading, and returns whether it did.
     pub(crate) fn passes(&mut self, batch: &Execution) -> bool {
         let sequence = batch.sequence;

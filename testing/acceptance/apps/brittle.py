@@ -5,6 +5,7 @@
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while the file FAULTS/full exists.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
+          While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
 /quiet    Responds without the count.
 /regret   Takes effect, and gets a 500.
 /first    Gets a 500 without any effect unless the count is 0.
@@ -24,6 +25,7 @@ FILE = Path(sys.argv[2], "count.json")
 FAULTS = Path(sys.argv[3])
 SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
 FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
+STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
 SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
@@ -44,6 +46,9 @@ class Counter(BaseHTTPRequestHandler):
 
     def call(self, amount: int) -> None:
         if self.path == "/hang":
+            threading.Event().wait()
+        if self.path == "/heavy" and STUCK.exists():
+            STUCK.write_text(STUCK.read_text() + "blocked\n")
             threading.Event().wait()
         while self.path == "/stall" and (FAULTS / "locked").exists():
             threading.Event().wait(0.1)

@@ -1,7 +1,6 @@
 //! Replacing an app that hangs or fails in a replay, and noticing one that has exited. None of it
 //! touches its data.
 
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use super::tracker::{Restarter, Tracker};
@@ -34,19 +33,36 @@ impl Tracker {
     }
 
     /// Waits for the late call, if there is one, and reports meanwhile that it blocks the app.
+    /// `None` also if the app is restarted instead, because a void call may be the cause.
     pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
-        if !app.has_late_call() {
-            return None;
-        }
-        let mut finishing = pin!(self.replayer.finish_late_call(app));
-        let late = if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
-            late
-        } else {
+        let (instance, ordinal) = app.late_call()?;
+        let mut finishing = Box::pin(app.finish_late_call());
+        let late = loop {
+            if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
+                break late;
+            }
             self.health.set_blocked(true);
-            finishing.await
+            if self.may_be_blocked_by_void(ordinal).await {
+                break None;
+            }
         };
+        drop(finishing);
         self.health.set_blocked(false);
+        if let Some(late) = &late {
+            self.replayer.skip_abandoned(late);
+        } else {
+            // Nothing counts as skipped: a `Durable` app may have stored the call.
+            tracing::warn!(ordinal, "a void request may be what blocks the app");
+            self.restart(app, instance, HUNG).await;
+        }
         late
+    }
+
+    /// Rule 61: whether this late call is void, or follows a void one that the app may have got.
+    pub(super) async fn may_be_blocked_by_void(&mut self, late: u64) -> bool {
+        // If the log cannot be read, the call has its usual limit.
+        let precedes = self.replayer.call_precedes_decision(late).await;
+        precedes.unwrap_or(false)
     }
 
     /// After a call that did not reach the app.

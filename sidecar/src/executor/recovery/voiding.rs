@@ -27,6 +27,11 @@ impl Recovery {
         }
     }
 
+    /// Rule 61: whether only a replay, which skips the void ones, may send the calls of this batch.
+    pub(in crate::executor) fn leaves_to_replay(&self, batch: &Execution) -> bool {
+        self.tracker.replayer.precedes_decision(batch)
+    }
+
     /// Gives up a state that has a void write, or for which the votes could not be `counted`.
     pub(super) async fn check_for_void_write(
         &mut self,

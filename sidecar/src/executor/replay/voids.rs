@@ -187,6 +187,27 @@ impl Replayer {
         self.voids.as_ref().is_some_and(has)
     }
 
+    /// Whether a certified batch lies between a void call and the vote that decided that.
+    pub(in crate::executor) fn precedes_decision(&self, batch: &Execution) -> bool {
+        let (Some(voids), Some(last)) = (&self.voids, batch.items.iter().rev().find_map(ordinal))
+        else {
+            return false;
+        };
+        voids.log.voids_later(batch.sequence, last)
+            && batch.sequence <= self.history.last_certified()
+    }
+
+    /// The same for one call, by the votes that have arrived until now.
+    pub(in crate::executor) async fn call_precedes_decision(
+        &mut self,
+        call: u64,
+    ) -> Result<bool, ReplayError> {
+        let batch = self.batch_of(call).await?;
+        self.read_votes(batch, None).await?;
+        let precedes = |it: &Voids| it.log.voids_later(batch, call);
+        Ok(self.voids.as_ref().is_some_and(precedes))
+    }
+
     pub(super) fn is_excused(&self, item: &ExecutionItem, ordinal: u64) -> bool {
         let excuses = |it: &Voids| it.log.excuses(position(item), ordinal);
         self.voids.as_ref().is_some_and(excuses)

@@ -2,6 +2,7 @@
 //! no replay goes on without an acknowledged write.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod lagging;
 mod voiding;
 
 use std::fs;
@@ -285,6 +286,24 @@ impl Counter {
             assert_eq!(self.write("/store").await, 500);
         }
         fs::remove_file(full).unwrap();
+    }
+
+    /// A member votes only if it knows the releases of all others.
+    async fn all_connected(&self) {
+        for replica in self.service.replicas() {
+            let linked = async || {
+                let peers = self.service.status(replica).await?.peers;
+                Some(peers.iter().filter(|it| it.connected).count())
+            };
+            until("all are connected", linked, |it| *it == Some(3)).await;
+        }
+    }
+
+    async fn start_without_the_data_of(&mut self, replica: u8) {
+        for name in ["ledger", "app"] {
+            fs::remove_dir_all(self.service.replica_directory(replica).join(name)).unwrap();
+        }
+        self.service.start().await;
     }
 
     /// With one replica paused, the count is certified only if all other apps have it.

@@ -51,10 +51,7 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
 
         // The log is all that a replica needs to know it.
         counter.service.stop().await;
-        for name in ["ledger", "app"] {
-            fs::remove_dir_all(counter.service.replica_directory(3).join(name)).unwrap();
-        }
-        counter.service.start().await;
+        counter.start_without_the_data_of(3).await;
         counter.has(2).await;
     };
     tokio::join!(check("Memory"), check("Directory"));
@@ -304,19 +301,7 @@ impl Counter {
         for name in ["scarce", "spared-2", "spared-3"] {
             fs::write(self.faults.path().join(name), "").unwrap();
         }
-        // A member votes only if it knows the releases of all others.
-        for replica in self.service.replicas() {
-            let peers = async || Some(self.service.status(replica).await?.peers);
-            let linked = async || {
-                peers()
-                    .await
-                    .into_iter()
-                    .flatten()
-                    .filter(|it| it.connected)
-                    .count()
-            };
-            until("all are connected", linked, |it| *it == 3).await;
-        }
+        self.all_connected().await;
         self.service.pause(3);
         assert_eq!(self.write("/heavy").await, 502);
         for replica in [0, 1] {
