@@ -272,6 +272,12 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
     if let Some(directory) = named {
         return if is_data(directory) {
             Ok(directory.to_owned())
+        } else if directory.is_file() {
+            Err(absent(
+                directory,
+                "--data takes the data directory of `byz run`, and this is a file; to check a \
+                 backup, use `byz verify-backup`",
+            ))
         } else {
             Err(absent(
                 directory,

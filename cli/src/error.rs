@@ -221,6 +221,9 @@ pub(crate) enum CliError {
     #[error("{} is in use by another `byz run`\n  next: stop that run, or choose another \
              directory with --data and other ports with --port", .directory.display())]
     DataInUse { directory: PathBuf },
+    #[error("the service in {} is running\n  next: stop it first, or audit its public ledger \
+             with `byz audit --replay URL`", .directory.display())]
+    StillRunning { directory: PathBuf },
     #[error("no service found in {}\n  next: {next}", .directory.display())]
     NoData {
         directory: PathBuf,

@@ -133,9 +133,9 @@ fn print_next_steps(digest: impl Display, may_lose: bool) {
     ));
     if may_lose {
         output::print(
-            "Before that, rotate the secret by raising --secret-generation \
-             (spec.app.secretGeneration): a new request can get the random numbers of a lost one. \
-             An app that has state but no snapshots cannot do that; revoke what its lost requests issued.",
+            "A new request can get the random numbers of a lost one. If the app is stateless or has \
+             snapshots, rotate the secret before clients return: raise --secret-generation \
+             (spec.app.secretGeneration). Otherwise revoke what the lost requests issued.",
         );
     }
 }

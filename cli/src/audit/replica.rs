@@ -7,7 +7,7 @@ use std::sync::Arc;
 use byzantine_consensus::{Certificate, Sequence};
 use byzantine_proof::tree::{leaf_hash, verify_consistency, verify_inclusion};
 use byzantine_proof::{Chain, Checkpoint, Membership, ReplicaId};
-use byzantine_sidecar::storage::ledger::{Kept, Ledger};
+use byzantine_sidecar::storage::ledger::{Kept, Ledger, LedgerError};
 use serde_json::{Value, json};
 
 use crate::error::CliError;
@@ -37,7 +37,13 @@ impl Audited {
         }
         byzantine_sidecar::storage::directory::check(&place.ledger())?;
         let id = ReplicaId(u8::try_from(replica).unwrap_or(u8::MAX));
-        let ledger = Ledger::open(&file, Arc::clone(membership), id)?;
+        let ledger = match Ledger::open(&file, Arc::clone(membership), id) {
+            Err(LedgerError::InUse { .. }) => {
+                let directory = directory.to_owned();
+                return Err(CliError::StillRunning { directory });
+            }
+            opened => opened?,
+        };
         Ok(Some(Self { replica, ledger }))
     }
 

@@ -11,8 +11,8 @@ use crate::project::ProjectError;
 /// Which files an app starts with.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ProjectArguments {
-    /// The app's directory, of which each replica gets a private view [default: that of the last
-    /// successful run, or the current directory]
+    /// The app's directory, of which each replica gets a private view [default: the current
+    /// directory; `byz run` prefers that of its last successful run]
     #[arg(long, value_name = "DIR")]
     pub(super) project: Option<PathBuf>,
     /// Start each replica in an empty directory instead

@@ -32,7 +32,7 @@ impl BackupArguments {
         let service = arrange(&plain, &unpacked)?;
         byzantine_files::rename_durably(&service, directory).map_err(write_error(directory))?;
         output::note(format_args!(
-            "the backup is verified and unpacked; to continue later, run `byz recover --data {}`",
+            "the backup is verified and unpacked; if the recovery stops, continue it with `byz recover --data {}`",
             directory.display()
         ));
         // Unpacking has caught the signals, and the rest of a recovery can be interrupted anywhere.

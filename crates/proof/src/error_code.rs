@@ -28,9 +28,10 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     ErrorCode {
         code: "E_NO_PROOF",
         meaning: "The response has no proof, or only a link to one. Errors from the gateway \
-                  itself (such as 429, 503 and 504) never have a proof.",
-        next_step: "Fetch the linked proof if there is one. Otherwise save the response with its \
-                  headers, or send the request again with the same idempotency key.",
+                  itself (such as 429, 503 and 504) and responses from `byz proxy` never have a \
+                  proof.",
+        next_step: "Fetch the linked proof if there is one. Otherwise save a gateway's response with \
+                  its headers, or send the request again with the same idempotency key.",
     },
     ErrorCode {
         code: "E_PROOF_FORMAT",

@@ -279,9 +279,9 @@ impl VerifyError {
             Self::NoProof { link: None } => Advice {
                 name: "E_NO_PROOF",
                 meaning: "the response has no proof; errors from the gateway itself (503, 504, \
-                          429) never have one",
-                next: "save the response with its headers (curl -si -o FILE URL), or send the \
-                       request again with the same key",
+                          429) and responses from `byz proxy` never have one",
+                next: "save a gateway's response with its headers (curl -si -o FILE URL), or send \
+                       the request again with the same key",
             },
             Self::Origin { .. } => Advice {
                 name: "E_ORIGIN",

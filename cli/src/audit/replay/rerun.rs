@@ -412,7 +412,7 @@ impl Running {
     }
 
     async fn start(&mut self) -> Result<(), Stop> {
-        let next = "check the app's command";
+        let next = "check the app's command, and name its directory with --project DIR";
         let started = self.app.start().await;
         started.map_err(|error| Stop::of(Cause::AppFailed, &error, next))?;
         self.rerun.started().await.map_err(|why| {

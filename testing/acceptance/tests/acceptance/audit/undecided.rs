@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use byzantine_consensus::{ReplicaId, Sequence, UnixMillis};
+use byzantine_harness::programs::byz;
 use byzantine_harness::{Call, Service};
 use byzantine_sidecar::storage::ledger::{Dispensable, Ledger};
 use serde_json::Value;
@@ -36,6 +37,9 @@ async fn a_private_ledger_needs_a_stop_the_secret_the_seed_the_app_and_its_bodie
     let source = stopped(&service);
     assert_eq!(cause(&public(&service), &seeded), "unavailable");
     assert_eq!(cause(&source, &seeded), "unavailable");
+    let compared = byz(["audit", "--data", &text(&service.data())]);
+    assert_eq!(compared.code, Some(1), "{compared:#?}");
+    assert!(compared.errors.contains("is running"), "{compared:#?}");
     service.stop().await;
     assert_eq!(cause(&public(&service), &seeded), "unavailable");
 
