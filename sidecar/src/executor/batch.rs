@@ -248,6 +248,7 @@ impl Executor {
                     return Some(None);
                 }
                 if matches!(failure, CallFailure::Late) {
+                    self.recovery.note_late_call();
                     return Some(None);
                 }
                 let safe = is_safe(&item.request.method);

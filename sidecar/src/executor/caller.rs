@@ -415,10 +415,18 @@ impl Caller {
         self.late.is_some()
     }
 
-    /// The instance that has the late call, and its ordinal.
-    pub(super) fn late_call(&self) -> Option<(Instance, u64)> {
+    /// The instance that has the late call, and the calls that may block it: the unanswered reads
+    /// before that call, and the call itself.
+    pub(super) fn blocking_calls(&self) -> Option<(Instance, Vec<u64>)> {
         let late = self.late.as_ref()?;
-        Some((late.instance.clone(), late.ordinal))
+        let calls = self.unanswered.iter().copied().chain([late.ordinal]);
+        Some((late.instance.clone(), calls.collect()))
+    }
+
+    /// Whether the app still works on a late call that may change its state.
+    pub(super) fn has_unfinished_write(&self) -> bool {
+        let is_unfinished = |it: &LateCall| !it.harmless && !it.result.is_finished();
+        self.late.as_ref().is_some_and(is_unfinished)
     }
 
     pub(super) fn cancel_late_call(&mut self) {

@@ -46,11 +46,16 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery";
 /// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
+const CATCHING_UP: &str = "The replica is waiting for an earlier write that exceeds app.timeout. \
+                           The app is restarted if that lasts; see its log for the cause.";
+
 /// Tracks which calls the app has executed, and repairs its state.
 pub(super) struct Recovery {
     tracker: Tracker,
     strategy: Strategy,
     health_checked: Instant,
+    /// Whether the batch of the latest late call came from peers with its certificate.
+    was_late_call_fetched: bool,
 }
 
 impl Recovery {
@@ -66,6 +71,7 @@ impl Recovery {
             tracker: Tracker::new(health, replayer, snapshots),
             strategy: Strategy::of(kind, idle, marks),
             health_checked: Instant::now(),
+            was_late_call_fetched: false,
         }
     }
 
@@ -187,6 +193,19 @@ impl Recovery {
         }
     }
 
+    /// A call of the present batch has become the late call.
+    pub(super) fn note_late_call(&mut self) {
+        self.was_late_call_fetched = self.tracker.replayer.was_fetched(self.tracker.executing);
+    }
+
+    /// Rule 61: whether a replica that catches up goes on without its blocked app. The ledger stays
+    /// near the executor, and so would not get to a vote that voids the blocking call.
+    fn leaves_app_behind(&self, app: &Caller) -> bool {
+        self.was_late_call_fetched
+            && app.has_unfinished_write()
+            && self.tracker.replayer.was_fetched(self.tracker.executing)
+    }
+
     /// Waits for the late call, if there is one, and records its effect on the app's state.
     async fn settle_late_call(&mut self, app: &mut Caller) {
         let Some(late) = self.tracker.await_late_call(app).await else {
@@ -212,6 +231,10 @@ impl Recovery {
     /// Returns the instance that has executed every call before `ordinal` and not this one, or
     /// `None` if this replica cannot know the call's answer.
     pub(super) async fn bring_to(&mut self, app: &mut Caller, ordinal: u64) -> Option<Instance> {
+        if self.leaves_app_behind(app) {
+            self.tracker.health.rebuilding(CATCHING_UP);
+            return None;
+        }
         self.settle_late_call(app).await;
         self.end_pause_if_due();
         loop {
@@ -306,9 +329,9 @@ impl Recovery {
     /// Checks an idle app: whether it is healthy, has restarted, or can be used again.
     pub(super) async fn check_app(&mut self, app: &mut Caller) {
         app.client().close_idle();
-        if let Some((_, late)) = app.late_call()
+        if let Some((_, calls)) = app.blocking_calls()
             && app.is_busy().await
-            && !self.tracker.may_be_blocked_by_void(late).await
+            && !self.tracker.is_blocked_by_void(app.kind(), &calls).await
         {
             return self.tracker.health.set_blocked(true);
         }

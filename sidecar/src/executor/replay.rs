@@ -583,6 +583,11 @@ impl Replayer {
         None
     }
 
+    /// Whether this batch came from peers with its certificate.
+    pub(super) fn was_fetched(&self, batch: Sequence) -> bool {
+        self.history.was_fetched(batch)
+    }
+
     /// The first call of a batch.
     pub(super) async fn first_ordinal(&self, sequence: Sequence) -> u64 {
         let batches = self.read_history(sequence, 1).await.unwrap_or_default();

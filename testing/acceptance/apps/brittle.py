@@ -1,7 +1,7 @@
 """A single-threaded counter that some requests break. Usage: brittle.py TYPE DATA FAULTS
 
 /hang     Never responds, and blocks all other requests.
-/stall    Blocks all requests while the file FAULTS/locked exists.
+/stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while the file FAULTS/full exists.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
@@ -25,6 +25,7 @@ FILE = Path(sys.argv[2], "count.json")
 FAULTS = Path(sys.argv[3])
 SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
 FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
+LOCKS = [FAULTS / "locked", FAULTS / f"locked-{os.environ['BYZANTINE_REPLICA']}"]
 STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
 SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
 
@@ -50,7 +51,7 @@ class Counter(BaseHTTPRequestHandler):
         if self.path == "/heavy" and STUCK.exists():
             STUCK.write_text(STUCK.read_text() + "blocked\n")
             threading.Event().wait()
-        while self.path == "/stall" and (FAULTS / "locked").exists():
+        while self.path == "/stall" and any(lock.exists() for lock in LOCKS):
             threading.Event().wait(0.1)
         if self.path == "/heavy" and (FAULTS / "scarce").exists() and not SPARED.exists():
             os._exit(1)

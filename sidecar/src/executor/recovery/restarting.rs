@@ -33,16 +33,16 @@ impl Tracker {
     }
 
     /// Waits for the late call, if there is one, and reports meanwhile that it blocks the app.
-    /// `None` also if the app is restarted instead, because a void call may be the cause.
+    /// `None` also if the app is restarted instead, because a void call blocks it.
     pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
-        let (instance, ordinal) = app.late_call()?;
+        let ((instance, calls), kind) = (app.blocking_calls()?, app.kind());
         let mut finishing = Box::pin(app.finish_late_call());
         let late = loop {
             if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
                 break late;
             }
             self.health.set_blocked(true);
-            if self.may_be_blocked_by_void(ordinal).await {
+            if self.is_blocked_by_void(kind, &calls).await {
                 break None;
             }
         };
@@ -52,17 +52,16 @@ impl Tracker {
             self.replayer.skip_abandoned(late);
         } else {
             // Nothing counts as skipped: a `Durable` app may have stored the call.
-            tracing::warn!(ordinal, "a void request may be what blocks the app");
+            tracing::warn!(?calls, "a void request blocks the app");
             self.restart(app, instance, HUNG).await;
         }
         late
     }
 
-    /// Rule 61: whether this late call is void, or follows a void one that the app may have got.
-    pub(super) async fn may_be_blocked_by_void(&mut self, late: u64) -> bool {
-        // If the log cannot be read, the call has its usual limit.
-        let precedes = self.replayer.call_precedes_decision(late).await;
-        precedes.unwrap_or(false)
+    /// Rule 61: whether one of the calls that block the app is void. If the log cannot be read,
+    /// they have their usual limit.
+    pub(super) async fn is_blocked_by_void(&mut self, kind: StateKind, calls: &[u64]) -> bool {
+        kind != StateKind::None && self.replayer.has_void(calls).await.unwrap_or(false)
     }
 
     /// After a call that did not reach the app.

@@ -197,15 +197,21 @@ impl Replayer {
             && batch.sequence <= self.history.last_certified()
     }
 
-    /// The same for one call, by the votes that have arrived until now.
-    pub(in crate::executor) async fn call_precedes_decision(
+    /// Whether one of these calls is void, by the votes that have arrived until now.
+    pub(in crate::executor) async fn has_void(
         &mut self,
-        call: u64,
+        calls: &[u64],
     ) -> Result<bool, ReplayError> {
-        let batch = self.batch_of(call).await?;
-        self.read_votes(batch, None).await?;
-        let precedes = |it: &Voids| it.log.voids_later(batch, call);
-        Ok(self.voids.as_ref().is_some_and(precedes))
+        for call in calls {
+            let sequence = self.batch_of(*call).await?;
+            self.read_votes(sequence, None).await?;
+            let batches = self.read_history(sequence, 1).await?;
+            let mut items = batches.iter().flat_map(|it| &it.items);
+            if items.any(|it| ordinal(it) == Some(*call) && self.is_void(it)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     pub(super) fn is_excused(&self, item: &ExecutionItem, ordinal: u64) -> bool {

@@ -299,10 +299,14 @@ impl Counter {
         }
     }
 
-    async fn start_without_the_data_of(&mut self, replica: u8) {
+    fn remove_the_data_of(&self, replica: u8) {
         for name in ["ledger", "app"] {
             fs::remove_dir_all(self.service.replica_directory(replica).join(name)).unwrap();
         }
+    }
+
+    async fn start_without_the_data_of(&mut self, replica: u8) {
+        self.remove_the_data_of(replica);
         self.service.start().await;
     }
 

@@ -2,12 +2,21 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
+use byzantine_consensus::limits::WINDOW;
 use byzantine_harness::eventually::until;
+use byzantine_harness::service::Part;
+use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 
 use super::Counter;
 
 const LAGGARD: u8 = 3;
+
+/// More batches than a ledger gets ahead of its executor.
+const FAR: u64 = 3 * WINDOW;
+
+const RESTARTED: &str = "a void request blocks the app";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_it() {
@@ -20,8 +29,7 @@ async fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_i
             assert_eq!(counter.write("/add").await, 200);
         }
         // No request is sent meanwhile, so an idle replica must notice it too.
-        let log = counter.service.replica_directory(LAGGARD);
-        let log = async || fs::read_to_string(log.join("sidecar.log")).unwrap();
+        let log = async || counter.log(LAGGARD);
         until("it is restarted", log, |it| it.contains(RESTARTED)).await;
         counter.has(later_writes).await;
         assert_eq!(fs::read_to_string(stuck).unwrap(), "blocked\n");
@@ -30,10 +38,8 @@ async fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_i
     tokio::join!(check("Memory", 2), check("Directory", 2));
 }
 
-const RESTARTED: &str = "a void request may be what blocks the app";
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_without_a_ledger_does_not_wait_for_each_void_write() {
+async fn a_replica_without_a_ledger_gets_past_void_writes_that_hang_its_app() {
     let check = async |kind| {
         let mut counter = Counter::start(kind).await;
         fs::write(counter.faults.path().join("scarce"), "").unwrap();
@@ -44,16 +50,85 @@ async fn a_replica_without_a_ledger_does_not_wait_for_each_void_write() {
             until("it is void", void, |it| *it == Some(voided)).await;
         }
         counter.service.stop().await;
-        let stuck = counter.hang_on_heavy_writes();
+        counter.hang_on_heavy_writes();
         counter.start_without_the_data_of(LAGGARD).await;
         counter.has(2).await;
-        // The app may get the first one before the replica has fetched the votes.
-        assert!(fs::read_to_string(stuck).unwrap().lines().count() <= 1);
     };
     tokio::join!(check("Memory"), check("Durable"), check("Directory"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn it_gets_to_the_deciding_vote_and_is_not_outvoted_on_the_way() {
+    let check = async |kind, distance, hangs| {
+        let mut counter = Counter::start(kind).await;
+        assert_eq!(counter.write("/heavy").await, 200);
+        counter.add_in_separate_batches(distance).await;
+        counter.service.stop().await;
+        fs::write(counter.faults.path().join("scarce"), "").unwrap();
+        counter.service.spawn();
+        let request = counter.blocker().await;
+        assert_eq!(counter.void(&[&request, "--yes"]).await.code, Some(0));
+        counter.all_ready().await;
+        counter.service.stop().await;
+        if hangs {
+            counter.hang_on_heavy_writes();
+        }
+        counter.start_without_the_data_of(LAGGARD).await;
+        counter.has(distance).await;
+        let seen = counter.service.status(LAGGARD).await.unwrap().observations;
+        let is_outvoted = seen
+            .iter()
+            .any(|it| it.kind == ObservationKind::WrongAnswer);
+        assert!(!is_outvoted, "{seen:#?}");
+    };
+    tokio::join!(check("Memory", FAR, true), check("Directory", FAR, true));
+    tokio::join!(check("Memory", 8, false), check("Memory", FAR, false));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_is_only_slow_keeps_it_unready_and_restarts_nothing() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        assert_eq!(counter.write("/stall").await, 200);
+        // Another write becomes void while the slow one blocks the app.
+        fs::write(counter.faults.path().join("scarce"), "").unwrap();
+        assert_eq!(counter.write("/heavy").await, 502);
+        counter.add_in_separate_batches(FAR).await;
+        let void = async || counter.service.voids(0).await.map(|it| it.void.len());
+        until("it is void", void, |it| *it == Some(1)).await;
+        counter.service.stop().await;
+        let lock = counter.faults.path().join(format!("locked-{LAGGARD}"));
+        fs::write(&lock, "").unwrap();
+        counter.remove_the_data_of(LAGGARD);
+        counter.service.spawn();
+        let status = async || counter.service.status(LAGGARD).await;
+        let has_log = |it: &Status| it.ordinal > FAR + 2 && it.app.detail.contains("is waiting");
+        let status = until("it has the log", status, |it| {
+            it.as_ref().is_some_and(has_log)
+        })
+        .await;
+        assert!(!status.unwrap().ready);
+        let app = counter.service.pid(LAGGARD, Part::App);
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        fs::remove_file(lock).unwrap();
+        counter.has(FAR + 1).await;
+        assert_eq!(counter.service.pid(LAGGARD, Part::App), app);
+    };
+    tokio::join!(check("Memory"), check("Durable"));
+}
+
 impl Counter {
+    async fn add_in_separate_batches(&self, writes: u64) {
+        for _ in 0..writes {
+            assert_eq!(self.write("/add").await, 200);
+        }
+    }
+
+    fn log(&self, replica: u8) -> String {
+        let directory = self.service.replica_directory(replica);
+        fs::read_to_string(directory.join("sidecar.log")).unwrap()
+    }
+
     /// `/heavy` blocks the app of one replica, and ends the others. Returns the file that counts
     /// how often it has blocked.
     fn hang_on_heavy_writes(&self) -> PathBuf {

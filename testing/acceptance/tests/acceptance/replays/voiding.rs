@@ -342,7 +342,7 @@ impl Counter {
     }
 
     /// The request at which all replicas stop.
-    async fn blocker(&self) -> String {
+    pub(super) async fn blocker(&self) -> String {
         let mut request = String::new();
         for replica in self.service.replicas() {
             let blocker = async || self.service.voids(replica).await?.blocked_by;
@@ -351,13 +351,13 @@ impl Counter {
         request
     }
 
-    async fn all_ready(&mut self) {
+    pub(super) async fn all_ready(&mut self) {
         for replica in self.service.replicas() {
             self.service.ready(replica).await;
         }
     }
 
-    async fn void(&self, arguments: &[&str]) -> Ran {
+    pub(super) async fn void(&self, arguments: &[&str]) -> Ran {
         let data = self.service.data().display().to_string();
         void(&[arguments, &["--data", &data]].concat()).await
     }
