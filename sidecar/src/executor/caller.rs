@@ -429,6 +429,12 @@ impl Caller {
         self.late.as_ref().is_some_and(is_unfinished)
     }
 
+    /// Forgets the calls that may block an instance which is given up.
+    pub(super) fn forget_blocking_calls(&mut self) {
+        self.unanswered.clear();
+        self.cancel_late_call();
+    }
+
     pub(super) fn cancel_late_call(&mut self) {
         self.late = None;
     }

@@ -53,6 +53,7 @@ impl Tracker {
         } else {
             // Nothing counts as skipped: a `Durable` app may have stored the call.
             tracing::warn!(?calls, "a void request blocks the app");
+            app.forget_blocking_calls();
             self.restart(app, instance, HUNG).await;
         }
         late
