@@ -80,7 +80,8 @@ impl SnapshotSchedule {
     /// Takes a snapshot while the disk is nearly full, so that all earlier bodies can be pruned.
     /// Nothing new is ordered then, so all replicas stop at the same state.
     pub(super) async fn while_idle(&self, recovery: &mut Recovery, app: &mut Caller) {
-        let Some(applied) = recovery.applied() else {
+        // The snapshot stands for the last batch, so the app must lack none of its calls.
+        let Some((_, applied)) = recovery.up_to_date(app) else {
             return;
         };
         let last = self.last_called;

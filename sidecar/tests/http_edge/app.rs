@@ -1,7 +1,9 @@
 //! An app that counts, and can be told to crash, hang or wait; and an executor in front of it.
 
 use std::net::SocketAddr;
+use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -166,9 +168,9 @@ fn execute(state: &Shared, head: &http::request::Parts, ordinal: u64) -> std::io
     Ok(state.last.1.clone())
 }
 
-/// All calls handed to the executor.
+/// All calls handed to the executor, and whether they came from peers.
 #[derive(Default)]
-struct Calls(Mutex<Vec<Execution>>);
+struct Calls(Mutex<Vec<Execution>>, AtomicBool);
 
 impl History for Calls {
     fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>, LedgerError> {
@@ -180,6 +182,33 @@ impl History for Calls {
     fn batch_of_call(&self, _: u64) -> Result<Sequence, LedgerError> {
         Ok(Sequence(0))
     }
+
+    fn was_fetched(&self, _: Sequence) -> bool {
+        self.1.load(Ordering::Relaxed)
+    }
+}
+
+/// What the executor shares with the driver.
+struct Storage {
+    calls: Arc<Calls>,
+    snapshots: Arc<Snapshots>,
+    snapshot_path: Option<String>,
+    /// It measures whatever the link [`DISK`] points to.
+    disk: Arc<DiskMonitor>,
+}
+
+const DISK: &str = "disk";
+
+impl Storage {
+    fn new(directory: &Path) -> Self {
+        symlink(directory, directory.join(DISK)).unwrap();
+        Self {
+            calls: Arc::default(),
+            snapshots: Arc::new(Snapshots::open(directory.join("snapshots")).unwrap()),
+            snapshot_path: None,
+            disk: Arc::new(DiskMonitor::new(directory.join(DISK))),
+        }
+    }
 }
 
 /// An executor, its app, and the driver's ends.
@@ -189,7 +218,7 @@ pub(crate) struct Bench {
     pub(crate) diverged: watch::Sender<Option<Sequence>>,
     executions: mpsc::Sender<Execution>,
     outcomes: mpsc::Receiver<(Sequence, Vec<Outcome>)>,
-    calls: Arc<Calls>,
+    storage: Storage,
     kind: StateKind,
     concurrent_reads: bool,
     replay: Option<ReplayCheck>,
@@ -210,9 +239,10 @@ impl Bench {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         drop(listener);
-        let (directory, calls) = (tempfile::tempdir().unwrap(), Arc::new(Calls::default()));
+        let directory = tempfile::tempdir().unwrap();
+        let storage = Storage::new(directory.path());
         let app = (address, kind, concurrent_reads);
-        let started = start(app, directory.path(), &calls, (Sequence(0), 0, None));
+        let started = start(app, directory.path(), &storage, (Sequence(0), 0, None));
         let (executions, outcomes, diverged, health, executor) = started;
         let (next, instances) = ((1, 1), 0);
         Self {
@@ -221,7 +251,7 @@ impl Bench {
             diverged,
             executions,
             outcomes,
-            calls,
+            storage,
             kind,
             concurrent_reads,
             replay: None,
@@ -238,6 +268,40 @@ impl Bench {
         bench.replay = Some(replay);
         bench.restart_executor();
         bench
+    }
+
+    /// The same, whose app has snapshots, and whose batches all come from peers.
+    pub(crate) async fn catching_up(kind: StateKind) -> Self {
+        let mut bench = Self::new(kind).await;
+        bench.storage.calls.1.store(true, Ordering::Relaxed);
+        bench.storage.snapshot_path = Some("/applied".into());
+        bench.restart_executor();
+        bench
+    }
+
+    /// The driver has found the disk full, although calls still fit.
+    pub(crate) fn measure_full_disk(&self) {
+        let link = self.directory.path().join(DISK);
+        let point_to = |target: &Path| {
+            std::fs::remove_file(&link).unwrap();
+            symlink(target, &link).unwrap();
+        };
+        // This file system has no blocks.
+        point_to(Path::new("/proc"));
+        self.storage.disk.measure(0);
+        point_to(self.directory.path());
+    }
+
+    /// Waits for a snapshot, and returns its batch and its last call.
+    pub(crate) async fn first_snapshot(&self) -> (u64, u64) {
+        let mut changes = self.storage.snapshots.changes();
+        loop {
+            if let Some(stored) = self.storage.snapshots.newest_first().pop() {
+                return (stored.manifest.sequence.0, stored.manifest.ordinal);
+            }
+            let waiting = tokio::time::timeout(Duration::from_secs(10), changes.changed());
+            waiting.await.expect("a snapshot must come").unwrap();
+        }
     }
 
     /// Starts the app as `byz run` does: a fresh number first.
@@ -262,7 +326,12 @@ impl Bench {
         let last = Sequence(self.next.0 - 1);
         let path = self.directory.path();
         let app = (self.address, self.kind, self.concurrent_reads);
-        let started = start(app, path, &self.calls, (last, self.next.1 - 1, self.replay));
+        let started = start(
+            app,
+            path,
+            &self.storage,
+            (last, self.next.1 - 1, self.replay),
+        );
         (
             self.executions,
             self.outcomes,
@@ -281,7 +350,7 @@ impl Bench {
     /// Starts another one, and hands the first batch over again.
     pub(crate) async fn resume_with(&mut self, first: Execution) {
         let next = std::mem::replace(&mut self.next, (1, 1));
-        self.calls.0.lock().unwrap().clear();
+        self.storage.calls.0.lock().unwrap().clear();
         self.restart_executor();
         self.next = next;
         self.send(first).await;
@@ -308,7 +377,7 @@ impl Bench {
 
     /// Hands a batch over.
     pub(crate) async fn send(&self, execution: Execution) {
-        self.calls.0.lock().unwrap().push(execution.clone());
+        self.storage.calls.0.lock().unwrap().push(execution.clone());
         self.executions.send(execution).await.unwrap();
     }
 
@@ -318,15 +387,22 @@ impl Bench {
         let (_, outcomes) = waiting.await.expect("outcomes must come").unwrap();
         let texts = outcomes.iter().map(shown).collect();
         if self.replay.is_some() {
-            self.calls.0.lock().unwrap().last_mut().unwrap().recorded = Some(outcomes);
+            self.storage
+                .calls
+                .0
+                .lock()
+                .unwrap()
+                .last_mut()
+                .unwrap()
+                .recorded = Some(outcomes);
         }
         texts
     }
 
     /// Certifies the first batch with the answers that another replica has given.
     pub(crate) fn certify_first_like(&self, other: &Self) {
-        let recorded = other.calls.0.lock().unwrap()[0].recorded.clone();
-        self.calls.0.lock().unwrap()[0].recorded = Some(recorded.unwrap());
+        let recorded = other.storage.calls.0.lock().unwrap()[0].recorded.clone();
+        self.storage.calls.0.lock().unwrap()[0].recorded = Some(recorded.unwrap());
     }
 
     /// Runs a batch that is not certified yet.
@@ -404,7 +480,7 @@ type Started = (
 fn start(
     (address, kind, concurrent_reads): (SocketAddr, StateKind, bool),
     directory: &Path,
-    calls: &Arc<Calls>,
+    storage: &Storage,
     (last, last_call, replay): (Sequence, u64, Option<ReplayCheck>),
 ) -> Started {
     let (executions, received) = mpsc::channel(64);
@@ -414,9 +490,9 @@ fn start(
     let state = AppState {
         kind,
         applied_path: Some("/applied".into()),
-        snapshot_path: None,
+        snapshot_path: storage.snapshot_path.clone(),
     };
-    let history: Arc<dyn History> = Arc::<Calls>::clone(calls);
+    let history: Arc<dyn History> = Arc::<Calls>::clone(&storage.calls);
     let secret = directory.join("secret");
     std::fs::write(&secret, "5".repeat(64)).unwrap();
     let app = AppConfig {
@@ -439,9 +515,9 @@ fn start(
             diverged: seen,
         },
         history,
-        snapshots: Arc::new(Snapshots::open(directory.join("snapshots")).unwrap()),
+        snapshots: Arc::clone(&storage.snapshots),
         blobs: Arc::new(BlobStore::open(directory.join("blobs"), |_| false).unwrap()),
-        room: Arc::new(DiskMonitor::new(directory.to_owned())),
+        room: Arc::clone(&storage.disk),
         checkpoint_interval: 8,
         responder: responder(),
         inputs: Inputs::open(&app).unwrap(),

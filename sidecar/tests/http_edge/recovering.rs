@@ -356,3 +356,17 @@ async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
         assert_eq!(state.lock().unwrap().ordinals, [1, 2, 3, 4], "{kind:?}");
     }
 }
+
+#[tokio::test]
+async fn a_full_disk_gets_no_snapshot_of_an_app_that_was_left_behind() {
+    for kind in [StateKind::Memory, StateKind::Durable] {
+        let (mut bench, state) = (Bench::catching_up(kind).await, Shared::default());
+        let _app = bench.start_app(&state).await;
+        assert_eq!(bench.run(&["POST /slow"]).await, ["lost"]);
+        // If the slow write has already ended, the app gets these at once.
+        bench.run(&["POST /a", "POST /b"]).await;
+        bench.measure_full_disk();
+        assert_eq!(bench.first_snapshot().await, (2, 3));
+        assert_eq!(state.lock().unwrap().ordinals, [1, 2, 3]);
+    }
+}
