@@ -331,7 +331,11 @@ impl Recovery {
         app.client().close_idle();
         if let Some((_, calls)) = app.blocking_calls()
             && app.is_busy().await
-            && !self.tracker.is_blocked_by_void(app.kind(), &calls).await
+            && !self
+                .tracker
+                .replayer
+                .is_blocked_by_void(app.kind(), &calls)
+                .await
         {
             return self.tracker.health.set_blocked(true);
         }

@@ -2,6 +2,7 @@
 
 mod omissions;
 mod voids;
+mod waiting;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
 use super::app_state::AppState;
-use super::caller::{CallResult, Caller, LateResult, OrderedCall};
+use super::caller::{Caller, OrderedCall};
 use super::determinism::Occasion;
 use super::failed_writes::{Certified, FailedWrites};
 use super::failure::{CallFailure, ReplayError};
@@ -35,6 +36,7 @@ use crate::telemetry::status::ReplayProgress;
 
 use omissions::Omissions;
 pub(super) use voids::Voids;
+pub(super) use waiting::Waited;
 
 /// How often a call that the app does not survive is sent. Once may be an accident; each further
 /// attempt costs every replica a restart of its app.
@@ -422,7 +424,7 @@ impl Replayer {
     ) -> Result<(), ReplayError> {
         self.snapshots.note_replayed();
         let result = match result {
-            Err(CallFailure::Late) => self.wait_for(replay, item).await,
+            Err(CallFailure::Late) => self.wait_for(replay, item).await?,
             result => result,
         };
         // It may be an accident, such as a connection that was closing, so it is tried again.
@@ -449,27 +451,6 @@ impl Replayer {
                 self.note_failure(ordinal, &failure);
                 Err(failure.into())
             }
-        }
-    }
-
-    /// Waits for a replayed call that exceeds `app.timeout`.
-    async fn wait_for(&mut self, replay: &mut Replay<'_>, item: &ExecutionItem) -> CallResult {
-        let limit = humantime::format_duration(replay.app.late_timeout());
-        replay.health.rebuilding(&format!(
-            "The replay is waiting for request {}.{}, which exceeds app.timeout. It is \
-             skipped if it takes longer than {limit}.",
-            item.place.sequence, item.place.index
-        ));
-        let late = replay.app.finish_late_call().await;
-        let late = late.ok_or(CallFailure::Late)?;
-        self.skip_abandoned(&late);
-        late.result
-    }
-
-    /// Later replays skip the calls that were abandoned at the end of this one.
-    pub(super) fn skip_abandoned(&mut self, late: &LateResult) {
-        for ordinal in &late.abandoned {
-            self.skip_from_now_on(*ordinal);
         }
     }
 

@@ -1,4 +1,6 @@
-"""A single-threaded counter that some requests break. Usage: brittle.py TYPE DATA FAULTS
+"""A counter that some requests break. Usage: brittle.py TYPE DATA FAULTS
+
+It has one thread. If FAULTS/threaded exists at its start, only calls wait for one another.
 
 /hang     Never responds, and blocks all other requests.
 /stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
@@ -17,7 +19,7 @@ import json
 import os
 import sys
 import threading
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 from pathlib import Path
 
 HAS_FILE = sys.argv[1] in ("Durable", "Directory")
@@ -28,6 +30,7 @@ FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
 LOCKS = [FAULTS / "locked", FAULTS / f"locked-{os.environ['BYZANTINE_REPLICA']}"]
 STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
 SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
+ONE_CALL = threading.Lock()
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
 if HAS_FILE and FILE.exists():
@@ -37,13 +40,15 @@ if HAS_FILE and FILE.exists():
 class Counter(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if "byzantine-ordinal" in self.headers:
-            self.call(0)
+            with ONE_CALL:
+                self.call(0)
         else:
             self.respond({"ordinal": state["ordinal"]})
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
-        self.call(0 if sys.argv[1] == "None" else 1)
+        with ONE_CALL:
+            self.call(0 if sys.argv[1] == "None" else 1)
 
     def call(self, amount: int) -> None:
         if self.path == "/hang":
@@ -83,4 +88,5 @@ class Counter(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Counter).serve_forever()
+SERVER = ThreadingHTTPServer if (FAULTS / "threaded").exists() else HTTPServer
+SERVER(("127.0.0.1", int(os.environ["PORT"])), Counter).serve_forever()

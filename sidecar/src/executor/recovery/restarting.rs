@@ -10,6 +10,7 @@ use crate::executor::caller::{Caller, LateResult};
 use crate::executor::failure::{CallFailure, ReplayError};
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
+use crate::executor::replay::Waited;
 use crate::executor::suspects::End;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
@@ -35,34 +36,16 @@ impl Tracker {
     /// Waits for the late call, if there is one, and reports meanwhile that it blocks the app.
     /// `None` also if the app is restarted instead, because a void call blocks it.
     pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
-        let ((instance, calls), kind) = (app.blocking_calls()?, app.kind());
-        let mut finishing = Box::pin(app.finish_late_call());
-        let late = loop {
-            if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
-                break late;
-            }
-            self.health.set_blocked(true);
-            if self.is_blocked_by_void(kind, &calls).await {
-                break None;
-            }
-        };
-        drop(finishing);
+        let report = || self.health.set_blocked(true);
+        let waited = self.replayer.finish_late_call(app, report).await?;
         self.health.set_blocked(false);
-        if let Some(late) = &late {
-            self.replayer.skip_abandoned(late);
-        } else {
-            // Nothing counts as skipped: a `Durable` app may have stored the call.
-            tracing::warn!(?calls, "a void request blocks the app");
-            app.forget_blocking_calls();
-            self.restart(app, instance, HUNG).await;
+        match waited {
+            Waited::Finished(late) => Some(*late),
+            Waited::BlockedByVoid(instance) => {
+                self.restart(app, instance, HUNG).await;
+                None
+            }
         }
-        late
-    }
-
-    /// Rule 61: whether one of the calls that block the app is void. If the log cannot be read,
-    /// they have their usual limit.
-    pub(super) async fn is_blocked_by_void(&mut self, kind: StateKind, calls: &[u64]) -> bool {
-        kind != StateKind::None && self.replayer.has_void(calls).await.unwrap_or(false)
     }
 
     /// After a call that did not reach the app.

@@ -198,10 +198,7 @@ impl Replayer {
     }
 
     /// Whether one of these calls is void, by the votes that have arrived until now.
-    pub(in crate::executor) async fn has_void(
-        &mut self,
-        calls: &[u64],
-    ) -> Result<bool, ReplayError> {
+    pub(super) async fn has_void(&mut self, calls: &[u64]) -> Result<bool, ReplayError> {
         for call in calls {
             let sequence = self.batch_of(*call).await?;
             self.read_votes(sequence, None).await?;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use byzantine_consensus::limits::WINDOW;
+use byzantine_harness::Call;
 use byzantine_harness::eventually::until;
 use byzantine_harness::service::Part;
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
@@ -23,7 +24,7 @@ async fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_i
     let check = async |kind, later_writes| {
         let mut counter = Counter::start(kind).await;
         counter.all_connected().await;
-        let stuck = counter.hang_on_heavy_writes();
+        let stuck = counter.hang_on_heavy_requests();
         assert_eq!(counter.write("/heavy").await, 502);
         for _ in 0..later_writes {
             assert_eq!(counter.write("/add").await, 200);
@@ -50,11 +51,44 @@ async fn a_replica_without_a_ledger_gets_past_void_writes_that_hang_its_app() {
             until("it is void", void, |it| *it == Some(voided)).await;
         }
         counter.service.stop().await;
-        counter.hang_on_heavy_writes();
+        counter.hang_on_heavy_requests();
         counter.start_without_the_data_of(LAGGARD).await;
         counter.has(2).await;
     };
     tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_gets_past_a_void_read_that_keeps_the_lock_of_the_next_write() {
+    let check = async |kind, awaits_votes: bool| {
+        let mut counter = Counter::start(kind).await;
+        counter.all_connected().await;
+        // Replica 2 casts the deciding vote, once its app is free.
+        let [lock, ..] = ["locked-2", "scarce", "spared-3"].map(|name| {
+            let file = counter.faults.path().join(name);
+            fs::write(&file, "").unwrap();
+            file
+        });
+        assert_eq!(counter.write("/stall").await, 200);
+        assert_eq!(counter.send(&Call::get("/heavy", "heavy")).await.0, 502);
+        // A vote makes the replica read ahead, and then a replay sends the write.
+        let calls = async || counter.service.status(0).await.map(|it| it.ordinal);
+        until("one has voted", calls, |it| !awaits_votes || *it > Some(2)).await;
+        assert_eq!(counter.write("/add").await, 200);
+        fs::remove_file(lock).unwrap();
+        let void = async || counter.service.voids(0).await.map(|it| it.void.len());
+        until("it is void", void, |it| *it == Some(1)).await;
+        counter.service.stop().await;
+        counter.hang_on_heavy_requests();
+        fs::write(counter.faults.path().join("threaded"), "").unwrap();
+        counter.start_without_the_data_of(LAGGARD).await;
+        counter.has(2).await;
+    };
+    tokio::join!(
+        check("Memory", false),
+        check("Memory", true),
+        check("Directory", true)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,7 +105,7 @@ async fn it_gets_to_the_deciding_vote_and_is_not_outvoted_on_the_way() {
         counter.all_ready().await;
         counter.service.stop().await;
         if hangs {
-            counter.hang_on_heavy_writes();
+            counter.hang_on_heavy_requests();
         }
         counter.start_without_the_data_of(LAGGARD).await;
         counter.has(distance).await;
@@ -131,7 +165,7 @@ impl Counter {
 
     /// `/heavy` blocks the app of one replica, and ends the others. Returns the file that counts
     /// how often it has blocked.
-    fn hang_on_heavy_writes(&self) -> PathBuf {
+    fn hang_on_heavy_requests(&self) -> PathBuf {
         let stuck = self.faults.path().join(format!("stuck-{LAGGARD}"));
         for file in [&stuck, &self.faults.path().join("scarce")] {
             fs::write(file, "").unwrap();
