@@ -101,7 +101,9 @@ impl Run {
     async fn execute(&self, name: &str, case: Case) -> Result<(), String> {
         let section = self.section(name, &case)?;
         let conditions = format!("Command: `{}`. {}", command_line(), machine::describe());
-        let results = case.measure(self.baseline.as_deref()).await?;
+        // In a repetition, the baseline is already what is measured.
+        let baseline = self.baseline.as_deref().filter(|_| self.figures.is_none());
+        let results = case.measure(baseline).await?;
         println!("\n{conditions}\n\n{}", results.markdown());
         if let Some(section) = section {
             if self.output.is_none() {
@@ -114,7 +116,7 @@ impl Run {
         }
         match results.failure {
             Some(failure) => Err(failure),
-            None => self.conclude(&results.targets),
+            None => self.conclude(&results.targets, results.baseline),
         }
     }
 
@@ -147,18 +149,19 @@ impl Run {
         Ok(())
     }
 
-    fn conclude(&self, targets: &[Target]) -> Result<(), String> {
+    fn conclude(&self, targets: &[Target], mut baseline: Vec<Target>) -> Result<(), String> {
         if let Some(file) = &self.figures {
             let text = serde_json::to_string(targets).expect("targets have only text keys");
             return fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()));
         }
-        let baseline = match &self.baseline {
-            Some(programs) if targets.iter().any(Target::is_missed_goal) => {
-                repeat_with(programs)
-                    .map_err(|error| format!("cannot measure {}: {error}", programs.display()))?
-            }
-            _ => Vec::new(),
-        };
+        let mut missed = targets.iter().filter(|it| it.is_missed_goal());
+        if let Some(programs) = &self.baseline
+            && missed.any(|goal| goal.among(&baseline).is_none())
+        {
+            let repeated = repeat_with(programs)
+                .map_err(|error| format!("cannot measure {}: {error}", programs.display()))?;
+            baseline.extend(repeated);
+        }
         for goal in Target::judge(targets, &baseline)? {
             // The summary of `cargo xtask nightly` repeats the lines that begin like this.
             println!("missed goal: {goal}");
@@ -216,6 +219,16 @@ mod tests {
             let section = Section::open(&docs, case.get_name(), Some(copy.path()));
             assert_eq!(section.is_ok(), case.get_name() != "compare", "{section:?}");
         }
+    }
+
+    #[test]
+    fn only_a_goal_without_the_baselines_figure_is_measured_again() {
+        let words = ["benchmark", "throughput", "--baseline", "absent"];
+        let run = Arguments::parse_from(words).run;
+        let missed = |name| Target::at_least(name, 1.0, 2.0);
+        assert_eq!(run.conclude(&[missed("a")], vec![missed("a")]), Ok(()));
+        let error = run.conclude(&[missed("a"), missed("b")], vec![missed("a")]);
+        assert!(error.unwrap_err().starts_with("cannot measure absent"));
     }
 
     #[test]

@@ -9,6 +9,8 @@ pub(crate) struct Results {
     /// The figures, in Markdown.
     pub(crate) figures: String,
     pub(crate) targets: Vec<Target>,
+    /// The same targets for the baseline, as far as this run has measured it too.
+    pub(crate) baseline: Vec<Target>,
     /// The path of each plot, relative to the page, and its SVG.
     pub(crate) plots: Vec<(String, String)>,
     /// Why the case fails, whatever its targets and the baseline say.

@@ -61,6 +61,11 @@ impl Target {
         !self.met && self.slowness.is_some()
     }
 
+    /// The first of `others` that is the same target.
+    pub(crate) fn among<'a>(&self, others: &'a [Self]) -> Option<&'a Self> {
+        others.iter().find(|it| it.name == self.name)
+    }
+
     pub(crate) fn table(targets: &[Self]) -> String {
         let mut lines = vec!["| Target | Measured | Bound | Met |\n|---|---:|---:|---|".to_owned()];
         lines.extend(targets.iter().map(|it| {
@@ -74,7 +79,7 @@ impl Target {
     pub(crate) fn judge(targets: &[Self], baseline: &[Self]) -> Result<Vec<String>, String> {
         let (mut excused, mut failed) = (Vec::new(), Vec::new());
         for target in targets.iter().filter(|it| !it.met) {
-            let Some(old) = baseline.iter().find(|it| it.name == target.name) else {
+            let Some(old) = target.among(baseline) else {
                 failed.push(target.to_string());
                 continue;
             };

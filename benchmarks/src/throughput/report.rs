@@ -68,7 +68,14 @@ impl Report {
 
     /// Those whose cases were measured.
     fn targets(&self) -> Vec<Target> {
-        let ratio = |case, figure| self.ratio(case, [Kind::Byzantine, Kind::FanOut], figure);
+        let mut targets = self.speed(Kind::Byzantine);
+        targets.extend(self.costs_for_users());
+        targets
+    }
+
+    /// The goals that compare `kind` with the other systems of its rounds.
+    fn speed(&self, kind: Kind) -> Vec<Target> {
+        let ratio = |case, figure| self.ratio(case, [kind, Kind::FanOut], figure);
         let rate = ratio(MANY_CLIENTS, |it| it.rate).map(|ratio| Target {
             name: "Throughput with 200 clients, relative to the fan-out".into(),
             measured: format!("{:.0}%", (100.0 * ratio).floor()),
@@ -83,8 +90,8 @@ impl Report {
             met: ratio <= MAX_LATENCY_RATIO,
             slowness: Some(ratio),
         });
-        let others = self.gains().into_iter().chain(self.costs_for_users());
-        rate.into_iter().chain(latency).chain(others).collect()
+        let gains = self.gains(kind);
+        rate.into_iter().chain(latency).chain(gains).collect()
     }
 
     /// The figure of one system in a case, relative to that of another.
@@ -97,8 +104,8 @@ impl Report {
         Some(figure(self.figures(case, one)?) / figure(self.figures(case, other)?))
     }
 
-    fn gains(&self) -> Vec<Target> {
-        let both = [Kind::Byzantine, Kind::Release];
+    fn gains(&self, kind: Kind) -> Vec<Target> {
+        let both = [kind, Kind::Release];
         let rates = GAINS.into_iter().filter_map(|(case, name, bound)| {
             let name = format!("{name}, relative to the last release");
             Some(Target::at_least(
@@ -221,6 +228,7 @@ impl Report {
 
     pub(crate) fn results(&self) -> Result<Results, String> {
         let mut results = Results::new(self.markdown(), self.targets());
+        results.baseline = self.speed(Kind::Release);
         for section in self.sections().filter(|it| it.has_plot()) {
             let (file, svg) = (titles(section)[2], self.plot(section).svg());
             let svg = svg.map_err(|error| format!("cannot draw {file}: {error}"))?;
@@ -291,8 +299,28 @@ mod tests {
         for measured in &mut report.measured {
             measured.systems[0].0 = Kind::Release;
         }
-        let met: Vec<_> = report.gains().iter().map(|it| it.met).collect();
+        let gains = report.gains(Kind::Byzantine);
+        let met: Vec<_> = gains.iter().map(|it| it.met).collect();
         assert_eq!(met, [false, false, true, false, true]);
+    }
+
+    #[test]
+    fn the_baseline_is_judged_by_its_own_turns() {
+        let mut report = report(400.0, 10.0);
+        for measured in &mut report.measured {
+            let mut release = measured.systems[1].1;
+            (release.rate, release.p50) = (500.0, 12.0);
+            measured.systems.push((Kind::Release, release));
+        }
+        let results = report.results().unwrap();
+        let figures: Vec<_> = results.baseline.iter().map(|it| &it.measured).collect();
+        assert_eq!(figures[..2], ["50%", "12.0×"]);
+        assert_eq!(figures[2..], ["1.00"; 5]);
+
+        let error = Target::judge(&results.targets, &results.baseline).unwrap_err();
+        let replay = "Replay, relative to the last release: 0.80 (at least 2.00); \
+            the last release has 1.00";
+        assert!(error.contains(replay) && !error.contains("p50"), "{error}");
     }
 
     #[test]
