@@ -63,6 +63,9 @@ struct Run {
     /// If a speed goal is missed, measure the programs in DIR too, and fail only if they are faster
     #[arg(long, global = true, value_name = "DIR")]
     baseline: Option<PathBuf>,
+    /// Says that the baseline is the last release, for the command that is recorded
+    #[arg(long = "against-release", global = true, hide = true)]
+    _against_release: bool,
     /// Rewrite this case's results in docs/performance.md; refused on a busy machine
     #[arg(long, global = true)]
     record: bool,
@@ -100,7 +103,8 @@ fn main() -> ExitCode {
 impl Run {
     async fn execute(&self, name: &str, case: Case) -> Result<(), String> {
         let section = self.section(name, &case)?;
-        let conditions = format!("Command: `{}`. {}", command_line(), machine::describe());
+        let command = command_line(std::env::args().skip(1));
+        let conditions = format!("Command: `{command}`. {}", machine::describe());
         // In a repetition, the baseline is already what is measured.
         let baseline = self.baseline.as_deref().filter(|_| self.figures.is_none());
         let results = case.measure(baseline).await?;
@@ -170,20 +174,23 @@ impl Run {
     }
 }
 
-/// The command that repeats this measurement, without the options that only handle its results.
-fn command_line() -> String {
-    let (mut words, mut given) = (
-        vec!["cargo xtask bench".to_owned()],
-        std::env::args().skip(1),
-    );
+/// The command that repeats this measurement, without paths and the options that only handle its
+/// results.
+fn command_line(mut given: impl Iterator<Item = String>) -> String {
+    let (mut words, mut has_baseline) = (vec!["cargo xtask bench".to_owned()], false);
     while let Some(word) = given.next() {
-        match word.split('=').next() {
+        let option = word.split('=').next();
+        has_baseline |= option == Some("--baseline");
+        match option {
             Some("--baseline" | "--figures" | "--output") if !word.contains('=') => {
                 given.next();
             }
             Some("--baseline" | "--figures" | "--output" | "--record") => {}
             _ => words.push(word),
         }
+    }
+    if has_baseline && !words.iter().any(|it| it == "--against-release") {
+        words.push("--baseline DIR".to_owned());
     }
     words.join(" ")
 }
@@ -229,6 +236,24 @@ mod tests {
         assert_eq!(run.conclude(&[missed("a")], vec![missed("a")]), Ok(()));
         let error = run.conclude(&[missed("a"), missed("b")], vec![missed("a")]);
         assert!(error.unwrap_err().starts_with("cannot measure absent"));
+    }
+
+    #[test]
+    fn the_recorded_command_names_the_baseline_but_no_path() {
+        for (given, expected) in [
+            ("reads --record", "reads"),
+            ("reads --output a --rounds 9", "reads --rounds 9"),
+            ("reads --output=a", "reads"),
+            ("--baseline a throughput", "throughput --baseline DIR"),
+            ("throughput --baseline=a", "throughput --baseline DIR"),
+            (
+                "--baseline a throughput --against-release",
+                "throughput --against-release",
+            ),
+        ] {
+            let line = command_line(given.split(' ').map(String::from));
+            assert_eq!(line, format!("cargo xtask bench {expected}"));
+        }
     }
 
     #[test]

@@ -43,7 +43,7 @@ const AGAINST_RELEASE: &str = "--against-release";
 /// Runs the case that `arguments` name. It builds what `--programs DIR` does not provide.
 pub(crate) fn run(arguments: &[String]) -> Done {
     let (given, arguments) = options::take(arguments, "--programs")?;
-    let (profile, mut arguments) = with_case_first(arguments);
+    let (profile, arguments) = with_case_first(arguments);
     let given = given.as_deref().map(checked).transpose()?;
     let built = target().join(profile);
     let provided = given.as_ref().map(|directory| directory.join("benchmark"));
@@ -56,7 +56,6 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let mut benchmark = Command::new(provided.unwrap_or_else(|| built.join("benchmark")));
     benchmark.env("BYZANTINE_PROGRAMS", given.unwrap_or(built));
     if arguments.iter().any(|it| it == AGAINST_RELEASE) {
-        arguments.retain(|it| it != AGAINST_RELEASE);
         let release = releases::programs(releases::LAST, profile)?;
         benchmark.arg("--baseline").arg(release);
     }
