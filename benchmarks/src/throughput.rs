@@ -18,7 +18,7 @@ use byzantine_harness::traffic::allow_connections;
 use clap::{Parser, value_parser};
 
 use crate::measuring::{Results, build_go_programs, machine};
-use cases::{CASES, Case, Kind};
+use cases::{CASES, Case, DECIDING_ROUNDS, Kind, ROUNDS};
 use floor::Costs;
 use report::Report;
 
@@ -39,9 +39,9 @@ pub(crate) struct Arguments {
     /// Parts such as clients-200, or dimensions such as body; the default is all
     #[arg(value_name = "PART")]
     cases: Vec<String>,
-    /// Rounds of each part; the median counts
-    #[arg(long, default_value_t = 3, value_parser = value_parser!(u8).range(1..))]
-    rounds: u8,
+    /// Rounds of each part; the median counts. By default, parts that decide a target get more
+    #[arg(long, value_parser = value_parser!(u8).range(1..))]
+    rounds: Option<u8>,
     /// The duration of one system's turn in a round
     #[arg(long, default_value_t = 2, value_parser = value_parser!(u64).range(1..=600))]
     seconds: u64,
@@ -88,12 +88,16 @@ async fn measure(
     baseline: Option<&Path>,
 ) -> Result<Report, String> {
     let (rounds, duration) = if arguments.smoke {
-        (1, SMOKE_ROUND)
+        (Some(1), SMOKE_ROUND)
     } else {
         (arguments.rounds, Duration::from_secs(arguments.seconds))
     };
+    let count = rounds.map_or_else(
+        || format!("{DECIDING_ROUNDS} in the cases that decide a target and {ROUNDS} in others"),
+        |it| it.to_string(),
+    );
     let conditions = format!(
-        "Rounds: {rounds}, with {duration:?} for each system.{}",
+        "Rounds: {count}, with {duration:?} for each system.{}",
         etcd_version(cases)?
     );
     // The fan-out has a connection from each client, and one for it to each of four apps.
@@ -110,6 +114,7 @@ async fn measure(
             case.name,
             cases.len()
         );
+        let rounds = rounds.unwrap_or_else(|| case.default_rounds());
         measured
             .push(rounds::measure(*case, (go_programs.path(), baseline), rounds, duration).await?);
     }

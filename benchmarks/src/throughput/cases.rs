@@ -3,6 +3,11 @@
 /// Connections of an open loop. A request that finds none free waits, and the wait counts.
 const OPEN_CONNECTIONS: usize = 256;
 
+pub(crate) const ROUNDS: u8 = 3;
+
+/// Of a case that decides a target.
+pub(crate) const DECIDING_ROUNDS: u8 = 15;
+
 const BASE: Case = Case {
     name: "clients-64",
     label: "64",
@@ -59,6 +64,18 @@ pub(crate) struct Case {
     pub(crate) replicas: u8,
     /// Requests per second of an open loop.
     pub(crate) rate: Option<u32>,
+}
+
+impl Case {
+    /// A target needs more of them: over three, a build can differ from itself by a fifth.
+    pub(crate) fn default_rounds(&self) -> u8 {
+        match self.name {
+            ONE_CLIENT | MANY_CLIENTS | MEDIUM_BODIES | TEN_REPLICAS | VERIFYING | REPLAY => {
+                DECIDING_ROUNDS
+            }
+            _ => ROUNDS,
+        }
+    }
 }
 
 /// The dimension that a case varies.

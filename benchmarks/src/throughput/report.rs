@@ -252,7 +252,7 @@ fn plotted(section: Section) -> (&'static str, fn(Figures) -> f64) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::throughput::cases::CASES;
+    use crate::throughput::cases::{CASES, ROUNDS};
 
     /// The fan-out does 1,000 requests per second in 1 ms each, in every case.
     fn report(rate: f64, p50: f64) -> Report {
@@ -321,6 +321,19 @@ mod tests {
         let replay = "Replay, relative to the last release: 0.80 (at least 2.00); \
             the last release has 1.00";
         assert!(error.contains(replay) && !error.contains("p50"), "{error}");
+    }
+
+    #[test]
+    fn exactly_the_cases_of_targets_get_more_rounds() {
+        for case in CASES {
+            let mut report = report(1.0, 1.0);
+            report.measured.retain(|it| it.case == case);
+            let systems = &mut report.measured[0].systems;
+            let figures = systems[0].1;
+            systems.extend([(Kind::Release, figures), (Kind::Proxy, figures)]);
+            let gets_more = case.default_rounds() > ROUNDS;
+            assert_eq!(gets_more, !report.targets().is_empty(), "{}", case.name);
+        }
     }
 
     #[test]
