@@ -88,7 +88,9 @@ impl World {
         let alike = |at: &Standing| {
             (first.root, first.view, first.certified) == (at.root, at.view, at.certified)
         };
-        standings.len() == self.whole().len()
+        // Before its first turn, a core may have entries from the journal that the ledger lacks.
+        let has_turned = |slot: usize| self.places[slot].node.has_turned();
+        self.whole().into_iter().all(has_turned)
             && (self.stages.len() == 1 || first.certified.0 > self.newest().chain.start())
             && standings.iter().all(|at| rests(at) && alike(at))
             && self.abstainers_follow(alike)
