@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
     /// Parts such as clients-200, or dimensions such as body; the default is all
     #[arg(value_name = "PART")]
     cases: Vec<String>,
-    /// Rounds of each part; the median counts. By default, parts that decide a target get more
+    /// Rounds of each part; the median counts. The default is 3, or 15 if it decides a target
     #[arg(long, value_parser = value_parser!(u8).range(1..))]
     rounds: Option<u8>,
     /// The duration of one system's turn in a round

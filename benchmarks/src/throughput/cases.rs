@@ -67,7 +67,8 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    /// A target needs more of them: over three, a build can differ from itself by a fifth.
+    /// The number of rounds without `--rounds`. A case that decides a target gets more, because
+    /// over three a build can differ from itself by a fifth.
     pub(crate) fn default_rounds(&self) -> u8 {
         match self.name {
             ONE_CLIENT | MANY_CLIENTS | MEDIUM_BODIES | TEN_REPLICAS | VERIFYING | REPLAY => {
