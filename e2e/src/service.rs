@@ -213,6 +213,22 @@ impl Service {
         self.kubectl(&["delete", "pod", &self.pod(replica), "--wait=false"]);
     }
 
+    /// Deletes a replica's pod, and waits until its successor is ready. The service's status and
+    /// metrics cannot show that: for some seconds, they still describe the old pod.
+    pub fn replace_pod(&self, replica: u64) {
+        let before = self.pod_uid(replica);
+        self.delete_pod(replica);
+        eventually("a new pod is ready", LIMIT, || {
+            let pod = self.find_pod(replica).ok_or("there is no pod")?;
+            let ready = Condition::of(&pod["status"], "Ready").filter(|it| it.status == "True");
+            match (pod["metadata"]["uid"] == before, ready) {
+                (true, _) => Err("the old pod is still there".to_owned()),
+                (false, None) => Err(pod["status"].to_string()),
+                (false, Some(_)) => Ok(()),
+            }
+        });
+    }
+
     /// How often a container of a replica was restarted.
     pub fn restarts(&self, replica: u64, container: &str) -> u64 {
         let pod = self.find_pod(replica).unwrap_or_default();

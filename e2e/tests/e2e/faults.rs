@@ -93,10 +93,7 @@ async fn faults_are_survived_one_after_the_other() {
 }
 
 fn delete_the_primarys_pod(scene: &Scene) {
-    let primary = scene.service.primary();
-    let before = scene.service.pod_uid(primary);
-    scene.service.delete_pod(primary);
-    scene.replaced(primary, &before);
+    scene.service.replace_pod(scene.service.primary());
 }
 
 fn kill_a_sidecar(scene: &Scene) {
@@ -127,13 +124,7 @@ fn isolate(scene: &Scene, replica: u64) {
 /// A pod that dies while nobody watches comes back by itself: the operator is no part of serving.
 fn without_the_operator(scene: &Scene) {
     chart::scale(0);
-    let before = scene.service.pod_uid(3);
-    scene.service.delete_pod(3);
-    scene.replaced(3, &before);
-    let pod = format!("pod/{}", scene.service.pod(3));
-    let namespace = scene.service.namespace();
-    let cluster = scene.namespace.cluster();
-    cluster.wait(namespace, &pod, "condition=Ready", LIMIT);
+    scene.service.replace_pod(3);
     chart::scale(1);
 }
 

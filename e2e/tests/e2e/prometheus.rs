@@ -124,7 +124,7 @@ async fn a_dead_primary_shows(prometheus: &Prometheus, service: &Service, custom
     );
     let query = &format!("sum(byzantine_view_changes_total{{{others}}})");
     let before = prometheus.value(query).await.unwrap_or(0.0);
-    service.delete_pod(primary);
+    service.replace_pod(primary);
     customer.more(5).await;
     prometheus.until(query, |series| series.iter().any(|value| *value > before));
     println!("    view_changes_total moved when the primary was killed");

@@ -81,7 +81,7 @@ async fn the_secret_is_rotated_and_the_old_one_is_kept() {
     let label = service["status"]["app"]["switch"]["version"].to_string();
     assert!(label.contains(".g1e0.durable-s"), "{label}");
     // A pod that comes back must find the new secret without the operator's rollout.
-    bank.service.delete_pod(1);
+    bank.service.replace_pod(1);
     bank.service.full_strength();
     bank.payer.settle().await;
 }
