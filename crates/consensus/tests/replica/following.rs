@@ -10,7 +10,7 @@ use crate::group::{ALL, Group, TIMEOUT, post};
 use crate::proofs::CERTIFICATE_FLAWS;
 
 /// Six sequences with each kind of leaf, certified at 3 and 6. Replica 3 has missed them.
-fn history() -> Group {
+pub(crate) fn history() -> Group {
     let mut group = Group::of_four();
     group.network.isolate(3);
     group

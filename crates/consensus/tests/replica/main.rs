@@ -8,6 +8,7 @@ mod anchors;
 mod answers;
 mod approving;
 mod attacks;
+mod auditing;
 mod contexts;
 mod cost;
 mod following;
