@@ -190,3 +190,29 @@ impl World for Lookups<'_> {
 
     fn tell(&mut self, _: Notice) {}
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A world that was written before one of these methods existed must behave as it did then.
+    #[test]
+    fn a_world_with_only_the_required_methods_opts_in_to_nothing() {
+        let world = Lookups {
+            find: &mut |_, _| Err(Stopped),
+            keys: BTreeMap::new(),
+        };
+        let request = crate::Request {
+            method: "GET".into(),
+            target: "/".into(),
+            headers: vec![],
+            body: crate::Body::of(bytes::Bytes::new()),
+            key: "key".into(),
+        };
+        assert!(!world.takes_extended_requests());
+        assert!(!world.executes_tentatively());
+        assert!(!world.has_no_effect(&request));
+        assert!(!world.serves_read(&request));
+        assert_eq!(world.quiet_time(1), None);
+    }
+}

@@ -244,3 +244,27 @@ impl Entry {
         requests.filter_map(|it| it.blob).chain(answers).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many of the items with these encoded lengths go into one GIVE.
+    fn fitting(lengths: &[usize]) -> usize {
+        let item = |length: &usize| vec![0_u8; length - size_of::<u32>()];
+        Give::fitting(lengths.iter().map(item)).len()
+    }
+
+    #[test]
+    fn a_give_ends_before_the_first_item_that_exceeds_its_limits() {
+        let half = GIVE_BYTES / 2;
+        assert_eq!(fitting(&[half, half, 4]), 2);
+        assert_eq!(fitting(&[half, half + 1, 4]), 1);
+        assert_eq!(fitting(&[4; NAMES + 1]), NAMES);
+    }
+
+    #[test]
+    fn an_item_that_is_longer_than_a_give_goes_alone() {
+        assert_eq!(fitting(&[GIVE_BYTES + 1, 4]), 1);
+    }
+}

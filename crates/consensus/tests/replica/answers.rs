@@ -171,6 +171,18 @@ fn requests_wait_while_many_answers_are_not_certified_and_no_view_ends() {
 }
 
 #[test]
+fn requests_that_have_not_executed_count_against_the_memory_for_answers() {
+    let mut group = Group::of_four();
+    group.pause(ALL, true);
+    (0..3).for_each(|gateway| submit_full_batch(&mut group, gateway));
+    let fitting = UNCERTIFIED_BYTES / (BATCH_REQUESTS * INLINE_BYTES);
+    assert_eq!(group.committed(), [fitting as u64; 4]);
+    group.pause(ALL, false);
+    group.advance(TIMEOUT);
+    assert_eq!(group.calls(), [3 * BATCH_REQUESTS; 4]);
+}
+
+#[test]
 fn answers_of_certified_sequences_are_given_within_a_members_share() {
     let mut group = Group::of_four();
     group.serve(0, 16);

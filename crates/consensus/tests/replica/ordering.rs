@@ -1,8 +1,9 @@
 //! What a backup agrees to, and when it commits: rules 5 and 7 to 9.
 
+use bytes::Bytes;
 use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES, INLINE_BYTES, WINDOW};
 use byzantine_consensus::{
-    Batch, Blob, Body, Content, Frame, Give, Notice, Reason, Rejection, Request, Sequence,
+    Batch, BatchId, Blob, Body, Content, Frame, Give, Notice, Reason, Rejection, Request, Sequence,
     UnixMillis, View, Vote,
 };
 
@@ -109,6 +110,18 @@ fn a_backup_passes_on_two_proposals_for_a_sequence_however_many_there_are() {
         group.forge(0, &[1], &group.pre_prepare(0, &group.batch(1, &requests)));
     }
     assert_eq!(group.said(1, "PRE-PREPARE").len(), 2);
+}
+
+/// A backup passes a proposal on without its batch, and a primary can name the digest of no bytes.
+#[test]
+fn a_backup_is_not_blamed_for_passing_on_a_proposal_that_names_no_bytes() {
+    let mut group = Group::of_four();
+    let named = Vote {
+        digest: BatchId::digest_of(&[]),
+        ..vote(0, &Batch::empty(Sequence(1)))
+    };
+    let passed_on = Frame::PrePrepare(group.sign(0, named), Bytes::new());
+    assert_eq!(group.rejection(1, 2, &passed_on), None);
 }
 
 #[test]

@@ -156,6 +156,21 @@ fn a_resolve_that_settles_nothing_new_is_not_agreed_to() {
 }
 
 #[test]
+fn evidence_for_the_last_resolve_itself_is_nothing_new() {
+    let mut group = disputed(8, 1);
+    group.network.withhold("ATTEST", ALL);
+    group.propose_resolve(BACKUPS, 2, vec![group.promised(BACKUPS, 1)]);
+    assert_eq!(group.committed(), [2; 3]);
+    let promises = [1, 2, 3].map(|id| group.promise(id, 2, &[]));
+    let itself = Resolution {
+        sequence: Sequence(2),
+        evidence: Evidence::Promises(promises.to_vec()),
+    };
+    let vote = group.propose_resolve(BACKUPS, 3, vec![itself]);
+    assert!(!group.agreed(1, vote));
+}
+
+#[test]
 fn what_the_first_resolve_decided_stands() {
     let mut group = disputed(8, 1);
     group.propose_resolve(BACKUPS, 2, vec![group.promised(BACKUPS, 1)]);

@@ -44,6 +44,21 @@ fn a_primary_whose_proposals_commit_before_its_own_links_bring_them_is_left() {
 }
 
 #[test]
+fn a_primary_is_suspected_only_if_more_than_half_of_its_proposals_come_that_late() {
+    for (late, reasons) in [(8, &[][..]), (9, &[Reason::Slow])] {
+        let (mut group, mut clients) = (group(32), Clients::new(ALL, 1));
+        group.network.lose(move |sent| match sent.frame {
+            Frame::PrePrepare(it, _) => {
+                sent.from == 0 && sent.to != 1 && it.body.sequence.0 * late % 16 < late
+            }
+            _ => false,
+        });
+        assert!(clients.run(&mut group, 10_000) > 32);
+        assert_eq!(group.reasons(2), reasons, "{late} of 16");
+    }
+}
+
+#[test]
 fn primaries_whose_own_links_are_all_bad_alike_are_kept_in_the_end() {
     let (mut group, mut clients) = (group(32), Clients::new(ALL, 4));
     group.network.lose(|sent| match sent.frame {

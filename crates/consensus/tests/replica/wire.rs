@@ -66,6 +66,21 @@ fn the_longest_form_of_each_frame_and_record_is_read_among_32_members() {
     }
 }
 
+/// A lower limit refuses what a replica of an earlier release sends, and a higher one lets a faulty
+/// peer take more memory.
+#[test]
+fn the_limits_of_a_frame_do_not_change() {
+    for (members, body, plain, extended) in [
+        (4, 1 << 10, 4_096, 11_520),
+        (MAX_MEMBERS, 1 << 10, 14_848, 14_848),
+        (4, 16 << 10, 16_448, 16_448),
+    ] {
+        let limits = [frame_bytes, extended_frame_bytes].map(|it| it(members, body << 10));
+        let kibibytes = [plain, extended];
+        assert_eq!(limits, kibibytes.map(|it| it << 10), "{members}, {body}");
+    }
+}
+
 #[test]
 fn the_longest_entry_fits_a_frame_of_the_smallest_group() {
     let frame = Frame::Give(LONGEST.entries(LONGEST.entry()));
