@@ -98,8 +98,8 @@ const STEPS: &[Step] = &[
         examples/bank/page/check").needs(&["debug-build"]),
     step("python-client", 60, "BYZANTINE_FULL=1 bash clients/python/check \
         -s").needs(&["debug-build"]),
-    step("mutants", 300, "cargo mutants --sharding round-robin --shard $(({seed} % 20))/20 \
-        --output {target}/logs/nightly"),
+    step("mutants", 300, "CARGO_INCREMENTAL=1 cargo mutants --sharding round-robin \
+        --shard $(({seed} % 20))/20 --output {target}/logs/nightly"),
     step("fuzzing", 300, "cargo xtask fuzz 5"),
     step("settlement", 60, "cargo xtask settlement --seed {seed}"),
     step("chaos", 180, "cargo xtask chaos --seeds 200 --from {seed} --jobs 2 \
