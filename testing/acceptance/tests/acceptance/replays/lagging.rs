@@ -1,4 +1,4 @@
-//! A replica that gets to a request after the others have voided it.
+//! A replica that catches up while a slow or void request blocks its app.
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,6 +16,9 @@ const LAGGARD: u8 = 3;
 
 /// More batches than a ledger gets ahead of its executor.
 const FAR: u64 = 3 * WINDOW;
+
+/// What a replica has fetched when it is killed.
+const WRITES: u64 = 8;
 
 const RESTARTED: &str = "a void request blocks the app";
 
@@ -130,18 +133,7 @@ async fn a_write_that_is_only_slow_keeps_it_unready_and_restarts_nothing() {
         counter.add_in_separate_batches(FAR).await;
         let void = async || counter.service.voids(0).await.map(|it| it.void.len());
         until("it is void", void, |it| *it == Some(1)).await;
-        counter.service.stop().await;
-        let lock = counter.faults.path().join(format!("locked-{LAGGARD}"));
-        fs::write(&lock, "").unwrap();
-        counter.remove_the_data_of(LAGGARD);
-        counter.service.spawn();
-        let status = async || counter.service.status(LAGGARD).await;
-        let has_log = |it: &Status| it.ordinal > FAR + 2 && it.app.detail.contains("is waiting");
-        let status = until("it has the log", status, |it| {
-            it.as_ref().is_some_and(has_log)
-        })
-        .await;
-        assert!(!status.unwrap().ready);
+        let lock = counter.leave_an_app_behind(FAR + 3).await;
         let app = counter.service.pid(LAGGARD, Part::App);
         tokio::time::sleep(Duration::from_secs(3)).await;
         fs::remove_file(lock).unwrap();
@@ -151,7 +143,62 @@ async fn a_write_that_is_only_slow_keeps_it_unready_and_restarts_nothing() {
     tokio::join!(check("Memory"), check("Durable"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sidecar_that_is_killed_while_its_app_is_behind_loses_no_write() {
+    let check = async |kind| {
+        let (mut counter, lock) = Counter::with_an_app_behind(kind).await;
+        let sidecar = async || counter.service.pid(LAGGARD, Part::Sidecar);
+        let first = sidecar().await;
+        counter.service.kill(LAGGARD, Part::Sidecar);
+        until("it is back", sidecar, |it| it.is_some() && *it != first).await;
+        assert_eq!(counter.write("/add").await, 200);
+        fs::remove_file(lock).unwrap();
+        counter.has(WRITES + 1).await;
+    };
+    tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killing_all_replicas_while_an_app_is_behind_loses_no_write() {
+    let check = async |kind| {
+        let (mut counter, lock) = Counter::with_an_app_behind(kind).await;
+        assert_eq!(counter.write("/add").await, 200);
+        counter.service.kill_everything();
+        fs::remove_file(lock).unwrap();
+        counter.service.start().await;
+        counter.has(WRITES + 1).await;
+    };
+    tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+}
+
 impl Counter {
+    /// `WRITES` are acknowledged, but the laggard's app still works on the first.
+    async fn with_an_app_behind(kind: &str) -> (Self, PathBuf) {
+        let mut counter = Self::start(kind).await;
+        assert_eq!(counter.write("/stall").await, 200);
+        counter.add_in_separate_batches(WRITES - 1).await;
+        let lock = counter.leave_an_app_behind(WRITES).await;
+        (counter, lock)
+    }
+
+    /// Restarts the laggard without its data, and waits until its ledger has `calls` while `/stall`
+    /// blocks its app. Returns the file whose removal releases the app.
+    async fn leave_an_app_behind(&mut self, calls: u64) -> PathBuf {
+        self.service.stop().await;
+        let lock = self.faults.path().join(format!("locked-{LAGGARD}"));
+        fs::write(&lock, "").unwrap();
+        self.remove_the_data_of(LAGGARD);
+        self.service.spawn();
+        let status = async || self.service.status(LAGGARD).await;
+        let has_log = |it: &Status| it.ordinal >= calls && it.app.detail.contains("is waiting");
+        let status = until("it has the log", status, |it| {
+            it.as_ref().is_some_and(has_log)
+        })
+        .await;
+        assert!(!status.unwrap().ready);
+        lock
+    }
+
     async fn add_in_separate_batches(&self, writes: u64) {
         for _ in 0..writes {
             assert_eq!(self.write("/add").await, 200);
