@@ -1,8 +1,10 @@
 //! What a request costs a sidecar in allocations and system calls. Unlike times, these counts hardly
 //! depend on the machine.
 //!
-//! One sidecar runs in this process, whose allocator counts, and another under `strace`. How requests
-//! fall into batches depends on timing, so each limit has a part for requests, batches and seconds.
+//! One sidecar runs in this process, whose allocator counts, and another under `strace`. Timing
+//! decides how requests fall into batches, and how many messages share a sync, a send or a receive.
+//! So each limit has a part for requests, batches, syncs and seconds, and holds if no messages share
+//! anything. Each kind of call has its own limit, so that what one saves by chance hides no other.
 
 #![allow(
     clippy::unwrap_used,
@@ -24,30 +26,50 @@ use service::Service;
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
+/// The most for each request, batch, sync and second.
+type Limit = [f64; 4];
+
 struct Case {
     clients: usize,
     /// The requests of each client.
-    rounds: u64,
-    /// The most for each request, batch and second.
-    allocations: [u64; 3],
-    system_calls: [u64; 3],
+    rounds: u32,
+    allocations: Limit,
+    syncs: Limit,
+    sends: Limit,
+    wakes: Limit,
+    receives: Limit,
+    other_calls: Limit,
 }
 
+/// For a batch, a backup syncs at most three times, and sends each of its three peers one message
+/// after each sync and one more.
 const CASES: [Case; 2] = [
+    // Each sidecar is the gateway of a quarter of the requests.
     Case {
         clients: 200,
         rounds: 5,
-        allocations: [160, 320, 3000],
-        system_calls: [7, 25, 200],
+        allocations: [160.0, 320.0, 0.0, 3000.0],
+        syncs: [0.0, 3.0, 0.0, 8.0],
+        sends: [2.0, 4.0, 3.0, 30.0],
+        wakes: [0.5, 3.0, 0.0, 45.0],
+        receives: [2.0, 12.0, 0.0, 30.0],
+        other_calls: [3.5, 4.0, 2.0, 300.0],
     },
     // Each request is a batch, and the sidecar in this process is its gateway.
     Case {
         clients: 1,
         rounds: 100,
-        allocations: [700, 0, 1000],
-        system_calls: [44, 0, 200],
+        allocations: [700.0, 0.0, 0.0, 1000.0],
+        syncs: [3.1, 0.0, 0.0, 1.0],
+        sends: [4.0, 0.0, 3.0, 30.0],
+        wakes: [3.0, 0.0, 0.0, 45.0],
+        receives: [13.5, 0.0, 0.0, 30.0],
+        other_calls: [12.0, 0.0, 2.0, 220.0],
     },
 ];
+
+/// Allows for the periodic work and the batches that overlap the ends of a measurement.
+const EXTRA_SECONDS: f64 = 0.5;
 
 #[test]
 #[ignore = "needs strace"]
@@ -57,28 +79,37 @@ fn a_request_stays_within_its_allocations_and_system_calls() {
     for case in CASES {
         let mut load = service.connect(case.clients);
         load.round();
-        let (sequence, calls) = (service.sequence(), service.system_calls());
-        let (started, before) = (Instant::now(), allocations());
-        let requests: u64 = (0..case.rounds).map(|_| load.round()).sum();
-        let (allocated, seconds) = (allocations() - before, started.elapsed().as_secs() + 1);
-        let called = service.system_calls() - calls;
-        let work = [requests, service.sequence() - sequence, seconds];
-        for (what, count, limits) in [
+        let (started, sequence) = (Instant::now(), service.sequence());
+        let (before, allocated_before) = (service.system_calls(), allocations());
+        let requests: u32 = (0..case.rounds).map(|_| load.round()).sum();
+        let (allocated, after) = (allocations() - allocated_before, service.system_calls());
+        let seconds = started.elapsed().as_secs_f64() + EXTRA_SECONDS;
+        let (batches, syncs) = (service.sequence() - sequence, after.syncs - before.syncs);
+        println!("{requests} requests in {batches} batches and {seconds:.1} s:");
+        assert!(batches > 0, "the batches were not counted");
+        let work = [requests.into(), batches.into(), syncs.into(), seconds];
+        for (what, count, limit) in [
             ("allocations", allocated, case.allocations),
-            ("system calls", called, case.system_calls),
+            ("syncs", syncs, case.syncs),
+            ("sends", after.sends - before.sends, case.sends),
+            ("wakes", after.wakes - before.wakes, case.wakes),
+            ("receives", after.receives - before.receives, case.receives),
+            (
+                "other calls",
+                after.others - before.others,
+                case.other_calls,
+            ),
         ] {
-            let limit: u64 = work.iter().zip(limits).map(|(it, each)| it * each).sum();
-            println!(
-                "{count} {what} of at most {limit}, for {work:?} requests, batches and seconds"
-            );
-            assert!(count > requests, "the {what} were not counted");
-            excesses.extend((count > limit).then_some(what));
+            let limit: f64 = work.iter().zip(limit).map(|(it, each)| it * each).sum();
+            println!("  {count} {what} of at most {limit:.0}");
+            assert!(count >= batches, "the {what} were not counted");
+            excesses.extend((f64::from(count) > limit).then_some(what));
         }
     }
     assert_eq!(excesses, [""; 0]);
 }
 
-fn allocations() -> u64 {
+fn allocations() -> u32 {
     let stats = ALLOCATOR.stats();
-    (stats.allocations + stats.reallocations) as u64
+    u32::try_from(stats.allocations + stats.reallocations).unwrap()
 }

@@ -25,7 +25,7 @@ const REQUEST: &[u8] = b"POST /add HTTP/1.1\r\nhost: test\r\ncontent-length: 0\r
 const RESPONSE: &[u8] =
     b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: 5\r\n\r\n<out>";
 
-/// All but the calls that wait, wake or manage memory: how many those are depends on the scheduler.
+/// All but the calls that wait or manage memory: how many those are depends on the scheduler.
 const TRACED: &str = "trace=!futex,/^epoll,sched_yield,/^clock_,%memory";
 
 /// The calls that each app has executed.
@@ -105,16 +105,38 @@ impl Service {
     }
 
     /// The last batch that has run.
-    pub(crate) fn sequence(&self) -> u64 {
+    pub(crate) fn sequence(&self) -> u32 {
         let (_, status) = page(self.admin, "/status").unwrap();
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
-        status["executedSequence"].as_u64().unwrap()
+        u32::try_from(status["executedSequence"].as_u64().unwrap()).unwrap()
     }
 
-    pub(crate) fn system_calls(&self) -> u64 {
+    pub(crate) fn system_calls(&self) -> SystemCalls {
         let trace = std::fs::read_to_string(self.directory.path().join("trace")).unwrap();
-        trace.lines().filter(|it| !it.contains(" resumed>")).count() as u64
+        let mut calls = SystemCalls::default();
+        for line in trace.lines().filter(|it| !it.contains(" resumed>")) {
+            // A line is the thread's id and `name(arguments) = result`.
+            *match line.split([' ', '(']).filter(|it| !it.is_empty()).nth(1) {
+                Some("fdatasync" | "fsync") => &mut calls.syncs,
+                Some("writev" | "sendto" | "sendmsg") => &mut calls.sends,
+                Some("write") => &mut calls.wakes,
+                Some("recvfrom" | "recvmsg") => &mut calls.receives,
+                _ => &mut calls.others,
+            } += 1;
+        }
+        calls
     }
+}
+
+#[derive(Default)]
+pub(crate) struct SystemCalls {
+    pub(crate) syncs: u32,
+    pub(crate) sends: u32,
+    /// The writes with which one runtime wakes another.
+    pub(crate) wakes: u32,
+    pub(crate) receives: u32,
+    /// Nearly all of them concern files.
+    pub(crate) others: u32,
 }
 
 pub(crate) struct Load(Vec<TcpStream>);
@@ -122,7 +144,7 @@ pub(crate) struct Load(Vec<TcpStream>);
 impl Load {
     /// Sends a request on each connection, waits for all responses and apps, and returns how many
     /// there were.
-    pub(crate) fn round(&mut self) -> u64 {
+    pub(crate) fn round(&mut self) -> u32 {
         for stream in &mut self.0 {
             stream.write_all(REQUEST).unwrap();
         }
@@ -131,7 +153,7 @@ impl Load {
         }
         let calls = || CALLS.each_ref().map(|it| it.load(Ordering::Relaxed));
         eventually("all calls", || calls() == [calls()[0]; 4]);
-        self.0.len() as u64
+        u32::try_from(self.0.len()).unwrap()
     }
 }
 
