@@ -35,9 +35,15 @@ fn apps_share_a_port_or_fall_back_to_their_own() {
     assert_eq!(ports_seen("exec python3 app.py"), (1, [false; 2]));
     let bypassing = "exec env -u LD_PRELOAD python3 app.py";
     assert_eq!(ports_seen(bypassing), (4, [true; 2]));
-    // The app would go on with the helper of another replica.
-    let second_port = "PORT=$((PORT + 4)) python3 app.py &
-until bash -c \": < /dev/tcp/127.0.0.1/$((PORT + 4))\" 2> /dev/null; do sleep 0.1; done
-exec python3 app.py";
-    assert_eq!(ports_seen(second_port), (4, [true; 2]));
+    // The app would go on with the helper of another replica. Each value of PORT stands for one
+    // reserved port: the doctor's are ephemeral, so other tests may listen next to them.
+    let second_port = format!(
+        r#"echo "$PORT" >> "$1/starts"
+SECOND=$(({} + $(grep -nx -m 1 "$PORT" "$1/starts" | cut -d : -f 1)))
+PORT=$SECOND python3 app.py &
+until bash -c ": < /dev/tcp/127.0.0.1/$SECOND" 2> /dev/null; do sleep 0.1; done
+exec python3 app.py"#,
+        free_ports()
+    );
+    assert_eq!(ports_seen(&second_port), (4, [true; 2]));
 }
