@@ -3,8 +3,8 @@
 //!
 //! One sidecar runs in this process, whose allocator counts, and another under `strace`. Timing
 //! decides how requests fall into batches, and how many messages share a sync, a send or a receive.
-//! So each limit has a part for requests, batches, syncs and seconds, and holds if no messages share
-//! anything. Each kind of call has its own limit, so that what one saves by chance hides no other.
+//! So each limit has several parts, and holds if no messages share anything. Each kind of call has
+//! its own limit, so that what one saves by chance hides no other.
 
 #![allow(
     clippy::unwrap_used,
@@ -26,8 +26,8 @@ use service::Service;
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// The most for each request, batch, sync and second.
-type Limit = [f64; 4];
+/// The most for each request, batch, sync, second and stall.
+type Limit = [f64; 5];
 
 struct Case {
     clients: usize,
@@ -42,29 +42,29 @@ struct Case {
 }
 
 /// For a batch, a backup syncs at most three times, and sends each of its three peers one message
-/// after each sync and one more.
+/// after each sync and one more. After a stall, replicas also ask for votes and answer.
 const CASES: [Case; 2] = [
     // Each sidecar is the gateway of a quarter of the requests.
     Case {
         clients: 200,
         rounds: 5,
-        allocations: [160.0, 320.0, 0.0, 3000.0],
-        syncs: [0.0, 3.0, 0.0, 8.0],
-        sends: [2.0, 4.0, 3.0, 30.0],
-        wakes: [0.5, 3.0, 0.0, 45.0],
-        receives: [2.0, 12.0, 0.0, 30.0],
-        other_calls: [3.5, 4.0, 2.0, 300.0],
+        allocations: [160.0, 320.0, 0.0, 3000.0, 0.0],
+        syncs: [0.0, 3.0, 0.0, 8.0, 0.0],
+        sends: [2.0, 4.0, 3.0, 30.0, 4.0],
+        wakes: [0.5, 3.0, 0.0, 45.0, 0.0],
+        receives: [2.0, 12.0, 0.0, 30.0, 4.0],
+        other_calls: [3.5, 4.0, 2.0, 300.0, 0.0],
     },
     // Each request is a batch, and the sidecar in this process is its gateway.
     Case {
         clients: 1,
         rounds: 100,
-        allocations: [700.0, 0.0, 0.0, 1000.0],
-        syncs: [3.1, 0.0, 0.0, 1.0],
-        sends: [4.0, 0.0, 3.0, 30.0],
-        wakes: [3.0, 0.0, 0.0, 45.0],
-        receives: [13.5, 0.0, 0.0, 30.0],
-        other_calls: [12.0, 0.0, 2.0, 220.0],
+        allocations: [700.0, 0.0, 0.0, 1000.0, 0.0],
+        syncs: [3.1, 0.0, 0.0, 1.0, 0.0],
+        sends: [4.0, 0.0, 3.0, 30.0, 4.0],
+        wakes: [3.0, 0.0, 0.0, 45.0, 0.0],
+        receives: [13.5, 0.0, 0.0, 30.0, 4.0],
+        other_calls: [12.0, 0.0, 2.0, 220.0, 0.0],
     },
 ];
 
@@ -85,9 +85,16 @@ fn a_request_stays_within_its_allocations_and_system_calls() {
         let (allocated, after) = (allocations() - allocated_before, service.system_calls());
         let seconds = started.elapsed().as_secs_f64() + EXTRA_SECONDS;
         let (batches, syncs) = (service.sequence() - sequence, after.syncs - before.syncs);
-        println!("{requests} requests in {batches} batches and {seconds:.1} s:");
+        let stalls = load.stalls();
+        println!("{requests} requests, {batches} batches, {seconds:.1} s, {stalls} stalls:");
         assert!(batches > 0, "the batches were not counted");
-        let work = [requests.into(), batches.into(), syncs.into(), seconds];
+        let work = [
+            requests.into(),
+            batches.into(),
+            syncs.into(),
+            seconds,
+            stalls.into(),
+        ];
         for (what, count, limit) in [
             ("allocations", allocated, case.allocations),
             ("syncs", syncs, case.syncs),

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use byzantine_consensus::limits::ASK_AFTER;
 use byzantine_proof::ReplicaId;
 use byzantine_sidecar::sidecar::serve_until;
 use byzantine_sidecar::{Config, Honest};
@@ -101,7 +102,10 @@ impl Service {
             stream
         };
         let gateways = self.gateways.iter().cycle().take(clients);
-        Load(gateways.map(connect).collect())
+        Load {
+            connections: gateways.map(connect).collect(),
+            latencies: Vec::with_capacity(1024),
+        }
     }
 
     /// The last batch that has run.
@@ -139,21 +143,36 @@ pub(crate) struct SystemCalls {
     pub(crate) others: u32,
 }
 
-pub(crate) struct Load(Vec<TcpStream>);
+pub(crate) struct Load {
+    connections: Vec<TcpStream>,
+    /// The time to the last response of each round.
+    latencies: Vec<Duration>,
+}
 
 impl Load {
     /// Sends a request on each connection, waits for all responses and apps, and returns how many
     /// there were.
     pub(crate) fn round(&mut self) -> u32 {
-        for stream in &mut self.0 {
+        let started = Instant::now();
+        for stream in &mut self.connections {
             stream.write_all(REQUEST).unwrap();
         }
-        for stream in &mut self.0 {
+        for stream in &mut self.connections {
             read_until(stream, |it| it.ends_with(b"<out>")).unwrap();
         }
+        self.latencies.push(started.elapsed());
         let calls = || CALLS.each_ref().map(|it| it.load(Ordering::Relaxed));
         eventually("all calls", || calls() == [calls()[0]; 4]);
-        u32::try_from(self.0.len()).unwrap()
+        u32::try_from(self.connections.len()).unwrap()
+    }
+
+    /// The rounds that were delayed for so long that replicas may have asked each other for votes.
+    pub(crate) fn stalls(mut self) -> u32 {
+        self.latencies.sort_unstable();
+        let usual = self.latencies[self.latencies.len() / 2];
+        // A replica waits `ASK_AFTER` at least, and twice as long as agreement usually takes.
+        let is_late = |it: &&Duration| **it > usual + ASK_AFTER / 2;
+        u32::try_from(self.latencies.iter().filter(is_late).count()).unwrap()
     }
 }
 
