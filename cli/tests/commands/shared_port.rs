@@ -36,7 +36,7 @@ fn apps_share_a_port_or_fall_back_to_their_own() {
     let bypassing = "exec env -u LD_PRELOAD python3 app.py";
     assert_eq!(ports_seen(bypassing), (4, [true; 2]));
     // The app would go on with the helper of another replica. Each value of PORT stands for one
-    // reserved port: the doctor's are ephemeral, so other tests may listen next to them.
+    // port of a free block: the doctor's are ephemeral, so other tests may listen next to them.
     let second_port = format!(
         r#"echo "$PORT" >> "$1/starts"
 SECOND=$(({} + $(grep -nx -m 1 "$PORT" "$1/starts" | cut -d : -f 1)))

@@ -31,6 +31,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{Barrier, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+use crate::ports::free_address;
 use crate::service::{MAX_BODY, responder};
 
 /// `app.timeout` in these tests.
@@ -230,15 +231,13 @@ pub(crate) struct Bench {
 
 impl Bench {
     /// An app that is not started yet.
-    pub(crate) async fn new(kind: StateKind) -> Self {
-        Self::reading(kind, false).await
+    pub(crate) fn new(kind: StateKind) -> Self {
+        Self::reading(kind, false)
     }
 
     /// The same, whose reads may run at once.
-    pub(crate) async fn reading(kind: StateKind, concurrent_reads: bool) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        drop(listener);
+    pub(crate) fn reading(kind: StateKind, concurrent_reads: bool) -> Self {
+        let address = free_address();
         let directory = tempfile::tempdir().unwrap();
         let storage = Storage::new(directory.path());
         let app = (address, kind, concurrent_reads);
@@ -263,16 +262,16 @@ impl Bench {
     }
 
     /// The same, whose history has the outcomes of each batch as certified.
-    pub(crate) async fn checking(kind: StateKind, replay: ReplayCheck) -> Self {
-        let mut bench = Self::new(kind).await;
+    pub(crate) fn checking(kind: StateKind, replay: ReplayCheck) -> Self {
+        let mut bench = Self::new(kind);
         bench.replay = Some(replay);
         bench.restart_executor();
         bench
     }
 
     /// The same, whose app has snapshots, and whose batches all come from peers.
-    pub(crate) async fn catching_up(kind: StateKind) -> Self {
-        let mut bench = Self::new(kind).await;
+    pub(crate) fn catching_up(kind: StateKind) -> Self {
+        let mut bench = Self::new(kind);
         bench.storage.calls.1.store(true, Ordering::Relaxed);
         bench.storage.snapshot_path = Some("/applied".into());
         bench.restart_executor();

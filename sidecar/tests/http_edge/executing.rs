@@ -7,7 +7,7 @@ use crate::app::{Bench, Shared, item};
 
 #[tokio::test]
 async fn calls_are_sent_in_order_with_their_stamps() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     let outcomes = bench.run(&["POST /a", "POST /teapot", "GET /b"]).await;
     assert_eq!(outcomes, ["200 1", "418 2", "200 2"]);
@@ -27,7 +27,7 @@ async fn calls_are_sent_in_order_with_their_stamps() {
 
 #[tokio::test]
 async fn consecutive_reads_run_at_once_where_the_app_allows_it() {
-    let mut bench = Bench::reading(StateKind::Memory, true).await;
+    let mut bench = Bench::reading(StateKind::Memory, true);
     let state = Shared::default();
     let _app = bench.start_app(&state).await;
     // Each of the two is answered only once the other has arrived.
@@ -37,7 +37,7 @@ async fn consecutive_reads_run_at_once_where_the_app_allows_it() {
     assert_eq!(outcomes, ["200 1", "200 1", "200 1", "200 2"]);
     // Durable apps note every ordinal, so they get one at a time.
     for (kind, reading) in [(StateKind::Durable, true), (StateKind::Memory, false)] {
-        let mut alone = Bench::reading(kind, reading).await;
+        let mut alone = Bench::reading(kind, reading);
         let _app = alone.start_app(&Shared::default()).await;
         assert_eq!(alone.run(&["GET /meet", "GET /meet"]).await[0], "lost");
     }
@@ -45,7 +45,7 @@ async fn consecutive_reads_run_at_once_where_the_app_allows_it() {
 
 #[tokio::test]
 async fn what_needs_no_call_makes_none() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     let mut batch = bench.batch(&["POST /a", "POST /forged", "POST /b"]);
     batch.items[1].request.headers = vec![("byzantine-ordinal".into(), b"9".to_vec())];
@@ -71,7 +71,7 @@ async fn what_needs_no_call_makes_none() {
 #[tokio::test]
 async fn an_app_that_is_down_is_waited_for() {
     for kind in [StateKind::None, StateKind::Memory, StateKind::Durable] {
-        let (mut bench, state) = (Bench::new(kind).await, Shared::default());
+        let (mut bench, state) = (Bench::new(kind), Shared::default());
         let execution = bench.batch(&["POST /a"]);
         bench.send(execution).await;
         bench
@@ -85,13 +85,13 @@ async fn an_app_that_is_down_is_waited_for() {
 
 #[tokio::test]
 async fn an_answer_that_does_not_come_is_lost() {
-    let (mut bench, state) = (Bench::new(StateKind::None).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::None), Shared::default());
     let _app = bench.start_app(&state).await;
     assert_eq!(
         bench.run(&["POST /a", "POST /hang", "POST /b"]).await,
         ["200 1", "lost", "200 2"]
     );
-    let mut memory = Bench::new(StateKind::Memory).await;
+    let mut memory = Bench::new(StateKind::Memory);
     let _other = memory.start_app(&Shared::default()).await;
     // A safe call changes nothing, so the app stays usable.
     assert_eq!(
@@ -102,7 +102,7 @@ async fn an_answer_that_does_not_come_is_lost() {
 
 #[tokio::test]
 async fn a_stateless_app_is_sent_a_broken_call_again() {
-    let (mut bench, state) = (Bench::new(StateKind::None).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::None), Shared::default());
     state.lock().unwrap().break_before = Some(2);
     let _app = bench.start_app(&state).await;
     assert_eq!(bench.run(&["POST /a", "POST /b"]).await, ["200 1", "200 2"]);
@@ -110,7 +110,7 @@ async fn a_stateless_app_is_sent_a_broken_call_again() {
 
 #[tokio::test]
 async fn connections_are_kept() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     bench.run(&["POST /a"; 50]).await;
     // One for the calls, the others for looks at its health.

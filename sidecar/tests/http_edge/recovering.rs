@@ -7,7 +7,7 @@ use crate::app::{Bench, Shared, until_stalled};
 
 #[tokio::test]
 async fn a_new_instance_in_memory_is_rebuilt_by_replay() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(
         bench.run(&["POST /a", "GET /b", "POST /c"]).await,
@@ -22,7 +22,7 @@ async fn a_new_instance_in_memory_is_rebuilt_by_replay() {
 
 #[tokio::test]
 async fn an_idle_new_instance_is_rebuilt_before_it_is_needed() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
     app.kill().await;
@@ -35,7 +35,7 @@ async fn an_idle_new_instance_is_rebuilt_before_it_is_needed() {
 
 #[tokio::test]
 async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
     first.lock().unwrap().stall_at = Some(2);
@@ -51,7 +51,7 @@ async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
 
 #[tokio::test]
 async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     first.lock().unwrap().break_after = Some(2);
     let app = bench.start_app(&first).await;
     assert_eq!(
@@ -72,7 +72,7 @@ async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
 
 #[tokio::test]
 async fn an_idle_instance_is_used_again_after_the_sidecar_restarted() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     for count in 1..=3 {
         assert_eq!(bench.run(&["POST /a"]).await, [format!("200 {count}")]);
@@ -84,7 +84,7 @@ async fn an_idle_instance_is_used_again_after_the_sidecar_restarted() {
 
 #[tokio::test]
 async fn an_outvoted_instance_is_not_used_again_after_the_sidecar_restarted() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     bench.run(&["POST /a"]).await;
     bench.diverged.send(Some(Sequence(1))).unwrap();
@@ -96,7 +96,7 @@ async fn an_outvoted_instance_is_not_used_again_after_the_sidecar_restarted() {
 
 #[tokio::test]
 async fn an_instance_that_was_busy_when_the_sidecar_restarted_is_not_used_again() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["GET /"]).await;
     first.lock().unwrap().stall_at = Some(2);
@@ -115,7 +115,7 @@ async fn an_instance_that_was_busy_when_the_sidecar_restarted_is_not_used_again(
 
 #[tokio::test]
 async fn divergence_invalidates_an_instance() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
     bench.diverged.send(Some(Sequence(1))).unwrap();
@@ -129,7 +129,7 @@ async fn divergence_invalidates_an_instance() {
 
 #[tokio::test]
 async fn a_durable_app_is_resumed_exactly_where_it_is() {
-    let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let (mut bench, disk) = (Bench::new(StateKind::Durable), Shared::default());
     disk.lock().unwrap().break_after = Some(2);
     let app = bench.start_app(&disk).await;
     // The second was executed, but its response lost: sent again, it is answered from the disk.
@@ -150,7 +150,7 @@ async fn a_durable_app_is_resumed_exactly_where_it_is() {
 
 #[tokio::test]
 async fn diverged_durable_data_is_not_used_again_after_the_sidecar_restarted() {
-    let mut bench = Bench::new(StateKind::Durable).await;
+    let mut bench = Bench::new(StateKind::Durable);
     let app = bench.start_app(&Shared::default()).await;
     bench.run(&["POST /a"]).await;
     bench.diverged.send(Some(Sequence(1))).unwrap();
@@ -166,7 +166,7 @@ async fn diverged_durable_data_is_not_used_again_after_the_sidecar_restarted() {
 
 #[tokio::test]
 async fn durable_data_that_is_outvoted_during_a_call_is_not_used_after_a_kill() {
-    let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let (mut bench, disk) = (Bench::new(StateKind::Durable), Shared::default());
     let app = bench.start_app(&disk).await;
     bench.run(&["POST /a"]).await;
     disk.lock().unwrap().stall_at = Some(2);
@@ -188,7 +188,7 @@ async fn durable_data_that_is_outvoted_during_a_call_is_not_used_after_a_kill() 
 
 #[tokio::test]
 async fn a_durable_app_survives_a_restart_of_the_sidecar() {
-    let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let (mut bench, disk) = (Bench::new(StateKind::Durable), Shared::default());
     let _app = bench.start_app(&disk).await;
     bench.run(&["POST /a", "POST /b"]).await;
     bench.restart_executor();
@@ -198,7 +198,7 @@ async fn a_durable_app_survives_a_restart_of_the_sidecar() {
 
 #[tokio::test]
 async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused() {
-    let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let (mut bench, disk) = (Bench::new(StateKind::Durable), Shared::default());
     let _app = bench.start_app(&disk).await;
     let again = bench.batch(&["POST /a", "POST /b"]);
     bench.send(again.clone()).await;
@@ -212,7 +212,7 @@ async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused
     bench.restart_executor();
     bench.send(again).await;
     assert_eq!(bench.outcomes().await, ["lost", "200 2"]);
-    let (mut other, foreign) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let (mut other, foreign) = (Bench::new(StateKind::Durable), Shared::default());
     let mut far = other.batch(&["POST /a"]);
     let byzantine_consensus::Judgement::Call(ordinal) = &mut far.items[0].judgement else {
         panic!("the batch has a call");
@@ -229,7 +229,7 @@ async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused
 
 #[tokio::test]
 async fn recorded_batches_are_not_reported_again() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
     let mut recorded = bench.batch(&["POST /a"]);
     recorded.recorded = Some(Vec::new());
@@ -241,7 +241,7 @@ async fn recorded_batches_are_not_reported_again() {
 #[tokio::test]
 async fn a_slow_call_costs_its_own_answer_only() {
     for kind in [StateKind::Memory, StateKind::Durable, StateKind::None] {
-        let (mut bench, state) = (Bench::new(kind).await, Shared::default());
+        let (mut bench, state) = (Bench::new(kind), Shared::default());
         let _app = bench.start_app(&state).await;
         let outcomes = bench.run(&["POST /a", "POST /slow", "POST /b"]).await;
         assert_eq!(
@@ -262,7 +262,7 @@ async fn a_slow_call_costs_its_own_answer_only() {
 
 #[tokio::test]
 async fn a_slow_call_is_waited_for_in_a_replay() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /slow"]).await, ["lost"]);
     app.kill().await;
@@ -274,7 +274,7 @@ async fn a_slow_call_is_waited_for_in_a_replay() {
 
 #[tokio::test]
 async fn a_call_without_an_answer_is_left_out_for_good() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /hang"]).await, ["lost"]);
     bench.until(|health| health.diverged.is_some()).await;
@@ -292,7 +292,7 @@ async fn a_call_without_an_answer_is_left_out_for_good() {
 
 #[tokio::test]
 async fn a_stream_without_an_end_is_left_behind() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&state).await;
     assert_eq!(bench.run(&["GET /hang"]).await, ["lost"]);
     tokio::time::sleep(crate::app::LATE_TIMEOUT).await;
@@ -304,7 +304,7 @@ async fn a_stream_without_an_end_is_left_behind() {
 
 #[tokio::test]
 async fn a_call_that_breaks_the_app_costs_two_starts_of_it() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /break"]).await, ["lost"]);
     app.kill().await;
@@ -318,7 +318,7 @@ async fn a_call_that_breaks_the_app_costs_two_starts_of_it() {
 
 #[tokio::test]
 async fn responses_before_a_crash_in_the_same_pass_are_kept() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
     first.lock().unwrap().stall_at = Some(3);
     let app = bench.start_app(&first).await;
     let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
@@ -336,7 +336,7 @@ async fn responses_before_a_crash_in_the_same_pass_are_kept() {
 #[tokio::test]
 async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
     for kind in [StateKind::Memory, StateKind::Durable, StateKind::None] {
-        let (mut bench, mut state) = (Bench::new(kind).await, Shared::default());
+        let (mut bench, mut state) = (Bench::new(kind), Shared::default());
         state.lock().unwrap().stall_at = Some(3);
         let app = bench.start_app(&state).await;
         let execution = bench.batch(&["POST /a", "POST /b", "POST /c", "POST /d"]);
@@ -360,7 +360,7 @@ async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
 #[tokio::test]
 async fn a_full_disk_gets_no_snapshot_of_an_app_that_was_left_behind() {
     for kind in [StateKind::Memory, StateKind::Durable] {
-        let (mut bench, state) = (Bench::catching_up(kind).await, Shared::default());
+        let (mut bench, state) = (Bench::catching_up(kind), Shared::default());
         let _app = bench.start_app(&state).await;
         assert_eq!(bench.run(&["POST /slow"]).await, ["lost"]);
         // If the slow write has already ended, the app gets these at once.

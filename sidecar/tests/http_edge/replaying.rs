@@ -13,7 +13,7 @@ fn with_old_data() -> Shared {
 }
 
 async fn after(calls: &[&str], kind: StateKind, replay: ReplayCheck) -> Bench {
-    let mut bench = Bench::checking(kind, replay).await;
+    let mut bench = Bench::checking(kind, replay);
     let app = bench.start_app(&Shared::default()).await;
     bench.run(calls).await;
     app.kill().await;
@@ -110,7 +110,7 @@ async fn the_app_is_not_healthy_before_the_replay_has_finished() {
 
 #[tokio::test]
 async fn batches_from_the_journal_are_replayed_without_waiting_for_a_request() {
-    let mut bench = Bench::new(StateKind::Memory).await;
+    let mut bench = Bench::new(StateKind::Memory);
     let (mut recorded, state) = (bench.batch(&["POST /a"]), Shared::default());
     recorded.recorded = Some(Vec::new());
     bench.send(recorded).await;

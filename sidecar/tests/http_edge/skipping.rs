@@ -14,7 +14,7 @@ fn breaking() -> Shared {
 
 /// A replica whose app has executed the write.
 async fn peer() -> Bench {
-    let mut bench = Bench::checking(StateKind::Memory, ReplayCheck::Strict).await;
+    let mut bench = Bench::checking(StateKind::Memory, ReplayCheck::Strict);
     let _app = bench.start_app(&Shared::default()).await;
     assert_eq!(bench.run(&["POST /a"]).await, ["200 1"]);
     bench
@@ -22,7 +22,7 @@ async fn peer() -> Bench {
 
 /// A replica that has given the write up before it was certified.
 async fn after_two_crashes(replay: ReplayCheck) -> Bench {
-    let mut bench = Bench::checking(StateKind::Memory, replay).await;
+    let mut bench = Bench::checking(StateKind::Memory, replay);
     let app = bench.start_app(&breaking()).await;
     assert_eq!(bench.run_uncertified(&["POST /a"]).await, ["lost"]);
     app.kill().await;
@@ -68,7 +68,7 @@ async fn a_divergence_of_an_earlier_instance_does_not_excuse_the_missing_write()
 
 #[tokio::test]
 async fn durable_data_without_a_write_that_is_then_certified_is_not_used() {
-    let mut bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict).await;
+    let mut bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict);
     let state = Shared::default();
     let _app = bench.start_app(&state).await;
     let outcomes = bench.run_uncertified(&["POST /break", "POST /b"]).await;
