@@ -1,5 +1,5 @@
-//! What a request costs a sidecar in allocations and system calls. Unlike times, these counts hardly
-//! depend on the machine.
+//! What a request costs a sidecar in allocations and system calls. Unlike limits on times, those on
+//! these counts need no quiet machine.
 //!
 //! One sidecar runs in this process, whose allocator counts, and another under `strace`. Timing
 //! decides how requests fall into batches, and how many messages share a sync, a send or a receive.
@@ -87,7 +87,6 @@ fn a_request_stays_within_its_allocations_and_system_calls() {
         let (batches, syncs) = (service.sequence() - sequence, after.syncs - before.syncs);
         let stalls = load.stalls();
         println!("{requests} requests, {batches} batches, {seconds:.1} s, {stalls} stalls:");
-        assert!(batches > 0, "the batches were not counted");
         let work = [
             requests.into(),
             batches.into(),
@@ -109,7 +108,10 @@ fn a_request_stays_within_its_allocations_and_system_calls() {
         ] {
             let limit: f64 = work.iter().zip(limit).map(|(it, each)| it * each).sum();
             println!("  {count} {what} of at most {limit:.0}");
-            assert!(count >= batches, "the {what} were not counted");
+            // A replica that lags shares one sync or wake among many batches.
+            let is_shared = ["syncs", "wakes"].contains(&what);
+            let least = if is_shared { 0 } else { requests };
+            assert!(count > least, "the {what} were not counted");
             excesses.extend((f64::from(count) > limit).then_some(what));
         }
     }
