@@ -8,7 +8,7 @@ use clap::{Arg, Command, CommandFactory as _};
 
 use super::Arguments;
 
-const REGENERATE: &str = "BYZANTINE_REWRITE=1 cargo test -p byz --bin byz reference";
+const REGENERATE: &str = "BYZANTINE_REWRITE=1 cargo test -p byz --lib reference";
 
 const PLATFORMS: &str = "`call`, `proxy`, `verify`, `evidence`, `policy`, `status`, `backup`, `restore`, \
     `void NAME`, `online-backup PATH NAME`, `keygen --client` and `completions` do not depend on Linux; the other commands \

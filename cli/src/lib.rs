@@ -1,0 +1,178 @@
+//! `byz`: run, call, verify and diagnose Byzantine services.
+//!
+//! Exit codes: 0 done or verified · 1 failed or not verified · 2 wrong use · 3 cannot decide.
+//!
+//! The program is a library so that Cargo compiles it while the sidecar is still being optimized.
+
+#![cfg_attr(
+    not(target_os = "linux"),
+    expect(
+        dead_code,
+        reason = "shared modules also serve the commands that need Linux"
+    )
+)]
+
+mod activity;
+mod admin;
+#[cfg(target_os = "linux")]
+mod app;
+mod arguments;
+#[cfg(target_os = "linux")]
+mod audit;
+mod backup;
+#[cfg(target_os = "linux")]
+mod bench;
+mod byte_size;
+mod call;
+mod client;
+mod cluster;
+#[cfg(target_os = "linux")]
+mod configurations;
+#[cfg(target_os = "linux")]
+mod console;
+mod data;
+#[cfg(target_os = "linux")]
+mod doctor;
+mod epochs;
+mod error;
+mod evidence;
+#[cfg(target_os = "linux")]
+mod exchange;
+#[cfg(target_os = "linux")]
+mod executable;
+mod explanation;
+mod files;
+mod http_client;
+mod identity;
+mod input;
+mod instant;
+mod keygen;
+mod kubectl;
+#[cfg(target_os = "linux")]
+mod legacy;
+#[cfg(target_os = "linux")]
+mod manifest;
+mod membership;
+#[cfg(target_os = "linux")]
+mod migrate;
+mod online_backup;
+mod outbound_advice;
+mod output;
+mod pace;
+mod pasted;
+mod paths;
+mod policy;
+#[cfg(target_os = "linux")]
+mod project;
+mod prompt;
+mod proxy;
+#[cfg(target_os = "linux")]
+mod reconfiguration;
+#[cfg(target_os = "linux")]
+mod reconfigure;
+mod recover;
+mod replace;
+#[cfg(target_os = "linux")]
+mod replica_keys;
+mod request;
+#[cfg(target_os = "linux")]
+mod run;
+#[cfg(target_os = "linux")]
+mod scratch;
+mod signals;
+mod spool;
+mod status;
+mod target;
+#[cfg(target_os = "linux")]
+mod timing;
+#[cfg(target_os = "linux")]
+mod unpacking;
+#[cfg(not(target_os = "linux"))]
+mod unsupported;
+mod verify;
+#[cfg(target_os = "linux")]
+mod verify_backup;
+#[cfg(target_os = "linux")]
+mod versions;
+mod void;
+
+use std::process::ExitCode;
+
+use clap::CommandFactory as _;
+
+use crate::arguments::{Arguments, Command};
+use crate::error::CliError;
+
+/// Runs the command that the process's arguments name.
+#[doc(hidden)]
+pub fn main() -> ExitCode {
+    let arguments = Arguments::from_command_line();
+    match dispatch(arguments.command) {
+        Ok(code) => code,
+        Err(error) => {
+            output::complain(&error);
+            ExitCode::from(error.exit_code())
+        }
+    }
+}
+
+fn dispatch(command: Command) -> Result<ExitCode, CliError> {
+    match command {
+        #[cfg(target_os = "linux")]
+        Command::Run(arguments) => block_on(run::execute(*arguments)),
+        Command::Call(arguments) => block_on(call::execute(arguments)),
+        Command::Proxy(arguments) => block_on(proxy::execute(arguments)),
+        Command::Verify(arguments) => verify::execute(&arguments),
+        Command::Evidence(arguments) => evidence::execute(&arguments),
+        Command::Policy(arguments) => block_on(policy::execute(arguments)),
+        Command::Status(arguments) => block_on(status::execute(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Doctor(arguments) => block_on(doctor::execute(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Audit(arguments) => block_on(audit::execute(&arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Bench(arguments) => block_on(bench::execute(arguments)),
+        Command::Keygen(arguments) => keygen::execute(&arguments),
+        #[cfg(target_os = "linux")]
+        Command::Migrate(arguments) => migrate::execute(&arguments),
+        #[cfg(target_os = "linux")]
+        Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
+        Command::Recover(arguments) => block_on(recover::execute(&arguments)),
+        Command::Void(arguments) => block_on(void::execute(arguments)),
+        Command::Replace(arguments) => block_on(replace::execute(arguments)),
+        Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::VerifyBackup(arguments) => block_on(verify_backup::execute(arguments)),
+        Command::Backup(arguments) => block_on(backup::backup(arguments)),
+        Command::Restore(arguments) => block_on(backup::restore(arguments)),
+        Command::Completions(arguments) => {
+            let mut script = Vec::new();
+            let shell = arguments.shell;
+            clap_complete::generate(shell, &mut Arguments::command(), "byz", &mut script);
+            output::print_bytes(&script);
+            Ok(ExitCode::SUCCESS)
+        }
+        #[cfg(target_os = "linux")]
+        Command::Sidecar(arguments) => block_on(run::sidecar(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Guard(arguments) => Ok(app::guard::execute(&arguments)?),
+        #[cfg(not(target_os = "linux"))]
+        _ => Err(CliError::NeedsLinux),
+    }
+}
+
+/// Runs a command's future on a runtime of its own.
+fn block_on(
+    future: impl Future<Output = Result<ExitCode, CliError>>,
+) -> Result<ExitCode, CliError> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = builder
+        .enable_all()
+        .build()
+        .map_err(|source| CliError::Runtime { source })?;
+    let result = runtime.block_on(future);
+    runtime.block_on(kubectl::end_all());
+    // Threads that still wait for standard input must not hold the exit back.
+    runtime.shutdown_background();
+    result
+}
