@@ -120,7 +120,8 @@ impl Tally {
             .iter()
             .filter(|it| !Fault::OF_SNAPSHOTS.contains(it));
         let faults = general.map(Fault::name);
-        // Too close to the limit for random seeds to judge; `tests/seeds.rs` shows that it strikes.
+        // Too close to the limit for random seeds to judge. `tests/simulator/seeds.rs` shows that
+        // it strikes.
         let frequent = Fault::OF_SNAPSHOTS
             .into_iter()
             .filter(|it| *it != Fault::CorruptSnapshot);

@@ -1,14 +1,12 @@
 //! The wallet as a process: its answers on the wire, its death in mid load, its start and stop.
 
-mod wallet_process;
-
 use std::fs;
 use std::io::Read;
 use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-use wallet_process::{Client, Reply, Wallet, command};
+use crate::wallet_process::{Client, Reply, Wallet, command};
 
 fn open(client: &mut Client, owner: &str, opening: u64) -> Reply {
     let body = format!(r#"{{"owner":"{owner}","opening":{opening}}}"#);

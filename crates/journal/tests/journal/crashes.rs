@@ -1,13 +1,12 @@
 //! The power is cut at every write and every sync of a workload: what was synced is read back,
 //! in order, with nothing in between lost and nothing invented.
 
-mod disk;
-
 use byzantine_journal::{Journal, JournalError, Limits};
 use byzantine_simulator::disk::SimulatedDisk;
 use byzantine_simulator::random::Random;
-use disk::{copy, crash};
 use proptest::prelude::*;
+
+use crate::disk::{copy, crash};
 
 const SMALL: Limits = Limits {
     record_bytes: 4096,

@@ -1,11 +1,10 @@
 //! Damage to synced bytes is refused, wherever it is; damage to anything else loses nothing.
 
-mod disk;
-
 use byzantine_journal::{Damage, DamageKind, Journal, JournalError, Limits, SECTOR_BYTES};
 use byzantine_simulator::disk::SimulatedDisk;
-use disk::{copy, crash, damage, lose_file, names, read, segments};
 use proptest::prelude::*;
+
+use crate::disk::{copy, crash, damage, lose_file, names, read, segments};
 
 const SMALL: Limits = Limits {
     record_bytes: 4096,

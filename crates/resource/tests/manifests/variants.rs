@@ -4,7 +4,7 @@
 use byzantine_resource::{ByzantineService, decode, read, read_named};
 use serde_json::{Value, json};
 
-const FULL: &str = include_str!("full.yaml");
+const FULL: &str = include_str!("../full.yaml");
 
 const HEAD: &str = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n";
 

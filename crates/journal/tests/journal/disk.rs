@@ -1,7 +1,5 @@
 //! What tests do to a simulated disk behind the journal's back.
 
-#![allow(dead_code, reason = "each test binary uses its own part")]
-
 use byzantine_journal::{Disk as _, DiskFile as _};
 use byzantine_simulator::disk::SimulatedDisk;
 use byzantine_simulator::random::Random;

@@ -38,7 +38,7 @@ fn the_smallest_manifest_has_every_default() {
 
 #[test]
 fn all_that_the_page_shows_is_read() {
-    let service = read(include_str!("full.yaml")).unwrap();
+    let service = read(include_str!("../full.yaml")).unwrap();
     let spec = &service.spec;
     assert_eq!((spec.replica_count(), spec.reply_quorum()), (9, 5));
     assert_eq!(spec.proofs.transport, Transport::Link);

@@ -1,12 +1,11 @@
 //! Rolling and compacting: what is kept, what goes, in which order, and at what cost.
 
-mod disk;
-
 use std::fs;
 
 use byzantine_journal::{Journal, JournalError, Limits, RealDisk};
 use byzantine_simulator::disk::SimulatedDisk;
-use disk::{copy, read, segments};
+
+use crate::disk::{copy, read, segments};
 
 const SMALL: Limits = Limits {
     record_bytes: 4096,

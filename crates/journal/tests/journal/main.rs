@@ -1,0 +1,6 @@
+//! The journal on a simulated disk.
+
+mod corruption;
+mod crashes;
+mod disk;
+mod truncation;

@@ -1,0 +1,4 @@
+//! The simulator as a library and as a program.
+
+mod pipes;
+mod seeds;
