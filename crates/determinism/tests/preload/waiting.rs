@@ -22,7 +22,7 @@ const CASES: [(Behavior, &str, u64); 21] = [
     (Behavior::V2, "wait spin 200", 200),
     (Behavior::V2, "wait yield 20", 20),
     (Behavior::V2, "work compute 5000", 0),
-    (Behavior::V2, "work processor 600", 0),
+    (Behavior::V2, "work processor 0", 0),
     (Behavior::V2, "work count 0", 0),
     (Behavior::V2, "work nanosleep 3000", 0),
     (Behavior::V2, "work idle 5000", 0),

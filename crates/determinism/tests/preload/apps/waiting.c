@@ -22,12 +22,20 @@ static int wait_on_condition(long until) {
     return error;
 }
 
+/// A turn of an idle event loop. Most turns poll without a timeout, which the library treats as a
+/// yield: on a busy machine, each `sched_yield` gives away a whole time slice.
+static void yield(void) {
+    static long turns;
+    if (turns++ % 1000) poll(NULL, 0, 0);
+    else sched_yield();
+}
+
 static void pause_by(const char *how, long ms) {
     struct timespec length = at_ms(ms), until;
     struct epoll_event event;
     sem_t never;
     if (is(how, "spin")) return;
-    if (is(how, "yield")) sched_yield();
+    if (is(how, "yield")) yield();
     else if (is(how, "usleep")) usleep(ms * 1000);
     else if (is(how, "nanosleep")) nanosleep(&length, NULL);
     else if (is(how, "select")) select(0, NULL, NULL, NULL, &(struct timeval){0, ms * 1000});
@@ -57,6 +65,19 @@ static void *poll_the_clock(void *unused) {
     return unused;
 }
 
+/// More readings than a loop needs to count as spinning.
+enum { READINGS = 1100000 };
+
+/// Reads the wall clock, and computes until it has used 2 ms of processor time per 1,000 readings. A
+/// fixed amount of arithmetic would count as spinning on a fast processor, and on a very slow one.
+static void compute_between_readings(void) {
+    long due = now(CLOCK_THREAD_CPUTIME_ID);
+    for (int batch = 0; batch < READINGS / 1000; batch++) {
+        for (int i = 0; i < 1000; i++) now(CLOCK_REALTIME);
+        for (due += 2; now(CLOCK_THREAD_CPUTIME_ID) < due;) {}
+    }
+}
+
 /// Prints how far the wall clock moved during `ms` of work, beside a thread that polls it.
 void work(const char *how, long ms) {
     pthread_t background;
@@ -65,11 +86,10 @@ void work(const char *how, long ms) {
     if (is(how, "compute")) {
         while (now(CLOCK_MONOTONIC) < end) now(CLOCK_REALTIME);
     } else if (is(how, "processor")) {
-        while (clock() < ms * (CLOCKS_PER_SEC / 1000)) now(CLOCK_REALTIME), time(NULL);
+        // Only the first reading after `clock` is exempt, so each has its own.
+        for (int i = 0; i < READINGS / 2; i++) clock(), now(CLOCK_REALTIME), clock(), time(NULL);
     } else if (is(how, "count")) {
-        // More than a million readings, with a few microseconds of work between them.
-        for (long i = 0; i < 1100000; i++, now(CLOCK_REALTIME))
-            for (volatile uint64_t j = 0, sum = 1; j < 1200; j++) sum = sum * sum * sum + j;
+        compute_between_readings();
     } else if (is(how, "idle")) {
         // An event loop as uvicorn's: it wakes ten times a second, and reads the clock once.
         for (int tick = 1; tick <= ms / 100; tick++)
