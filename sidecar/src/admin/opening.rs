@@ -52,7 +52,8 @@ impl Pages for Opening {
 mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::TcpStream;
-    use std::time::Duration;
+
+    use byzantine_test_support::PATIENCE;
 
     use super::*;
 
@@ -62,8 +63,7 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let get = move |path: &str| {
             let (mut stream, mut text) = (TcpStream::connect(address).unwrap(), String::new());
-            let limit = Some(Duration::from_secs(30));
-            stream.set_read_timeout(limit).unwrap();
+            stream.set_read_timeout(Some(PATIENCE)).unwrap();
             write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\n\r\n").unwrap();
             stream.read_to_string(&mut text).unwrap();
             text

@@ -298,15 +298,14 @@ mod tests {
     use std::pin::{Pin, pin};
     use std::task::{Context, Waker};
 
+    use byzantine_test_support::PATIENCE;
     use tokio::task::JoinSet;
 
     use super::*;
     use crate::runtime::connection_limit::ConnectionSlots;
 
-    const LONG: Duration = Duration::from_secs(20);
-
     fn visitor(last: u8) -> Visitor {
-        let slot = ConnectionSlots::new(1, LONG).take(IpAddr::from([10, 0, 0, last]));
+        let slot = ConnectionSlots::new(1, PATIENCE).take(IpAddr::from([10, 0, 0, last]));
         slot.unwrap().visitor().clone()
     }
 
@@ -328,7 +327,7 @@ mod tests {
 
     #[test]
     fn a_new_address_finds_half_of_what_is_left() {
-        let budget = Budget::new(800, LONG);
+        let budget = Budget::new(800, PATIENCE);
         let all = [1, 2, 3].map(|last| fill(&budget, &visitor(last)));
         assert_eq!(all.each_ref().map(Vec::len), [4, 2, 1]);
         drop(all);
@@ -337,7 +336,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_address_waits_in_order_and_delays_no_other() {
-        let (budget, busy) = (Budget::new(800, LONG), visitor(1));
+        let (budget, busy) = (Budget::new(800, PATIENCE), visitor(1));
         let mut held = fill(&budget, &busy);
         let mut large = pin!(budget.charge(&busy, 200));
         let mut small = pin!(budget.charge(&busy, 100));
@@ -359,7 +358,7 @@ mod tests {
         assert!(budget.charge(&busy, 1).await.is_err());
         drop(held);
         assert_unused(&budget);
-        let budget = Budget::new(800, LONG);
+        let budget = Budget::new(800, PATIENCE);
         let _held = fill(&budget, &busy);
         let mut waiting = pin!(budget.charge(&busy, 1));
         assert!(waits(waiting.as_mut()));
@@ -369,7 +368,7 @@ mod tests {
 
     #[tokio::test]
     async fn stalled_uploads_hold_only_what_they_have_sent() {
-        let (budget, address) = (Budget::new(800, LONG), visitor(1));
+        let (budget, address) = (Budget::new(800, PATIENCE), visitor(1));
         let mut stalled: Vec<Charge> = (0..100).map(|_| budget.open(&address)).collect();
         for charge in &mut stalled {
             assert!(!waits(pin!(charge.grow(1, 200))));
@@ -379,7 +378,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_partial_upload_finishes_after_its_share_has_shrunk() {
-        let (budget, address) = (Budget::new(800, LONG), visitor(1));
+        let (budget, address) = (Budget::new(800, PATIENCE), visitor(1));
         let mut uploads = [(); 3].map(|()| budget.open(&address));
         for upload in &mut uploads {
             upload.grow(100, 200).await.unwrap();
@@ -396,7 +395,7 @@ mod tests {
     #[tokio::test]
     async fn interleaved_uploads_all_finish_within_the_limit() {
         for addresses in [1, 2, 7, 200] {
-            let (budget, mut uploads) = (Budget::new(800, LONG), JoinSet::new());
+            let (budget, mut uploads) = (Budget::new(800, PATIENCE), JoinSet::new());
             for number in 0..200_u8 {
                 let mut charge = budget.open(&visitor(number % addresses));
                 let (length, step) = (1 + usize::from(number) * 37 % 200, 1 + number % 13);

@@ -21,6 +21,7 @@ use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::LedgerError;
 use byzantine_sidecar::storage::snapshots::Snapshots;
 use byzantine_sidecar::submission::{AppHealth, ExecutorPort, History, OutcomeSender};
+use byzantine_test_support::{PATIENCE, eventually_async, free_address};
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -31,7 +32,6 @@ use tokio::net::TcpListener;
 use tokio::sync::{Barrier, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::ports::free_address;
 use crate::service::{MAX_BODY, responder};
 
 /// `app.timeout` in these tests.
@@ -139,9 +139,7 @@ async fn answer(
 
 /// Waits until the call at which the app stalls has arrived.
 pub(crate) async fn until_stalled(state: &Shared) {
-    while !state.lock().unwrap().stalled {
-        tokio::task::yield_now().await;
-    }
+    eventually_async("the stalling call", || state.lock().unwrap().stalled).await;
 }
 
 fn stalls(state: &Shared, ordinal: u64) -> bool {
@@ -298,7 +296,7 @@ impl Bench {
             if let Some(stored) = self.storage.snapshots.newest_first().pop() {
                 return (stored.manifest.sequence.0, stored.manifest.ordinal);
             }
-            let waiting = tokio::time::timeout(Duration::from_secs(10), changes.changed());
+            let waiting = tokio::time::timeout(PATIENCE, changes.changed());
             waiting.await.expect("a snapshot must come").unwrap();
         }
     }
@@ -382,7 +380,7 @@ impl Bench {
 
     /// The next batch's outcomes: `status content`, or `lost`.
     pub(crate) async fn outcomes(&mut self) -> Vec<String> {
-        let waiting = tokio::time::timeout(Duration::from_secs(10), self.outcomes.recv());
+        let waiting = tokio::time::timeout(PATIENCE, self.outcomes.recv());
         let (_, outcomes) = waiting.await.expect("outcomes must come").unwrap();
         let texts = outcomes.iter().map(shown).collect();
         if self.replay.is_some() {
@@ -421,7 +419,7 @@ impl Bench {
 
     /// Waits until the app's health is announced as wanted.
     pub(crate) async fn until(&mut self, wanted: impl FnMut(&AppHealth) -> bool) {
-        let waiting = tokio::time::timeout(Duration::from_secs(10), self.health.wait_for(wanted));
+        let waiting = tokio::time::timeout(PATIENCE, self.health.wait_for(wanted));
         waiting.await.expect("the health must change").unwrap();
     }
 }

@@ -9,8 +9,6 @@ mod cors;
 mod executing;
 mod heads;
 mod hostile;
-#[path = "../common/ports.rs"]
-mod ports;
 mod recovering;
 mod replaying;
 mod service;

@@ -21,6 +21,7 @@ use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::Ledger;
 use byzantine_sidecar::submission::{Driver, Proved, Submission, SubmitError};
 use byzantine_sidecar::telemetry::Telemetry;
+use byzantine_test_support::PATIENCE;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -224,7 +225,7 @@ pub(crate) async fn raw(address: SocketAddr, bytes: &[u8]) -> String {
         let _ = stream.read_to_end(&mut received).await;
         String::from_utf8_lossy(&received).into_owned()
     };
-    tokio::time::timeout(Duration::from_secs(15), exchange)
+    tokio::time::timeout(PATIENCE, exchange)
         .await
         .expect("the server must answer")
 }

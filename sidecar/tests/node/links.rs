@@ -7,6 +7,7 @@ use byzantine_consensus::{Ask, Frame, Sequence};
 use byzantine_proof::{ReplicaId, SecretKey};
 use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_sidecar::runtime::interposer::{Isolation, Outgoing};
+use byzantine_test_support::PATIENCE;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -59,10 +60,7 @@ fn question(sequence: u64) -> Frame {
 }
 
 async fn next(events: &mut Events) -> Option<PeerEvent> {
-    timeout(Duration::from_secs(5), events.recv())
-        .await
-        .ok()
-        .flatten()
+    timeout(PATIENCE, events.recv()).await.ok().flatten()
 }
 
 #[tokio::test]
@@ -205,7 +203,7 @@ async fn a_peer_that_did_not_read_gets_a_new_link_and_frames_again() {
             first.offer(ReplicaId(1), long.clone());
         }
     };
-    timeout(Duration::from_secs(20), flood).await.unwrap();
+    timeout(PATIENCE, flood).await.unwrap();
     assert_eq!(
         first.dropped_links(),
         0,

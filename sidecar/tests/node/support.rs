@@ -1,19 +1,16 @@
 //! Members with keys on disk, sidecar processes, and plain HTTP over a socket.
 
-#[path = "../common/ports.rs"]
-mod ports;
-
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use byzantine_proof::{Membership, ReplicaId, SavedResponse, ServiceName};
 use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_test_support::PATIENCE;
 
-pub(crate) use ports::free_address;
+pub(crate) use byzantine_test_support::{eventually, free_address};
 
 /// Four members whose keys lie under a directory.
 pub(crate) struct Members {
@@ -101,8 +98,8 @@ pub(crate) fn page_with(
     path: &str,
     fields: &str,
 ) -> io::Result<(u16, String)> {
-    let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
-    stream.set_read_timeout(Some(Duration::from_mins(1)))?;
+    let mut stream = TcpStream::connect_timeout(&address, PATIENCE)?;
+    stream.set_read_timeout(Some(PATIENCE))?;
     write!(
         stream,
         "GET {path} HTTP/1.1\r\nHost: test\r\n{fields}Connection: close\r\n\r\n"
@@ -111,16 +108,4 @@ pub(crate) fn page_with(
     stream.read_to_end(&mut whole)?;
     let saved = SavedResponse::parse(&whole).map_err(io::Error::other)?;
     Ok((saved.status, String::from_utf8_lossy(saved.body).into()))
-}
-
-/// Looks until `condition` holds.
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    while !condition() {
-        assert!(
-            Instant::now() < deadline,
-            "{what} did not happen within a minute"
-        );
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }

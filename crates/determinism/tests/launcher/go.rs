@@ -13,6 +13,7 @@ use byzantine_determinism::{
     Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support,
     launcher_support_with,
 };
+use byzantine_test_support::{PATIENCE, free_address};
 
 use crate::replica::{Process, Replica, START, numbers};
 use crate::support::{self, build, confined, launched, launcher, outcome, recorded};
@@ -142,7 +143,7 @@ fn every_value_depends_on_the_secret() {
     let with_secret = |byte| {
         let replica = Replica::new(behavior);
         let (time, key) = (START, Secret::new([byte; 32]).start_key());
-        let (start, stands) = (Start::Agreed { time, key }, support::PATIENCE);
+        let (start, stands) = (Start::Agreed { time, key }, PATIENCE);
         Page::open_with(&replica.path("page"), &start, stands, behavior).unwrap();
         let app = Process::start(&mut launched(&replica, &APPS[0]));
         app.greeting.clone()
@@ -311,7 +312,7 @@ fn the_port_and_the_host_name_are_agreed() {
     let seen = taken.local_addr().unwrap();
     for program in APPS.iter() {
         let replica = Replica::new(Behavior::V3);
-        let (_reserved, real) = crate::port::reserve();
+        let real = free_address().port();
         let mut command = launched(&replica, program);
         command.env("PORT", seen.port().to_string());
         command.env("BYZANTINE_PORT", format!("{}:{real}", seen.port()));

@@ -9,9 +9,6 @@
 mod go;
 #[cfg(target_arch = "x86_64")]
 mod parsers;
-#[cfg(target_arch = "x86_64")]
-#[path = "../preload/port.rs"]
-mod port;
 #[allow(dead_code, reason = "the library's tests use the rest")]
 #[path = "../preload/replica.rs"]
 mod replica;

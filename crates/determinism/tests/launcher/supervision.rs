@@ -6,9 +6,10 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use byzantine_test_support::{PATIENCE, eventually};
 use tempfile::TempDir;
 
-use crate::support::{PATIENCE, Process, eventually, launcher};
+use crate::support::{Process, launcher};
 
 /// Starts a daemon in its own session, whose parent exits. It reports its id as `daemon`.
 const DAEMON: &str = "(setsid sh -c 'echo $$ > daemon; exec sleep 600' &)";
@@ -198,7 +199,7 @@ fn orphans_are_reaped_while_the_app_runs() {
     let pod = Pod::new("(sh -c 'echo $$ > orphan' &); exec sleep 600");
     let _stream = pod.start();
     let orphan = pod.take("orphan");
-    eventually("the reaping", || (!exists(&orphan)).then_some(()));
+    eventually("the reaping", || !exists(&orphan));
 }
 
 #[test]

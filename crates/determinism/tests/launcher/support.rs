@@ -5,12 +5,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+
+use byzantine_test_support::eventually;
 
 use crate::replica::Replica;
-
-/// Bounds every wait, so that a failure does not hang.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 pub(crate) fn launcher() -> &'static Path {
     static PATH: OnceLock<PathBuf> = OnceLock::new();
@@ -76,17 +74,6 @@ pub(crate) fn outcome(command: &mut Command) -> (Option<i32>, String) {
 /// The warning that the launcher has left for the sidecar.
 pub(crate) fn recorded(replica: &Replica) -> String {
     fs::read_to_string(replica.path("page.warning")).unwrap()
-}
-
-pub(crate) fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(value) = attempt() {
-            return value;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }
 
 /// A child that is killed when the test ends.

@@ -3,6 +3,7 @@
 use std::net::{TcpListener, TcpStream};
 
 use byzantine_determinism::Behavior;
+use byzantine_test_support::free_address;
 
 use crate::libc::Libc;
 use crate::replica::{Process, Replica, numbers};
@@ -17,7 +18,7 @@ fn the_shared_port_stands_for_the_real_one(libc: Libc) {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let seen = taken.local_addr().expect("it is bound").port();
     for host in ["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1"] {
-        let (_reserved, real) = crate::port::reserve();
+        let real = free_address().port();
         let replica = Replica::new(Behavior::V3);
         let mut command = replica.command(libc.app());
         let mut app = Process::start(command.env("BYZANTINE_PORT", format!("{seen}:{real}")));

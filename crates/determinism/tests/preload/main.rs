@@ -10,7 +10,6 @@ mod loading;
 mod machine;
 mod outbound;
 mod parsers;
-mod port;
 mod processes;
 mod receiving;
 mod replica;

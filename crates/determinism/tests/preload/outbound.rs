@@ -3,6 +3,7 @@
 use std::net::TcpListener;
 
 use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy};
+use byzantine_test_support::free_address;
 
 use crate::libc::Libc;
 use crate::replica::{Process, Replica};
@@ -118,7 +119,7 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
         assert_eq!(replay("again"), "sent");
         assert_eq!(replay(&dial), "connected");
         assert_eq!(replay(&format!("{dial_other} udp")), "connected");
-        let (_reserved, own) = crate::port::reserve();
+        let own = free_address().port();
         assert_eq!(
             replay(&format!("listen 127.0.0.1 {own}")),
             format!("{own} ").repeat(3)

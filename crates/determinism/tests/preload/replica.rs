@@ -7,14 +7,13 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use byzantine_determinism::{Behavior, Outbound, Page, Secret, Start};
+use byzantine_test_support::PATIENCE;
 use tempfile::TempDir;
 
 /// The agreed time at the app's start, in 2020.
 pub(crate) const START: u64 = 1_600_000_000_000;
 
-/// How long a test waits for a line. The clock stands still for longer, so a timeout cannot be what
-/// ends a wait.
-const PATIENCE: Duration = Duration::from_secs(90);
+/// Longer than a test waits for a line, so a timeout cannot be what ends a wait.
 const STANDS: Duration = Duration::from_secs(1000);
 
 /// The agreed time of a request.

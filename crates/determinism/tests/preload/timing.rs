@@ -2,9 +2,10 @@
 
 use std::io::{ErrorKind, Read as _};
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_determinism::{AGREED_TIMING, Behavior, idle_socket};
+use byzantine_test_support::{PATIENCE, eventually};
 
 use crate::libc::Libc;
 use crate::replica::{Process, Replica, numbers};
@@ -57,7 +58,7 @@ fn the_watcher_waits_for_threads_and_processes(libc: Libc) {
         app.ask("child");
         let children = replica.request(&mut app, &format!("later {place}"));
         assert_eq!(children, "0", "the app sees its watcher");
-        idle_within(&replica, Duration::from_mins(2)).expect("the app becomes idle");
+        idle_within(&replica, PATIENCE).expect("the app becomes idle");
         assert!(replica.path("done").exists(), "{place}");
     }
 }
@@ -70,10 +71,9 @@ fn the_watcher_outlasts_a_sidecar_that_gives_up_and_ends_with_the_app() {
     let ask = || idle_within(&replica, Duration::from_millis(200)).map_err(|it| it.kind());
     assert_eq!([ask(), ask()], [Err(ErrorKind::WouldBlock); 2]);
     drop(app);
-    let killed = Instant::now();
-    while ask() != Err(ErrorKind::ConnectionRefused) {
-        assert!(killed.elapsed() < Duration::from_mins(2));
-    }
+    eventually("the end of the watcher", || {
+        ask() == Err(ErrorKind::ConnectionRefused)
+    });
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::process::Output;
 use std::sync::MutexGuard;
 
+use byzantine_test_support::eventually_async;
 use serde_json::json;
 use tokio::process::Command;
 
@@ -181,10 +182,11 @@ async fn it_gets_past_silent_and_balanced_gateways_and_stops_on_a_signal() {
     let mut command = setup.courier();
     command.args(["--interval", "10ms", "--timeout", "1s"]);
     let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
-    while setup.world()[V].state(&id) != "pending" {
+    eventually_async("the delivery", || {
         assert!(child.try_wait().unwrap().is_none());
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+        setup.world()[V].state(&id) == "pending"
+    })
+    .await;
     terminate(child).await;
 }
 

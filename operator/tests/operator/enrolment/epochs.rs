@@ -1,10 +1,9 @@
 //! Keys for later epochs, and the successors that sidecars fetch.
 
-use std::time::Duration;
-
 use byzantine_proof::{Change, Configuration, Digest, HttpSettings, Membership, ReplicaId};
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_test_support::eventually_async;
 use serde_json::{Value, json};
 
 use super::replica::{Replica, enrol_all};
@@ -20,16 +19,6 @@ async fn started() -> (Service, Vec<Replica>, Membership) {
 fn pinned(service: &Service, key: &str) -> Option<Value> {
     let map = service.api.get(&service.map_path("enrolment"))?;
     serde_json::from_str(map["data"][key].as_str()?).ok()
-}
-
-pub(crate) async fn eventually(is_so: impl Fn() -> bool) {
-    let waiting = async {
-        while !is_so() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let waited = tokio::time::timeout(Duration::from_mins(1), waiting);
-    waited.await.expect("the sidecar follows the operator");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -70,7 +59,7 @@ async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_t
         std::pin::pin!(async { Replica::new(&service, 2).enrol_until(refused).await });
     tokio::select! {
         why = &mut earlier => assert!(why.contains("KeyChanged"), "{why}"),
-        () = eventually(|| pinned(&service, "joining-2").is_some()) => panic!("they were pinned"),
+        () = eventually_async("the keys or a refusal", || pinned(&service, "joining-2").is_some()) => panic!("they were pinned"),
     }
 
     std::fs::remove_dir_all(&replicas[2].volume).unwrap();
@@ -102,14 +91,14 @@ async fn a_sidecar_stores_the_successor_and_enrols_next_keys_when_asked() {
     let following = tokio::spawn(replicas[1].follower().follow(genesis));
 
     ask(json!({"successor": {"text": next}}));
-    eventually(|| file("proposed").as_ref() == Some(&next)).await;
+    eventually_async("the proposal", || file("proposed").as_ref() == Some(&next)).await;
     assert_eq!(file("approved"), None);
     ask(json!({"successor": {"text": next, "approved": true}}));
-    eventually(|| file("approved").as_ref() == Some(&next)).await;
+    eventually_async("the approval", || file("approved").as_ref() == Some(&next)).await;
     assert!(!keys.join("next").exists());
 
     ask(json!({"awaitedNextKeys": [1]}));
-    eventually(|| pinned(&service, "next-1").is_some()).await;
+    eventually_async("the next keys", || pinned(&service, "next-1").is_some()).await;
     assert_eq!((file("approved"), file("proposed")), (None, None));
     let stored = Keystore::load(&keys.join("next")).unwrap();
     let key = stored.member(ReplicaId(1)).link.to_base64();

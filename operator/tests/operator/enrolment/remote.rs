@@ -1,6 +1,7 @@
 //! Enrolment with a service that has remote members, under a name from another namespace.
 
 use byzantine_sidecar::telemetry::status::EnrolmentState;
+use byzantine_test_support::PATIENCE;
 use serde_json::json;
 
 use super::replica::{Replica, enrol_all};
@@ -38,8 +39,7 @@ async fn the_only_local_replica_restores_the_first_membership() {
     for map in ["epoch-0", "enrolment"] {
         service.api.delete(&service.map_path(map));
     }
-    let limit = std::time::Duration::from_secs(30);
-    let affirmed = tokio::time::timeout(limit, replicas[0].affirm(first.clone())).await;
+    let affirmed = tokio::time::timeout(PATIENCE, replicas[0].affirm(first.clone())).await;
     affirmed.expect("the operator confirms the membership");
     let map = service.api.get(&service.map_path("epoch-0")).unwrap();
     assert_eq!(map["data"]["membership"], first.membership.to_text());

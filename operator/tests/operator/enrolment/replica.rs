@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,6 +10,7 @@ use byzantine_sidecar::Config;
 use byzantine_sidecar::config;
 use byzantine_sidecar::enrolment::{Credentials, Enroller};
 use byzantine_sidecar::telemetry::status::{EnrolmentState, EnrolmentStatus};
+use byzantine_test_support::PATIENCE;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -71,7 +71,7 @@ impl Replica {
     pub(crate) async fn enrol(&self) -> Credentials {
         let (progress, _) = watch::channel(EnrolmentStatus::default());
         let enrolling = self.enroller(progress);
-        let enrolled = tokio::time::timeout(Duration::from_secs(30), enrolling.run()).await;
+        let enrolled = tokio::time::timeout(PATIENCE, enrolling.run()).await;
         enrolled.expect("it becomes a member")
     }
 
@@ -80,7 +80,7 @@ impl Replica {
         let (progress, mut seen) = watch::channel(EnrolmentStatus::default());
         let enroller = self.enroller(progress);
         let reached = seen.wait_for(|status| status.state == state);
-        let reached = tokio::time::timeout(Duration::from_secs(30), async {
+        let reached = tokio::time::timeout(PATIENCE, async {
             tokio::select! {
                 reached = reached => reached.unwrap().detail.clone(),
                 _ = enroller.run() => panic!("it became a member"),

@@ -2,6 +2,7 @@
 
 use byzantine_proof::Membership;
 use byzantine_sidecar::telemetry::status::EnrolmentState;
+use byzantine_test_support::eventually_async;
 use serde_json::json;
 
 use super::replica::{Replica, enrol_all};
@@ -50,7 +51,7 @@ async fn one_survivor_gets_no_new_membership() {
     let survivor = replicas.remove(0);
     let affirming = tokio::spawn(async move { survivor.affirm(survivor.enrol().await).await });
     let vouched = || service.api.get(&service.map_path("enrolment")).is_some();
-    super::epochs::eventually(vouched).await;
+    eventually_async("the survivor's enrolment", vouched).await;
     for replica in &replicas {
         let why = replica.enrol_until(EnrolmentState::Refused).await;
         assert!(why.contains("has had members before"), "{why}");

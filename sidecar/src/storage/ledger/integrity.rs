@@ -184,8 +184,7 @@ impl Unfinished {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
+    use byzantine_test_support::eventually;
     use redb::TableDefinition;
 
     use super::*;
@@ -204,9 +203,7 @@ mod tests {
 
     /// The thread holds the other reference to the verdict.
     fn has_failed_in_the_end(verdict: &Verdict) -> bool {
-        while Arc::strong_count(&verdict.0) > 1 {
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        eventually("the verdict", || Arc::strong_count(&verdict.0) == 1);
         verdict.has_failed()
     }
 
