@@ -15,7 +15,7 @@ const GROWTH: f64 = 1.25;
 const THROUGHPUT: f64 = 0.9;
 
 /// Writes many times the size of small ledger volumes, with fast clocks. It fails if a request fails,
-/// or if disk use, memory, or the time to restart or to join grows. It needs root, to mount the volumes.
+/// or if disk use, memory, or the time to restart or to join grows. It needs user namespaces, for the volumes.
 #[derive(Parser)]
 #[command(after_help = "With --programs DIR, the programs in DIR are used instead of a new build.")]
 pub(crate) struct Arguments {

@@ -27,6 +27,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use byzantine_harness::locks;
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::network::Network;
 use byzantine_harness::programs::{PROGRAMS_VARIABLE, repository};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
@@ -41,7 +42,7 @@ const SETTLING: Duration = Duration::from_secs(5);
 const AFTER_HELP: &str = "\
 The default case is throughput, whose parts can be named directly: cargo xtask bench clients-200.
 With --programs DIR, the programs in DIR are used instead of a new build.
-With --against-release, the baseline is the last release.";
+With --against-release, the baseline is the last release, or f637b30f for throughput.";
 
 /// Measures Byzantine, and fails if it misses a target.
 #[derive(Parser)]
@@ -63,7 +64,7 @@ struct Run {
     /// If a speed goal is missed, measure the programs in DIR too, and fail only if they are faster
     #[arg(long, global = true, value_name = "DIR")]
     baseline: Option<PathBuf>,
-    /// Says that the baseline is the last release, for the command that is recorded
+    /// Says that the baseline is a release, for the command that is recorded
     #[arg(long = "against-release", global = true, hide = true)]
     _against_release: bool,
     /// Rewrite this case's results in docs/performance.md; refused on a busy machine
@@ -83,9 +84,12 @@ fn main() -> ExitCode {
         Arguments::from_arg_matches(&matches).unwrap_or_else(|it| it.exit());
     let name = matches.subcommand_name().expect("a case is required");
     // This starts the program again, so it comes before any lock or thread.
-    if matches!(case, Case::PacketLoss(_))
-        && let Err(error) = Network::enter()
-    {
+    let entered = match case {
+        Case::PacketLoss(_) => Network::enter().map(|_| ()),
+        Case::History(_) => MOUNTS.enter(),
+        _ => Ok(()),
+    };
+    if let Err(error) = entered {
         eprintln!("error: {error}");
         return ExitCode::FAILURE;
     }

@@ -64,7 +64,7 @@ pub(super) struct Bounded {
 
 impl Bounded {
     pub(super) async fn start(app: App, programs: &Path, megabytes: u32) -> Result<Self, String> {
-        let unmounted = |error| format!("cannot mount a volume: {error}; run this as root");
+        let unmounted = |error| format!("cannot mount a volume: {error}");
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let place = directory.path().join("home");
         fs::create_dir(&place).expect("the directory is writable");

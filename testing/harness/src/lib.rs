@@ -30,6 +30,7 @@ pub mod locks;
 pub mod machine;
 pub mod message;
 pub mod metrics;
+pub mod namespace;
 pub mod network;
 pub mod overload;
 pub mod ports;

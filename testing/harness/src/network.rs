@@ -2,16 +2,18 @@
 //!
 //! It takes `unshare`, `ip` and `iptables`, and root or a kernel that lets users make namespaces.
 
-use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+
+use crate::namespace::Namespace;
 
 /// Set to 1 on a machine that cannot make such a network.
 const SKIP_VARIABLE: &str = "BYZANTINE_WITHOUT_IPTABLES";
 
-/// Tells a test that it is the copy in the new network.
-const INSIDE_VARIABLE: &str = "BYZANTINE_IN_OWN_NETWORK";
-
-const UNSHARE: &str = "unshare --map-root-user --net";
+const NETWORK: Namespace = Namespace {
+    options: &["--map-root-user", "--net"],
+    inside_variable: "BYZANTINE_IN_OWN_NETWORK",
+    advice: "on a machine without namespaces, set BYZANTINE_WITHOUT_IPTABLES=1",
+};
 
 /// A network namespace that ends with the process.
 pub struct Network(());
@@ -23,29 +25,17 @@ impl Network {
         let test = thread.name().expect("a test's thread has its name");
         if std::env::var_os(SKIP_VARIABLE).is_some() {
             println!("NOT CHECKED, since {SKIP_VARIABLE} is set: {test}");
-        } else if std::env::var_os(INSIDE_VARIABLE).is_some() {
+        } else if !NETWORK.ran_test() {
             run(&mut command("ip link set lo up"));
             body(Self(())).await;
-        } else {
-            let tests = std::env::current_exe().expect("a running program has a path");
-            let mut copy = command(UNSHARE);
-            copy.arg(tests).args(["--exact", "--nocapture", test]);
-            let printed = run(copy.env(INSIDE_VARIABLE, "1"));
-            assert!(printed.contains("1 passed"), "there is no test {test}");
         }
     }
 
     /// Starts this program again in a new network, with the same arguments, unless it is in one.
     pub fn enter() -> Result<Self, String> {
-        if std::env::var_os(INSIDE_VARIABLE).is_some() {
-            run(&mut command("ip link set lo up"));
-            return Ok(Self(()));
-        }
-        let program = std::env::current_exe().expect("a running program has a path");
-        let mut again = command(UNSHARE);
-        again.arg(program).args(std::env::args_os().skip(1));
-        let error = again.env(INSIDE_VARIABLE, "1").exec();
-        Err(format!("cannot run `env {UNSHARE}`: {error}"))
+        NETWORK.enter()?;
+        run(&mut command("ip link set lo up"));
+        Ok(Self(()))
     }
 
     /// Drops every packet to or from a port, and tells neither side.
@@ -70,13 +60,12 @@ fn command(line: &str) -> Command {
     command
 }
 
-fn run(command: &mut Command) -> String {
+fn run(command: &mut Command) {
     let output = command.output().expect("env starts");
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    print!("{printed}");
+    let printed = [output.stdout, output.stderr].concat();
+    print!("{}", String::from_utf8_lossy(&printed));
     assert!(
         output.status.success(),
-        "{command:?} failed; on a machine without namespaces or iptables, set {SKIP_VARIABLE}=1"
+        "{command:?} failed; on a machine without iptables, set {SKIP_VARIABLE}=1"
     );
-    printed
 }

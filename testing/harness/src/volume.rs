@@ -1,4 +1,4 @@
-//! A small volume: a real file system in memory. Mounting one needs root, or a mount namespace.
+//! A small volume: a real file system in memory. Mount it in [`crate::namespace::MOUNTS`].
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -10,12 +10,14 @@ use byzantine_harness::client::Refusal;
 use byzantine_harness::comeback::ledgers_are_equal;
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::exchange::Http;
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::service::{Part, Service};
 use byzantine_harness::stored_bodies::{corrupt, is_intact, place};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Client, Launch};
 use http::Request;
 use http_body_util::Full;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use tokio::task::JoinSet;
 
 use crate::common::target;
@@ -38,18 +40,15 @@ struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
     fn mount(megabytes: u32) -> Self {
-        let place = tempfile::tempdir().expect("a temporary directory can be made");
-        let size = format!("size={megabytes}m");
-        let mut mount = Command::new("mount");
-        let mount = mount
-            .args(["-t", "tmpfs", "-o", &size, "tmpfs"])
-            .arg(place.path());
-        let mounted = mount.status().expect("`mount` can be started");
-        assert!(
-            mounted.success(),
-            "this test mounts a small disk: run it as root"
-        );
-        Self(place)
+        let disk = Self(tempfile::tempdir().expect("a temporary directory can be made"));
+        disk.set(MsFlags::empty(), megabytes);
+        disk
+    }
+
+    fn set(&self, flags: MsFlags, megabytes: u32) {
+        let (kind, size) = (Some("tmpfs"), format!("size={megabytes}m"));
+        let mounted = mount(kind, self.path(), kind, flags, Some(size.as_str()));
+        mounted.expect("the test has its own mount namespace");
     }
 
     fn path(&self) -> &Path {
@@ -69,7 +68,7 @@ impl SmallDisk {
 impl Drop for SmallDisk {
     fn drop(&mut self) {
         // What still uses it has been killed, and its files go with the last of them.
-        let _ = Command::new("umount").arg("-l").arg(self.0.path()).status();
+        let _ = umount2(self.path(), MntFlags::MNT_DETACH);
     }
 }
 
@@ -77,6 +76,9 @@ const SETTINGS: &str = "  storage: {ledger: {keepBodies: 1m}}\n  http: {keyReten
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_loses_nothing_and_goes_on_by_itself() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let disk = SmallDisk::mount(256);
     let launch = Launch::wallet_with(SETTINGS).in_directory(disk.path());
     let mut service = launch.start().await;
@@ -100,6 +102,9 @@ async fn a_full_disk_loses_nothing_and_goes_on_by_itself() {
 /// The operator's reason `LedgerFull` depends on these words.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_says_while_the_disk_is_nearly_full() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let disk = SmallDisk::mount(256);
     let mut service = Launch::wallet().in_directory(disk.path()).start().await;
     let filler = disk.path().join("filler");
@@ -117,6 +122,9 @@ async fn the_status_says_while_the_disk_is_nearly_full() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_uploads_of_one_client_leave_space_for_others() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let disk = SmallDisk::mount(400);
     let mut service = target().in_directory(disk.path()).start().await;
     let upload = |number: u8| Call {
@@ -147,6 +155,9 @@ async fn large_uploads_of_one_client_leave_space_for_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replicas_outlast_a_disk_that_another_program_fills() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let disk = SmallDisk::mount(100);
     let mut service = target().in_directory(disk.path()).start().await;
     let client = service.client();
@@ -185,6 +196,9 @@ async fn replicas_outlast_a_disk_that_another_program_fills() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_burst_of_large_responses_ends_no_sidecar_and_prevents_no_start() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let disk = SmallDisk::mount(200);
     let launch = target().with_options(&["--state", "none"]);
     let mut service = launch.in_directory(disk.path()).start().await;
@@ -203,13 +217,11 @@ async fn a_burst_of_large_responses_ends_no_sidecar_and_prevents_no_start() {
     reads.join_all().await;
     assert_eq!(sidecars(), before);
     service.kill_everything();
-    let mut resize = Command::new("mount");
-    resize.args(["-o", "remount,size=2g"]).arg(disk.path());
     service.spawn();
     for replica in service.replicas() {
         eventually("a start", async || service.status(replica).await).await;
     }
-    assert!(resize.status().expect("`mount` can be started").success());
+    disk.set(MsFlags::MS_REMOUNT, 2048);
     let after = service.client().call(&Call::get("/", "after"), 0).await;
     assert_eq!(after.status(), 200);
     service.stop().await;
@@ -258,6 +270,9 @@ async fn damaged_bodies_are_fetched_from_the_only_peer_that_has_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_nearly_full_app_volume_refuses_writes_but_not_all_of_them() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let mut service = target()
         .with_options(&["--state", "directory"])
         .prepare()
@@ -303,6 +318,9 @@ async fn a_nearly_full_app_volume_refuses_writes_but_not_all_of_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_volume_of_a_durable_app_is_watched() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let mut service = Launch::wallet().prepare().await;
     let volume = start_on_small_app_volume(&mut service).await;
     let client = service.client();

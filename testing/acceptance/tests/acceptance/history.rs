@@ -10,6 +10,7 @@ use std::path::Path;
 use byzantine_harness::aging::{Aging, checkpoint, horizon, keep_fewest_hashes, page};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::eventually::eventually;
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::programs::{byz, program};
 use byzantine_harness::reconfigure::{all_in, apply};
 use byzantine_harness::volume::Volume;
@@ -136,8 +137,11 @@ async fn a_replica_that_keeps_its_history_gives_none_of_it_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root for its small volumes; `cargo xtask nightly` runs it"]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_service_whose_disks_are_full_is_bounded_and_serves_again() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let mut aging = Aging::start("keep", &[]).await;
     aging.pay_in_bulk().await;
     aging.age(&[0, 1, 2, 3]).await;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::programs::PROGRAMS_VARIABLE;
 
 use crate::exercised::{Event, Exercised, report};
@@ -107,7 +108,7 @@ fn run_one(
 fn command(schedule: &Schedule, options: &Options) -> std::io::Result<Command> {
     let own = std::env::current_exe()?;
     let mut command = if schedule.needs_volumes() {
-        volumes::with_own_mounts(&own)
+        MOUNTS.command(&own)
     } else {
         Command::new(own)
     };

@@ -7,6 +7,7 @@ use byzantine_harness::Call;
 use byzantine_harness::aging::Aging;
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::large_bodies::{begin_upload, first_status};
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::volume::Volume;
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -53,8 +54,11 @@ fn announce_upload(aging: &Aging, megabytes: u32) -> TcpStream {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root for its small volume; `cargo xtask nightly` runs it"]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_refused_upload_gets_the_space_inside_the_ledger() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let mut aging = Aging::start("bounded", &[]).await;
     let volume = leave_space_inside(&mut aging).await;
     // More than the reserve, and too little for this upload.
@@ -71,8 +75,11 @@ async fn a_refused_upload_gets_the_space_inside_the_ledger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root for its small volume; `cargo xtask nightly` runs it"]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_start_without_space_for_uploads_compacts_a_bounded_ledger() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let mut aging = Aging::start("bounded", &[]).await;
     let volume = leave_space_inside(&mut aging).await;
     aging.service.stop().await;

@@ -10,6 +10,7 @@ use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::exchange::Http;
 use byzantine_harness::installed::{copy, installed_app};
 use byzantine_harness::machine::Machine;
+use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::{all_in, configuration};
 use byzantine_harness::volume::Volume;
@@ -174,8 +175,11 @@ async fn a_replica_that_is_refilled_after_a_confirmed_conversion_prunes_without_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root for its small volumes; `cargo xtask nightly` runs it"]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_conversion_on_full_disks_reaches_its_first_restart_point_and_prunes_once_confirmed() {
+    if MOUNTS.ran_test() {
+        return;
+    }
     let [project, clocks] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let mut machine = Machine::preloaded(clocks.path());
     let tickets = tickets_on(&machine, project.path()).with_options(&["--history", "bounded"]);
