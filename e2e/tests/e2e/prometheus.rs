@@ -31,6 +31,8 @@ async fn prometheus_scrapes_by_annotations_alone() {
     // Only a schedule has series. With this deadline, its latest tick runs at once.
     let daily = json!({"name": "daily", "cron": "0 3 * * *", "path": "/jobs/a", "deadline": "24h"});
     manifest["spec"]["schedules"] = json!([daily]);
+    // This Prometheus runs outside the cluster, from where the policy closes the admin ports.
+    manifest["spec"]["networkPolicy"] = json!({"enabled": false});
     let service = Service::apply(namespace.cluster(), &manifest);
     service.full_strength();
     let prometheus = Prometheus::start();
