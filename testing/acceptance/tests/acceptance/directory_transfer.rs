@@ -4,11 +4,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use byzantine_adversary::Fault;
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
@@ -22,24 +22,27 @@ const FAULTY: u8 = 0;
 
 const RESTART_EVERY: usize = 20;
 
-/// Bodies are kept for a minute, the shortest time allowed. By now they must have been pruned.
-const PRUNING_DEADLINE: Duration = Duration::from_mins(4);
+/// Bodies are kept for a minute, the shortest time allowed. This is longer, in seconds.
+const EXPIRY: i64 = 61;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty() {
-    let project = tempfile::tempdir().unwrap();
+    let [project, clocks] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut machine = Machine::preloaded(clocks.path());
     let launch = shelf(project.path()).with_fault(FAULTY, Fault::FalseSnapshot);
-    let mut service = launch.start().await;
+    let mut service = launch.on(&machine).start().await;
     let mut uploads = 0;
     upload(&service, &mut uploads, 600_000, 1).await;
-    upload(&service, &mut uploads, 100, 2 * RESTART_EVERY).await;
-    let started = Instant::now();
-    while !all(&service, |status| status.past.first_bodies > 1).await {
-        assert!(started.elapsed() < PRUNING_DEADLINE, "nothing was pruned");
+    // Far more than may be replayed after the transfer.
+    upload(&service, &mut uploads, 100, 4 * RESTART_EVERY).await;
+    machine.advance(EXPIRY);
+    eventually("bodies are pruned", async || {
         // Agreed time advances only with requests.
         upload(&service, &mut uploads, 100, 1).await;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
+        let is_pruned = all(&service, |status| status.past.first_bodies > 1).await;
+        is_pruned.then_some(())
+    })
+    .await;
 
     service.stop().await;
     remove_all_but_keys(&service.data().join(format!("replica-{VICTIM}")));

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use byzantine_harness::eventually::{eventually, until, within};
+use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::repository;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
@@ -17,8 +18,11 @@ use tempfile::TempDir;
 /// The sequences between two snapshots.
 const INTERVAL: u64 = 128;
 
-/// How long bodies are kept.
-const RETENTION: Duration = Duration::from_mins(1);
+/// Longer than bodies are kept, in seconds.
+const EXPIRY: i64 = 61;
+
+/// Between two requests that wait for pruning, so that they rarely reach another snapshot.
+const PAUSE: Duration = Duration::from_millis(200);
 
 const FAULTY: u8 = 0;
 const LAGGING: u8 = 3;
@@ -147,7 +151,7 @@ async fn a_single_peers_snapshot_is_verified_far_beyond_the_first_bodies() {
     counter.service.pause(LAGGING);
     counter.add(16).await;
     // Only these expire, so the lagging replica's ledger stops long before the first snapshot.
-    tokio::time::sleep(RETENTION).await;
+    counter.machine.advance(EXPIRY);
     counter.add(2 * INTERVAL).await;
     counter.until_pruned(1).await;
     counter.service.kill(LAGGING, Part::Sidecar);
@@ -160,9 +164,10 @@ async fn unverifiable_snapshots_allow_no_pruning_and_no_transfer_and_the_status_
     let mut counter = Counter::start("Memory", &["opaque"]).await;
     counter.service.pause(LAGGING);
     counter.add(2 * INTERVAL + 1).await;
-    tokio::time::sleep(RETENTION).await;
+    counter.machine.advance(EXPIRY);
     counter.add(24).await;
     for replica in 0..LAGGING {
+        counter.until(replica, |it| it.past.trouble.is_some()).await;
         let past = counter.service.status(replica).await.unwrap().past;
         assert!(past.first_bodies <= 1, "{past:?}");
         assert!(past.trouble.unwrap().contains("equal bytes"));
@@ -229,6 +234,8 @@ fn is_restored(status: &Status) -> bool {
 /// A service of `apps/fallible.py`.
 struct Counter {
     service: Service,
+    machine: Machine,
+    /// Also holds the machine's files.
     faults: TempDir,
     acknowledged: u64,
 }
@@ -261,8 +268,10 @@ impl Counter {
         let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
         let launch = Launch::command(&["python3", app, kind, "{data}", directory]);
         let launch = launch.with_options(&["--no-project", "-f", file]);
+        let machine = Machine::preloaded(faults.path());
         Self {
-            service: launch.start().await,
+            service: launch.on(&machine).start().await,
+            machine,
             faults,
             acknowledged: 0,
         }
@@ -295,14 +304,15 @@ impl Counter {
     async fn prune_without_the_lagging_replica(&mut self) {
         self.service.pause(LAGGING);
         self.add(2 * INTERVAL + 1).await;
+        self.machine.advance(EXPIRY);
         self.until_pruned(INTERVAL / 2).await;
     }
 
-    /// Waits until all but the lagging replica have pruned this sequence.
+    /// Waits until all but the lagging replica have pruned this sequence, which has expired.
     async fn until_pruned(&mut self, sequence: u64) {
         within(Duration::from_mins(4), "bodies are pruned", async || {
-            // Bodies must be a minute old, and agreed time advances only with requests.
-            tokio::time::sleep(Duration::from_secs(1)).await;
+            // Agreed time advances only with requests.
+            tokio::time::sleep(PAUSE).await;
             self.add(1).await;
             for replica in 0..LAGGING {
                 let past = self.service.status(replica).await?.past;

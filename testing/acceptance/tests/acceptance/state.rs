@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use byzantine_adversary::Fault;
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
-use byzantine_harness::eventually::until;
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::machine::Machine;
 use byzantine_harness::service::Part;
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Acknowledged, Call, Launch, Load, Service};
@@ -38,14 +39,15 @@ const ROUND_TIME: Duration = Duration::from_secs(10);
 /// And so long are all of them: more than twice as long as bodies are kept.
 const STEADY: Duration = Duration::from_secs(150);
 
-/// By then bodies must have been dropped.
-const FORGOTTEN: Duration = Duration::from_mins(4);
+/// Longer than bodies are kept, in seconds.
+const EXPIRY: i64 = 61;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_data_and_a_lost_ledger_come_back_whatever_a_liar_offers() {
+    let clocks = tempfile::tempdir().unwrap();
+    let mut machine = Machine::preloaded(clocks.path());
     let launch = Launch::wallet_with(SPEC).with_fault(LIAR, Fault::FalseSnapshot);
-    // Most of its time it waits for bodies to grow old.
-    let (mut service, mut wallet) = forgetful(launch).await;
+    let (mut service, mut wallet) = forgetful(launch, &mut machine).await;
     an_app_loses_its_data(&mut service, &mut wallet).await;
     a_replica_loses_all_but_its_keys(&mut service, &mut wallet).await;
     no_app_answers_wrongly(&service).await;
@@ -131,19 +133,20 @@ async fn disks_hold_no_more_than_what_proofs_stand_on() {
 }
 
 /// A service that has dropped bodies on every replica.
-async fn forgetful(launch: Launch) -> (Service, Wallet) {
-    let (service, started) = (launch.start().await, Instant::now());
+async fn forgetful(launch: Launch, machine: &mut Machine) -> (Service, Wallet) {
+    let service = launch.on(machine).start().await;
     let mut wallet = Wallet::open(&service.client(), IN_FLIGHT).await;
-    wallet.pay("much", 4 * ROUND).await;
-    while !has_dropped_bodies(&service).await {
-        assert!(started.elapsed() < FORGOTTEN, "no bodies were dropped");
+    // More than twice the calls that can lie between two snapshots.
+    wallet.pay("much", 12 * ROUND).await;
+    machine.advance(EXPIRY);
+    let mut round = 0;
+    eventually("bodies are dropped", async || {
         // Agreed time moves with requests alone.
-        wallet
-            .pay(&format!("{:?}", started.elapsed()), ROUND / 4)
-            .await;
-        // Bodies have to grow a minute old; more requests would not hasten that.
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
+        round += 1;
+        wallet.pay(&format!("later-{round}"), ROUND / 4).await;
+        has_dropped_bodies(&service).await.then_some(())
+    })
+    .await;
     wallet.check("before").await;
     (service, wallet)
 }
