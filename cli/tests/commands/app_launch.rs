@@ -53,6 +53,7 @@ fn take_starts(project: &Project, command: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn every_command_starts_an_app_as_it_always_has() {
     let project = Project::new();
     let root = project.root.to_str().unwrap();

@@ -4,12 +4,12 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::local::Project;
+use crate::local::{Project, program};
 
 /// `KIND REQUEST` of each finding and warning for these `GET` requests.
 fn diagnose(options: &str, paths: &[&str], script: &str) -> Vec<String> {
     let project = Project::new();
-    let mut doctor = Command::new(env!("CARGO_BIN_EXE_byz"));
+    let mut doctor = Command::new(program());
     doctor
         .args(["doctor", "--pause=0s", "--output=json"])
         .args(options.split(' '));
@@ -34,12 +34,14 @@ fn diagnose(options: &str, paths: &[&str], script: &str) -> Vec<String> {
 const APP: &str = "exec python3 app.py";
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_stateless_app_has_its_own_clock_and_gets_no_replay() {
     let found = diagnose("--state none", &["/", "/clock", "/memory"], APP);
     assert_eq!(found, ["difference GET /clock", "restart GET /memory"]);
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_durable_app_keeps_its_files_but_not_its_memory() {
     let found = diagnose(
         "--state durable --determinism provided",
@@ -50,6 +52,7 @@ fn a_durable_app_keeps_its_files_but_not_its_memory() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_directory_app_is_replayed_and_must_stop_cleanly() {
     let paths = ["/clock", "/file"];
     assert_eq!(diagnose("--state directory", &paths, APP), [""; 0]);
@@ -61,6 +64,7 @@ fn a_directory_app_is_replayed_and_must_stop_cleanly() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_with_its_own_determinism_need_not_run_with_the_library() {
     let script = format!("test -z \"$LD_PRELOAD\" && {APP}");
     assert_eq!(diagnose("--determinism own", &["/"], &script), [""; 0]);

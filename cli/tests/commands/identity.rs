@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::json;
 
-use crate::local::{Project, Run, free_ports};
+use crate::local::{Project, Run, free_ports, program};
 use crate::stand_in::until;
 
 const APP: &str = "-- /bin/sh start.sh";
@@ -80,6 +80,7 @@ impl Service {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn the_process_id_is_equal_and_the_pid_file_names_the_real_one() {
     let service = Service::new("");
     let run = service.run("");
@@ -112,6 +113,7 @@ mkdir untouched/__pycache__; test $BYZANTINE_REPLICA != 0 || touch quiet/brief; 
 const SHOW_HOME: &str = "cd; grep -rs . .cache/app edited created gone kept remade | sort";
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
     let service = Service::new("");
     let project = &service.project;
@@ -161,6 +163,7 @@ fn assert_refuses_a_shared_home(mut run: Command) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_replay_begins_with_the_users_home_directory_also_without_a_project() {
     let service = Service::new("");
     let script = format!(
@@ -184,11 +187,8 @@ fn guard_at_home(root: &Path, script: &str) -> Child {
     fs::create_dir_all(&path).unwrap();
     let home = json!({"path": path, "replica": replica, "kept": replica, "is_durable": false});
     let mut guard = Command::new("unshare");
-    guard.args([
-        "--map-user=1000",
-        "--map-group=1000",
-        env!("CARGO_BIN_EXE_byz"),
-    ]);
+    guard.args(["--map-user=1000", "--map-group=1000"]);
+    guard.arg(program());
     guard.args([
         "guard",
         "--new-pids",
@@ -211,6 +211,7 @@ fn output(mut guard: Child) -> String {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
     let root = Project::new();
     let script =
@@ -231,6 +232,7 @@ fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_shares_no_system_v_objects() {
     let root = Project::new();
     let inside = output(guard_at_home(&root.root, "readlink /proc/self/ns/ipc"));
@@ -242,6 +244,7 @@ fn an_app_shares_no_system_v_objects() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_waits_for_the_last_one_that_had_its_home_directory() {
     let root = Project::new();
     let earlier = guard_at_home(&root.root, "touch begun; sleep 1; echo saved > home/a");
@@ -256,6 +259,7 @@ touch started; while :; do sleep 1 & wait; done' < /dev/null > /dev/null 2>&1 &
 until rm started 2> /dev/null; do sleep 0.05; done"#;
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_daemon_saves_before_a_snapshot_is_taken() {
     let service = Service::new(DAEMON);
     let _run = service.run(DIRECTORY);
@@ -264,9 +268,10 @@ fn a_daemon_saves_before_a_snapshot_is_taken() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn the_daemon_of_a_durable_app_saves_when_the_app_ends() {
     let directory = tempfile::tempdir().unwrap();
-    let mut guard = Command::new(env!("CARGO_BIN_EXE_byz"))
+    let mut guard = Command::new(program())
         .args([
             "guard",
             "--new-pids",
@@ -289,6 +294,7 @@ fn the_daemon_of_a_durable_app_saves_when_the_app_ends() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn the_doctor_names_a_file_in_the_home_directory() {
     let service = Service::new("");
     let mut doctor = service.command("doctor --pause=0s --idle=0s --output=json");

@@ -2,9 +2,9 @@
 
 use std::fs::{self, File};
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{self, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::Mutex;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -75,7 +75,7 @@ impl Project {
     }
 
     pub(crate) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
+        let mut command = Command::new(program());
         command.args(line.split_whitespace()).stdin(Stdio::null());
         command.current_dir(self.root.join("project")).env_clear();
         command.env("PATH", std::env::var_os("PATH").unwrap());
@@ -94,14 +94,32 @@ impl Drop for Run {
     }
 }
 
+/// The `byz` in the directory `BYZANTINE_PROGRAMS`, or else the one that was built with the tests.
+pub(crate) fn program() -> PathBuf {
+    let given = std::env::var_os("BYZANTINE_PROGRAMS").and_then(|it| path::absolute(it).ok());
+    let given = given.map(|it| it.join("byz")).filter(|it| it.is_file());
+    given.unwrap_or_else(|| env!("CARGO_BIN_EXE_byz").into())
+}
+
 /// The first of forty free ports, below the range of outgoing connections and apart from other tests'.
+/// They are reserved until this process ends, also while nothing listens on them.
 pub(crate) fn free_ports() -> u16 {
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    static RESERVED: Mutex<Vec<File>> = Mutex::new(Vec::new());
     let start = u16::try_from(std::process::id() % 100).unwrap();
-    let blocks = (0..100).map(|_| (start + TAKEN.fetch_add(1, Ordering::Relaxed)) % 100);
+    let mut firsts = (start..start + 100).map(|block| 5000 + block % 100 * 40);
+    let found = firsts.find_map(|first| Some((first, reserve(first)?)));
+    let (first, lock) = found.unwrap();
+    RESERVED.lock().unwrap().push(lock);
+    first
+}
+
+/// A lock file that another user has created can only be read, which is enough.
+fn reserve(first: u16) -> Option<File> {
+    let file = std::env::temp_dir().join(format!("byzantine-ports-{first}.lock"));
+    let lock = File::create_new(&file)
+        .or_else(|_| File::open(&file))
+        .ok()?;
+    lock.try_lock().ok()?;
     let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut firsts = blocks.map(|block| 5000 + block * 40);
-    firsts
-        .find(|first| (*first..first + 40).all(is_free))
-        .unwrap()
+    (first..first + 40).all(is_free).then_some(lock)
 }

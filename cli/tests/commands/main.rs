@@ -1,4 +1,8 @@
 //! The commands of `byz`, run as processes.
+//!
+//! The tests that start apps or replicas are ignored, except for `four_replicas`. They use the `byz`
+//! in the directory that `BYZANTINE_PROGRAMS` names, if there is one:
+//! `BYZANTINE_PROGRAMS=$PWD/target/release cargo test -p byz --test commands -- --ignored`.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[cfg(target_os = "linux")]
@@ -16,6 +20,8 @@ mod doctor;
 mod doctor_state;
 mod epochs;
 mod evidence;
+#[cfg(target_os = "linux")]
+mod four_replicas;
 #[cfg(target_os = "linux")]
 mod guard;
 mod https;

@@ -26,6 +26,7 @@ fn assert_refused(project: &Project, options: &str, words: &str) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_restart_keeps_what_is_recorded_and_nothing_else() {
     let (project, port) = (Project::new(), free_ports());
     drop(project.run(&format!("--port {port} {FIXED} {CHANGEABLE} {APP}")));
@@ -65,6 +66,7 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn history_and_its_archive_last_until_they_are_changed() {
     let (project, port) = (Project::new(), free_ports());
     let ledger_after = |options: &str| {
@@ -104,6 +106,7 @@ fn history_and_its_archive_last_until_they_are_changed() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
     let (project, port) = (Project::new(), free_ports());
     project.write(
@@ -122,6 +125,7 @@ fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_restart_without_its_manifest_is_not_advised_to_prune_without_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     project.write(
@@ -137,6 +141,7 @@ fn a_restart_without_its_manifest_is_not_advised_to_prune_without_an_archive() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn only_one_copy_of_a_service_writes_to_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     let bounded = format!("--port {port} --faults 0 --history bounded");
@@ -167,6 +172,7 @@ fn only_one_copy_of_a_service_writes_to_an_archive() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
     let (project, port) = (Project::new(), free_ports());
     let options = format!("--port {port} --faults 0 --state none");
@@ -206,6 +212,7 @@ fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn the_service_of_a_manifest_takes_nothing_from_its_record() {
     for fields in [
         "app: {image: local, env: [{name: MODE, value: live}]}",
@@ -235,6 +242,7 @@ fn assert_needs_manifest(fields: &str) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn settings_that_no_switch_can_give_are_refused_before_anything_starts() {
     let (project, port) = (Project::new(), free_ports());
     let first = format!("--port {port} --faults 0 --secret-generation 2 {APP}");

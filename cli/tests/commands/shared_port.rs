@@ -31,6 +31,7 @@ fn ports_seen(script: &str) -> (usize, [bool; 2]) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn apps_share_a_port_or_fall_back_to_their_own() {
     assert_eq!(ports_seen("exec python3 app.py"), (1, [false; 2]));
     let bypassing = "exec env -u LD_PRELOAD python3 app.py";

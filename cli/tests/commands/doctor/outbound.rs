@@ -38,6 +38,7 @@ fn examine(options: &str, when: &str) -> (i32, Value, String, usize) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
     let (code, report, address, connections) = examine("", "ignored");
     assert_eq!((code, &report["destinations"]), (0, &json!([address])));
@@ -51,6 +52,7 @@ fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
     for when in ["needed", "start"] {
         let (code, report, address, _) = examine("", when);
@@ -65,6 +67,7 @@ fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
     let (code, report, _, connections) = examine("--outbound-replays=allow", "needed");
     assert_eq!((code, connections), (0, 15), "{report:#}");

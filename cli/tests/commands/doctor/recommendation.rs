@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 use byzantine_resource::{STATE_LOGS_ANNOTATION, StateType};
@@ -11,14 +10,14 @@ use nix::unistd::Pid;
 use serde_json::Value;
 
 use super::{APP, doctor, project, report};
-use crate::local::{Project, free_ports};
+use crate::local::{Project, free_ports, program};
 use crate::stand_in::until;
 
 const LOGGING: [&str; 3] = ["sh", "-c", "LOG='it is' exec python3 -S notes.py {port}"];
 
 /// Runs the `line` in a shell, on free ports, until a write through it is certified.
 fn paste(project: &Project, line: &str) {
-    let (byz, port) = (Path::new(env!("CARGO_BIN_EXE_byz")), free_ports());
+    let (byz, port) = (program(), free_ports());
     let function = format!(
         "byz() {{ shift; {} run --port {port} --data ../data \"$@\"; }}",
         byz.display()
@@ -42,6 +41,7 @@ fn paste(project: &Project, line: &str) {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     let (project, app) = (
         project(),
@@ -78,6 +78,7 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_setting_without_a_flag_reaches_the_service_too() {
     let options = "--drop-response-header=X-Replica --timeout=1min --health-path=/";
     let (_, report) = report(options, &["POST /draft"], &LOGGING);
@@ -90,6 +91,7 @@ fn a_setting_without_a_flag_reaches_the_service_too() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_with_a_problem_gets_no_command() {
     let (code, report) = report("--state=none", &["POST /draft", "POST /login"], &APP);
     assert_eq!((code, report.get("command")), (1, Some(&Value::Null)));

@@ -36,6 +36,7 @@ fn send(address: &str, request: &str, field: &str, body: &[u8]) -> String {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_recorded_token_stays_valid_until_a_restart_point() {
     let project = project();
     let (recorder, address) = recorder(&project);
@@ -72,6 +73,7 @@ fn a_recorded_token_stays_valid_until_a_restart_point() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_lost_login_is_found_although_a_repeated_write_is_refused_anyway() {
     let project = project();
     let (recorder, address) = recorder(&project);
@@ -93,6 +95,7 @@ fn a_lost_login_is_found_although_a_repeated_write_is_refused_anyway() {
 }
 
 #[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_recording_is_bounded_and_replaces_no_file() {
     let project = project();
     let (full, address) = recorder(&project);
