@@ -12,8 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Every command line here is refused, most of them at once.
-const LIMIT: Duration = Duration::from_mins(1);
+use crate::limits::DEADLINE;
 
 const MANIFEST: &str = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
     metadata: {name: wallet}\nspec:\n  app: {image: wallet}\n";
@@ -131,7 +130,7 @@ fn told(line: &str, directory: &Path, port: u16) -> (i32, String) {
         .env_remove("BYZANTINE_POLICY");
     command.stdout(Stdio::null()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
-    let until = Instant::now() + LIMIT;
+    let until = Instant::now() + DEADLINE;
     while child.try_wait().unwrap().is_none() {
         if Instant::now() > until {
             child.kill().unwrap();

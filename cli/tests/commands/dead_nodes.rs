@@ -11,7 +11,9 @@ use tempfile::TempDir;
 
 use crate::epochs::gateway::{Behavior, Service};
 use crate::history::{History, members};
-use crate::running_proxy::{Proxy, quickly};
+use crate::limits::WITHOUT_TIMEOUTS;
+use crate::running_proxy::Proxy;
+use crate::stand_in::until;
 
 /// One address for several machines, which keeps connections open.
 #[derive(Default)]
@@ -22,6 +24,8 @@ struct Balancer {
     fatal: Option<&'static str>,
     /// How long the app takes.
     delay: Duration,
+    /// The first payment waits until a second one has arrived, which gets no response.
+    awaits_standby: bool,
     /// How many requests are told of a pause.
     pauses: usize,
     /// The key of each payment that arrived.
@@ -69,7 +73,8 @@ impl Scene {
 
     /// Returns what it notes.
     fn pay(&self, urls: &str) -> String {
-        let output = self.byz(&format!("call POST {urls}")).output().unwrap();
+        let line = format!("call POST {urls} {WITHOUT_TIMEOUTS}");
+        let output = self.byz(&line).output().unwrap();
         let said = String::from_utf8(output.stderr).unwrap();
         assert!(output.status.success(), "{said}");
         said
@@ -96,9 +101,13 @@ fn relay(mut stream: &TcpStream, gateway: &str, shared: &Mutex<Balancer>) -> io:
         balancer.keys.extend(key.map(str::to_owned));
         balancer.deaths += usize::from(balancer.fatal.take_if(|it| head.contains(*it)).is_some());
         let (is_dead, delay) = (balancer.deaths != born, balancer.delay);
+        let number = (balancer.awaits_standby && key.is_some()).then_some(balancer.keys.len());
         drop(balancer);
-        if is_dead {
+        if is_dead || number == Some(2) {
             return io::copy(&mut reader, &mut io::sink()).map(drop);
+        }
+        if number == Some(1) {
+            until("a standby", || shared.lock().unwrap().keys.len() > 1);
         }
         std::thread::sleep(delay);
         let mut upstream = TcpStream::connect(gateway.trim_start_matches("http://"))?;
@@ -116,7 +125,7 @@ fn a_request_that_was_sent_to_a_dying_machine_is_repeated_with_its_key() {
         fatal: Some("POST"),
         ..Balancer::default()
     });
-    quickly(|| scene.pay(&scene.url));
+    scene.pay(&scene.url);
     assert_eq!(scene.arrivals(), (2, 1));
 }
 
@@ -125,7 +134,7 @@ fn a_machine_may_die_between_the_response_and_its_consistency_proof() {
     let scene = Scene::new(Balancer::default());
     scene.pay(&scene.url);
     scene.balancer.lock().unwrap().fatal = Some("/consistency/");
-    quickly(|| scene.pay(&scene.url));
+    scene.pay(&scene.url);
     assert_eq!(scene.balancer.lock().unwrap().deaths, 1);
     assert_eq!(scene.arrivals().1, 2);
 }
@@ -153,14 +162,16 @@ fn a_proxy_gives_up_all_kept_connections_to_a_dead_machine() {
 fn a_silent_gateway_is_named_and_another_one_serves() {
     let scene = Scene::new(Balancer::default());
     let silent = scene.service.gateway(Behavior::Silent);
-    let said = quickly(|| scene.pay(&format!("{silent} {}", scene.url)));
+    let said = scene.pay(&format!("{silent} {}", scene.url));
     assert!(said.contains(&format!("{silent}/: no response")), "{said}");
 }
 
 #[test]
 fn a_slow_app_keeps_its_attempt_and_gets_one_standby() {
     let scene = Scene::new(Balancer {
-        delay: Duration::from_millis(3500),
+        // Long enough for a second standby to start.
+        delay: Duration::from_millis(2500),
+        awaits_standby: true,
         ..Balancer::default()
     });
     let said = scene.pay(&scene.url);
@@ -171,7 +182,7 @@ fn a_slow_app_keeps_its_attempt_and_gets_one_standby() {
 #[test]
 fn a_pause_is_not_waited_out_once_a_standby_may_have_run_the_request() {
     let scene = Scene::new(Balancer {
-        delay: Duration::from_millis(2500),
+        awaits_standby: true,
         pauses: 1,
         ..Balancer::default()
     });

@@ -12,7 +12,8 @@ use serde_json::json;
 
 use crate::epochs::gateway::{Behavior, Service};
 use crate::history::{History, members};
-use crate::running_proxy::{Proxy, quickly, stop};
+use crate::limits::WITHOUT_TIMEOUTS;
+use crate::running_proxy::{Proxy, stop};
 use crate::stand_in::{Cluster, pod, resource, until};
 
 const CALL: &str = "call wallet /accounts/alice";
@@ -103,7 +104,7 @@ fn a_call_avoids_a_dead_node_however_that_shows() {
     let silent = service.gateway(Behavior::Silent);
     for dead in ["hang", "error: error dialing backend", &silent] {
         lead(&cluster, 0, dead);
-        quickly(|| cluster.check(CALL, 0, "epoch 0"));
+        cluster.check(&format!("{CALL} {WITHOUT_TIMEOUTS}"), 0, "epoch 0");
     }
     let mut pods = [0, 1, 2, 3].map(pod);
     pods[0]["status"]["conditions"][0]["status"] = json!("False");
@@ -111,6 +112,15 @@ fn a_call_avoids_a_dead_node_however_that_shows() {
     cluster.write("runs", "");
     cluster.check(CALL, 0, "epoch 0");
     assert!(!cluster.runs().contains("pod/wallet-0-0"));
+}
+
+#[test]
+fn a_call_tries_another_pod_while_a_forward_is_still_opening() {
+    let (cluster, _) = deployed();
+    (0..4).for_each(|it| lead(&cluster, it, "hang"));
+    let mut call = cluster.byz(CALL).spawn().unwrap();
+    until("two forwards at once", || forwards(&cluster).len() > 1);
+    assert_eq!(stop(&mut call, Signal::SIGTERM), Some(143));
 }
 
 #[test]

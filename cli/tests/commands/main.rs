@@ -30,6 +30,7 @@ mod identity;
 #[cfg(target_os = "linux")]
 mod kubernetes;
 mod large_bodies;
+mod limits;
 #[cfg(target_os = "linux")]
 mod local;
 #[cfg(target_os = "linux")]

@@ -3,13 +3,11 @@
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// What one dead node may cost a call at most.
-const LONGEST_CALL: Duration = Duration::from_secs(5);
+use crate::limits::DEADLINE;
 
 pub(crate) struct Proxy {
     pub(crate) child: Child,
@@ -18,7 +16,9 @@ pub(crate) struct Proxy {
 
 impl Proxy {
     pub(crate) fn start(command: &mut Command) -> Self {
-        command.arg("--listen=127.0.0.1:0").stdout(Stdio::piped());
+        // A proxy that waits for an attempt at a dead node to time out misses the deadline.
+        command.args(["--listen=127.0.0.1:0", "--timeout=1h"]);
+        command.stdout(Stdio::piped());
         let (mut child, mut line) = (command.spawn().unwrap(), String::new());
         let mut stdout = BufReader::new(child.stdout.take().unwrap());
         stdout.read_line(&mut line).unwrap();
@@ -29,12 +29,11 @@ impl Proxy {
     /// The whole response.
     #[track_caller]
     pub(crate) fn post(&self) -> String {
-        quickly(|| {
-            let mut stream = TcpStream::connect(&self.address).unwrap();
-            let head = "POST /pay HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
-            stream.write_all(head.as_bytes()).unwrap();
-            io::read_to_string(stream).unwrap()
-        })
+        let mut stream = TcpStream::connect(&self.address).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
+        let head = "POST /pay HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
+        stream.write_all(head.as_bytes()).unwrap();
+        io::read_to_string(stream).unwrap()
     }
 }
 
@@ -50,12 +49,4 @@ impl Drop for Proxy {
 pub(crate) fn stop(child: &mut Child, signal: Signal) -> Option<i32> {
     kill(Pid::from_raw(child.id().try_into().unwrap()), signal).unwrap();
     child.wait().unwrap().code()
-}
-
-#[track_caller]
-pub(crate) fn quickly<T>(call: impl FnOnce() -> T) -> T {
-    let started = Instant::now();
-    let result = call();
-    assert!(started.elapsed() < LONGEST_CALL, "{:?}", started.elapsed());
-    result
 }

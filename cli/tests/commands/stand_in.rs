@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::limits::DEADLINE;
+
 /// A cluster with the service `wallet`, whose four pods are ready.
 pub(crate) struct Cluster(TempDir);
 
@@ -109,10 +111,7 @@ pub(crate) fn pod(ordinal: u64) -> Value {
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let started = Instant::now();
     while !holds() {
-        assert!(
-            started.elapsed() < Duration::from_mins(1),
-            "not yet: {what}"
-        );
+        assert!(started.elapsed() < DEADLINE, "not yet: {what}");
         std::thread::sleep(Duration::from_millis(50));
     }
 }
