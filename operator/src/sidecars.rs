@@ -140,6 +140,7 @@ impl Sidecars {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_test_support::PATIENCE;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
@@ -153,11 +154,12 @@ mod tests {
             ..Sidecars::default()
         };
         assert_eq!(sidecars.report("127.0.0.1").await, None);
-        // On one thread, the shorter timer fires first however busy the machine is.
+        // On one thread, the shorter timer starts and fires first however busy the machine is.
+        let longer = async { tokio::time::sleep(PAGE_TIMEOUT / 2).await };
         tokio::select! {
             biased;
             report = sidecars.report("127.0.0.1") => assert_eq!(report, None),
-            () = tokio::time::sleep(PAGE_TIMEOUT / 2) => panic!("it waited again"),
+            () = longer => panic!("it waited again"),
         }
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
@@ -167,11 +169,14 @@ mod tests {
                     .await;
             }
         });
-        let heard = async { while sidecars.report("127.0.0.1").await.is_none() {} };
-        tokio::time::timeout(Duration::from_mins(1), heard)
-            .await
-            .unwrap();
-        let answer = sidecars.answer("127.0.0.1").await.unwrap();
+        let heard = async {
+            loop {
+                if let Some(answer) = sidecars.answer("127.0.0.1").await {
+                    return answer;
+                }
+            }
+        };
+        let answer = tokio::time::timeout(PATIENCE, heard).await.unwrap();
         assert_eq!(answer.ledger.unwrap().horizon, 7);
     }
 }

@@ -282,6 +282,8 @@ mod tests {
         instances.mark_used(&first);
         assert!(Instances::new(Sign::Listening(sockets()), record).may_have_been_used(&first));
         drop(listener);
+        // The last look stays recent, however long this test takes.
+        lock(&instances.last).as_mut().unwrap().0 += byzantine_test_support::PATIENCE;
         assert_eq!(instances.recent(), Some(first.clone()));
         assert_eq!(instances.current(), None);
         let _again = std::net::TcpListener::bind(address).unwrap();

@@ -125,8 +125,6 @@ fn or_hung_up(written: io::Result<usize>, length: usize) -> io::Result<usize> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
-
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
@@ -138,17 +136,17 @@ mod tests {
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
         let mut stream = AppStream::new(stream.unwrap(), Protocol::default());
         let (mut app, _) = listener.accept().await.unwrap();
-        let mut times = Vec::new();
-        for _ in 0..41 {
-            let started = Instant::now();
+        for round in 0..10 {
             stream.write_u8(0).await.unwrap();
             app.read_u8().await.unwrap();
             app.write_u8(1).await.unwrap();
             app.write_u8(2).await.unwrap();
-            stream.read_u16().await.unwrap();
-            times.push(started.elapsed());
+            stream.read_u8().await.unwrap();
+            // The app's second piece waits for the acknowledgement of its first.
+            let is_prompt = SockRef::from(&stream.stream).tcp_quickack().unwrap();
+            // The first answer only shows that this app responds in pieces.
+            assert!(is_prompt || round == 0, "round {round}");
+            stream.read_u8().await.unwrap();
         }
-        times.sort_unstable();
-        assert!(times[20] < Duration::from_millis(35), "{times:?}");
     }
 }

@@ -34,7 +34,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::service::{MAX_BODY, responder};
 
-/// `app.timeout` in these tests.
+/// `app.timeout` in the tests of calls that exceed it. The others allow [`LATE_TIMEOUT`].
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How long a call may take before the app's state counts as unknown.
@@ -55,6 +55,8 @@ pub(crate) struct State {
     /// Never answer this ordinal, and note that it arrived.
     pub(crate) stall_at: Option<u64>,
     pub(crate) stalled: bool,
+    /// Calls of `/hang` that have arrived.
+    pub(crate) hangs: usize,
     /// Connections accepted.
     pub(crate) connections: usize,
     /// Headers of the last call.
@@ -113,7 +115,10 @@ async fn answer(
             let json = format!("{{\"ordinal\":{}}}", state.lock().unwrap().last.0);
             return Ok(Response::new(Full::from(json)));
         }
-        "/hang" => std::future::pending().await,
+        "/hang" => {
+            state.lock().unwrap().hangs += 1;
+            std::future::pending::<()>().await;
+        }
         "/break" => return Err(std::io::ErrorKind::ConnectionReset.into()),
         "/slow" => tokio::time::sleep(TIMEOUT * 2).await,
         "/meet" => {
@@ -220,6 +225,7 @@ pub(crate) struct Bench {
     storage: Storage,
     kind: StateKind,
     concurrent_reads: bool,
+    timeout: Duration,
     replay: Option<ReplayCheck>,
     next: (u64, u64),
     instances: u64,
@@ -238,7 +244,7 @@ impl Bench {
         let address = free_address();
         let directory = tempfile::tempdir().unwrap();
         let storage = Storage::new(directory.path());
-        let app = (address, kind, concurrent_reads);
+        let app = (address, kind, concurrent_reads, LATE_TIMEOUT);
         let started = start(app, directory.path(), &storage, (Sequence(0), 0, None));
         let (executions, outcomes, diverged, health, executor) = started;
         let (next, instances) = ((1, 1), 0);
@@ -251,6 +257,7 @@ impl Bench {
             storage,
             kind,
             concurrent_reads,
+            timeout: LATE_TIMEOUT,
             replay: None,
             next,
             instances,
@@ -274,6 +281,13 @@ impl Bench {
         bench.storage.snapshot_path = Some("/applied".into());
         bench.restart_executor();
         bench
+    }
+
+    /// Restarts the executor with the short [`TIMEOUT`].
+    pub(crate) fn impatient(mut self) -> Self {
+        self.timeout = TIMEOUT;
+        self.restart_executor();
+        self
     }
 
     /// The driver has found the disk full, although calls still fit.
@@ -322,7 +336,7 @@ impl Bench {
         self.executor.abort();
         let last = Sequence(self.next.0 - 1);
         let path = self.directory.path();
-        let app = (self.address, self.kind, self.concurrent_reads);
+        let app = (self.address, self.kind, self.concurrent_reads, self.timeout);
         let started = start(
             app,
             path,
@@ -475,7 +489,7 @@ type Started = (
 );
 
 fn start(
-    (address, kind, concurrent_reads): (SocketAddr, StateKind, bool),
+    (address, kind, concurrent_reads, timeout): (SocketAddr, StateKind, bool, Duration),
     directory: &Path,
     storage: &Storage,
     (last, last_call, replay): (Sequence, u64, Option<ReplayCheck>),
@@ -496,7 +510,7 @@ fn start(
         address: address.to_string(),
         instance_file: Some(directory.join("instance")),
         health_path: Some("/healthz".into()),
-        timeout: TIMEOUT,
+        timeout,
         concurrent_reads,
         read_only_paths: Vec::new(),
         tentative_execution: false,

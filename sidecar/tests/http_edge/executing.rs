@@ -37,7 +37,7 @@ async fn consecutive_reads_run_at_once_where_the_app_allows_it() {
     assert_eq!(outcomes, ["200 1", "200 1", "200 1", "200 2"]);
     // Durable apps note every ordinal, so they get one at a time.
     for (kind, reading) in [(StateKind::Durable, true), (StateKind::Memory, false)] {
-        let mut alone = Bench::reading(kind, reading);
+        let mut alone = Bench::reading(kind, reading).impatient();
         let _app = alone.start_app(&Shared::default()).await;
         assert_eq!(alone.run(&["GET /meet", "GET /meet"]).await[0], "lost");
     }
@@ -85,13 +85,13 @@ async fn an_app_that_is_down_is_waited_for() {
 
 #[tokio::test]
 async fn an_answer_that_does_not_come_is_lost() {
-    let (mut bench, state) = (Bench::new(StateKind::None), Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::None).impatient(), Shared::default());
     let _app = bench.start_app(&state).await;
     assert_eq!(
         bench.run(&["POST /a", "POST /hang", "POST /b"]).await,
         ["200 1", "lost", "200 2"]
     );
-    let mut memory = Bench::new(StateKind::Memory);
+    let mut memory = Bench::new(StateKind::Memory).impatient();
     let _other = memory.start_app(&Shared::default()).await;
     // A safe call changes nothing, so the app stays usable.
     assert_eq!(
@@ -112,8 +112,10 @@ async fn a_stateless_app_is_sent_a_broken_call_again() {
 async fn connections_are_kept() {
     let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
     let _app = bench.start_app(&state).await;
+    let started = std::time::Instant::now();
     bench.run(&["POST /a"; 50]).await;
-    // One for the calls, the others for looks at its health.
+    // One for the calls, the others for looks at its health: a few at first, then one a second.
+    let allowed = 10 + usize::try_from(started.elapsed().as_secs()).unwrap();
     let connections = state.lock().unwrap().connections;
-    assert!(connections < 10, "{connections}");
+    assert!(connections < allowed, "{connections}");
 }

@@ -241,7 +241,7 @@ async fn recorded_batches_are_not_reported_again() {
 #[tokio::test]
 async fn a_slow_call_costs_its_own_answer_only() {
     for kind in [StateKind::Memory, StateKind::Durable, StateKind::None] {
-        let (mut bench, state) = (Bench::new(kind), Shared::default());
+        let (mut bench, state) = (Bench::new(kind).impatient(), Shared::default());
         let _app = bench.start_app(&state).await;
         let outcomes = bench.run(&["POST /a", "POST /slow", "POST /b"]).await;
         assert_eq!(
@@ -262,7 +262,7 @@ async fn a_slow_call_costs_its_own_answer_only() {
 
 #[tokio::test]
 async fn a_slow_call_is_waited_for_in_a_replay() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory).impatient(), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /slow"]).await, ["lost"]);
     app.kill().await;
@@ -274,7 +274,7 @@ async fn a_slow_call_is_waited_for_in_a_replay() {
 
 #[tokio::test]
 async fn a_call_without_an_answer_is_left_out_for_good() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let (mut bench, first) = (Bench::new(StateKind::Memory).impatient(), Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /hang"]).await, ["lost"]);
     bench.until(|health| health.diverged.is_some()).await;
@@ -284,15 +284,15 @@ async fn a_call_without_an_answer_is_left_out_for_good() {
     // The next process of the sidecar knows it too, and does not wait for it again.
     app.kill().await;
     bench.restart_executor();
-    let _app = bench.start_app(&Shared::default()).await;
-    let started = std::time::Instant::now();
+    let last = Shared::default();
+    let _app = bench.start_app(&last).await;
     assert_eq!(bench.run(&["POST /b"]).await, ["200 2"]);
-    assert!(started.elapsed() < crate::app::LATE_TIMEOUT);
+    assert_eq!(last.lock().unwrap().hangs, 0);
 }
 
 #[tokio::test]
 async fn a_stream_without_an_end_is_left_behind() {
-    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
+    let (mut bench, state) = (Bench::new(StateKind::Memory).impatient(), Shared::default());
     let app = bench.start_app(&state).await;
     assert_eq!(bench.run(&["GET /hang"]).await, ["lost"]);
     tokio::time::sleep(crate::app::LATE_TIMEOUT).await;
@@ -360,7 +360,7 @@ async fn a_sidecar_that_dies_within_a_batch_loses_no_response() {
 #[tokio::test]
 async fn a_full_disk_gets_no_snapshot_of_an_app_that_was_left_behind() {
     for kind in [StateKind::Memory, StateKind::Durable] {
-        let (mut bench, state) = (Bench::catching_up(kind), Shared::default());
+        let (mut bench, state) = (Bench::catching_up(kind).impatient(), Shared::default());
         let _app = bench.start_app(&state).await;
         assert_eq!(bench.run(&["POST /slow"]).await, ["lost"]);
         // If the slow write has already ended, the app gets these at once.

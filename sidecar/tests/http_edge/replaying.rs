@@ -95,8 +95,8 @@ async fn a_certified_write_that_the_app_no_longer_survives_is_a_mismatch() {
 #[tokio::test]
 async fn the_app_is_not_healthy_before_the_replay_has_finished() {
     let calls = ["POST /a", "POST /b", "POST /c"];
-    let mut bench = after(&calls, StateKind::Memory, ReplayCheck::Strict).await;
-    bench.restart_executor();
+    let bench = after(&calls, StateKind::Memory, ReplayCheck::Strict).await;
+    let mut bench = bench.impatient();
     let slow = Shared::default();
     slow.lock().unwrap().stall_at = Some(3);
     let _app = bench.start_app(&slow).await;

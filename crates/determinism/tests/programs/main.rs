@@ -5,10 +5,11 @@ mod program;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::{Behavior, Page, Secret, Start};
+use byzantine_test_support::{PATIENCE, eventually};
 use program::{Program, once};
 use tempfile::TempDir;
 
-const STANDS: Duration = Duration::from_secs(10);
+const STANDS: Duration = PATIENCE;
 
 /// 2033, when all tests will still be in the past.
 const TIME: u64 = 2_000_000_000_000;
@@ -166,8 +167,12 @@ fn waiting_until_a_time_takes_as_long_as_ever() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
     let _page = Page::open(&path, &agreed(), STANDS).unwrap();
-    let waited: u64 = once(Some(&path), "wait").parse().unwrap();
-    assert!((200..2000).contains(&waited), "{waited} ms");
+    // A busy machine can lengthen a wait, but not shorten it.
+    eventually("a wait that ends on time", || {
+        let waited: u64 = once(Some(&path), "wait").parse().unwrap();
+        assert!(waited >= 200, "{waited} ms");
+        waited < 2000
+    });
 }
 
 #[test]
