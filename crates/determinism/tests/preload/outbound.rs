@@ -144,7 +144,8 @@ fn a_full_table_still_blocks(libc: Libc) {
 
 /// In a network namespace of its own, whose interface has an address from the range for documentation.
 #[test]
-fn the_own_port_is_the_replicas_own_at_every_address_of_the_machine() {
+#[ignore = "needs user namespaces and `ip`; `cargo xtask ci` runs it"]
+fn in_a_container_the_own_port_is_the_replicas_own_at_every_address() {
     let (replica, mut policy) = (Replica::new(Behavior::V3), OutboundPolicy::default());
     policy.blocks_replays = true;
     let _table = Outbound::open(&replica.path("page"), &policy).expect("a table");
