@@ -57,9 +57,10 @@ async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_t
     let refused = byzantine_sidecar::telemetry::status::EnrolmentState::Refused;
     let mut earlier =
         std::pin::pin!(async { Replica::new(&service, 2).enrol_until(refused).await });
+    let are_pinned = || pinned(&service, "joining-2").is_some();
     tokio::select! {
         why = &mut earlier => assert!(why.contains("KeyChanged"), "{why}"),
-        () = eventually_async("the keys or a refusal", || pinned(&service, "joining-2").is_some()) => panic!("they were pinned"),
+        () = eventually_async("the keys or a refusal", are_pinned) => panic!("they were pinned"),
     }
 
     std::fs::remove_dir_all(&replicas[2].volume).unwrap();
