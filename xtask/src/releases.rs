@@ -9,15 +9,15 @@ use crate::Done;
 use crate::command::{BUILD_ALL, command, output, run as run_command, target};
 
 /// The commit of the last release.
-pub(crate) const LAST: &str = "f637b30f";
+pub(crate) const LAST: &str = "234d1082";
+
+/// The last release with the number 0.1.0.
+const LAST_OF_0_1: &str = "f637b30f";
 
 /// The oldest release that can be upgraded one replica at a time.
 const OLDEST: &str = "c1146d4";
 
-const RELEASES: [&str; 2] = [OLDEST, LAST];
-
-/// The tests of what only releases after [`OLDEST`] are promised. Its clients know no epochs.
-const NOT_FOR_OLDEST: &str = "clients::continuity::";
+const RELEASES: [&str; 3] = [OLDEST, LAST_OF_0_1, LAST];
 
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 
@@ -51,13 +51,33 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         tests.env("BYZANTINE_RELEASE", release);
         tests.env("BYZANTINE_RELEASE_PROGRAMS", programs);
         tests.env("BYZANTINE_RELEASE_SOURCE", source(release));
-        if release == OLDEST {
-            println!("The tests {NOT_FOR_OLDEST} do not apply to this release");
-            tests.args(["--skip", NOT_FOR_OLDEST]);
+        if let Some(skipped) = inapplicable_tests(release) {
+            println!("The tests {skipped} do not apply to this release");
+            tests.args(["--skip", skipped]);
         }
         run_command(tests.args(&options.filter))?;
     }
     Ok(())
+}
+
+fn inapplicable_tests(release: &str) -> Option<&'static str> {
+    match release {
+        // Its clients know no epochs.
+        OLDEST => Some("clients::continuity::"),
+        LAST_OF_0_1 => None,
+        // These tests need a release that cannot void a request.
+        _ => Some("voiding::"),
+    }
+}
+
+/// The release with which a benchmark is compared. The goals of `throughput` are multiples of one
+/// release's figures, so they do not rise with each later one.
+pub(crate) fn baseline(benchmark: &str) -> &'static str {
+    if benchmark == "throughput" {
+        LAST_OF_0_1
+    } else {
+        LAST
+    }
 }
 
 /// Builds `byz` and `wallet` of a release with a cargo profile, and returns their directory.
@@ -195,6 +215,12 @@ mod tests {
         assert_eq!(options.releases, [LAST]);
         assert_eq!(options.programs, Some("old"));
         assert_eq!(options.filter, ["wallet"]);
+    }
+
+    #[test]
+    fn only_the_goals_of_throughput_keep_their_release() {
+        assert_eq!(baseline("throughput"), "f637b30f");
+        assert_eq!(baseline("compare"), LAST);
     }
 
     #[test]

@@ -19,9 +19,20 @@ fn is_c1146d4() -> bool {
     variable("BYZANTINE_RELEASE") == "c1146d4"
 }
 
+/// Whether the release precedes 0.2.0, and so knows neither pruned hashes nor recoveries.
+fn is_0_1() -> bool {
+    is_c1146d4() || variable("BYZANTINE_RELEASE") == "f637b30f"
+}
+
 /// The behavior version of a service that the release creates.
 fn released_behavior() -> u32 {
-    if is_c1146d4() { 1 } else { 2 }
+    if is_c1146d4() {
+        1
+    } else if is_0_1() {
+        2
+    } else {
+        3
+    }
 }
 
 /// The release's `byz`.

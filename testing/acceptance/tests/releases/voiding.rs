@@ -1,4 +1,4 @@
-//! Voiding in a service that the release has created.
+//! Voiding in a service that a release without it has created.
 
 use std::fs;
 use std::time::Duration;

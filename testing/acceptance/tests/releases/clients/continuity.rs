@@ -13,8 +13,8 @@ use byzantine_harness::{Launch, Service};
 use serde_json::json;
 
 use super::{Outcome, driver, gateways, javascript, output, python};
-use crate::released_byz;
 use crate::request::Request;
+use crate::{is_0_1, released_byz};
 
 /// The libraries' default deadline, in seconds.
 const DEADLINE: u32 = 30;
@@ -76,8 +76,9 @@ async fn a_recovery_is_refused_until_the_policy_is_replaced() {
 
     let printed = byz(["policy", "--data", service.data().to_str().unwrap()]);
     assert_eq!(printed.code, Some(0), "{printed:#?}");
+    let refusal = if is_0_1() { "E_EPOCH" } else { "E_RECOVERED" };
     for user in &users {
-        user.fails(DEADLINE, &["E_EPOCH"]);
+        user.fails(DEADLINE, &[refusal]);
         fs::write(&user.policy, &printed.output).unwrap();
         user.advances();
         let saved = user.saved().unwrap();
@@ -88,7 +89,10 @@ async fn a_recovery_is_refused_until_the_policy_is_replaced() {
 
 impl Client {
     /// What its error says when no gateway supplies a consistency proof.
-    const fn unavailable(self) -> &'static [&'static str] {
+    fn unavailable(self) -> &'static [&'static str] {
+        if !is_0_1() {
+            return &["E_CHECKPOINT_EXPIRED"];
+        }
         match self {
             Self::Call => &["exit status: 3", "too few gateways responded to"],
             Self::JavaScript => &["E_TIMEOUT", "E_BUSY: no gateway has proven"],
