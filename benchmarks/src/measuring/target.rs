@@ -83,7 +83,7 @@ impl Target {
                 failed.push(target.to_string());
                 continue;
             };
-            let line = format!("{target}; the last release has {}", old.measured);
+            let line = format!("{target}; the baseline has {}", old.measured);
             match target.slowness {
                 Some(new) if old.slowness.is_none_or(|old| new <= NOISE * old) => {
                     excused.push(line);

@@ -111,7 +111,7 @@ impl Kind {
             Self::Bare => "Bare app",
             Self::FanOut => "Fan-out",
             Self::Etcd => "etcd",
-            Self::Release => "Last release",
+            Self::Release => "f637b30f",
             Self::Byzantine => "Byzantine",
             Self::Proxy => "byz proxy",
             Self::JavaScript => "JavaScript",

@@ -14,7 +14,7 @@ const MIN_RATE_RATIO: f64 = 1.0;
 /// Byzantine's p50 with one client, as a multiple of the fan-out's.
 const MAX_LATENCY_RATIO: f64 = 8.0;
 
-/// Each case, its name in a target, and the least throughput as a multiple of the last release's.
+/// Each case, its name in a target, and the least throughput as a multiple of that of `f637b30f`.
 const GAINS: [(&str, &str, f64); 4] = [
     (MANY_CLIENTS, "Throughput with 200 clients", 2.0),
     (MEDIUM_BODIES, "Throughput with bodies of 16 KiB", 2.0),
@@ -22,7 +22,7 @@ const GAINS: [(&str, &str, f64); 4] = [
     (REPLAY, "Replay", 2.0),
 ];
 
-/// The p50 with one client, as a share of the last release's.
+/// The p50 with one client, as a share of that of `f637b30f`.
 const MAX_LATENCY_SHARE: f64 = 0.6;
 
 /// The throughput through `byz proxy`, as a share of that without verification.
@@ -107,14 +107,14 @@ impl Report {
     fn gains(&self, kind: Kind) -> Vec<Target> {
         let both = [kind, Kind::Release];
         let rates = GAINS.into_iter().filter_map(|(case, name, bound)| {
-            let name = format!("{name}, relative to the last release");
+            let name = format!("{name}, relative to f637b30f");
             Some(Target::at_least(
                 &name,
                 self.ratio(case, both, |it| it.rate)?,
                 bound,
             ))
         });
-        let name = "p50 with one client, relative to the last release";
+        let name = "p50 with one client, relative to f637b30f";
         let latency = self.ratio(ONE_CLIENT, both, |it| it.p50);
         let latency = latency.map(|it| Target::at_most(name, it, MAX_LATENCY_SHARE));
         rates.chain(latency).collect()
@@ -318,8 +318,8 @@ mod tests {
         assert_eq!(figures[2..], ["1.00"; 5]);
 
         let error = Target::judge(&results.targets, &results.baseline).unwrap_err();
-        let replay = "Replay, relative to the last release: 0.80 (at least 2.00); \
-            the last release has 1.00";
+        let replay = "Replay, relative to f637b30f: 0.80 (at least 2.00); \
+            the baseline has 1.00";
         assert!(error.contains(replay) && !error.contains("p50"), "{error}");
     }
 
