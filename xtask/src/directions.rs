@@ -30,6 +30,7 @@ const MAY_LINK: &str = "
     byzantine-demos: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
     byzantine-models:
+    byzantine-test-support: proof
     byzantine-operator: config consensus determinism evidence resource proof status switch version
     byzantine-simulator: consensus evidence journal proof recovery
     byzantine-e2e: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
@@ -83,7 +84,7 @@ fn listed<'a>(table: &'a str, member: &str) -> Option<Vec<&'a str>> {
     Some(names.split_whitespace().collect())
 }
 
-fn members() -> Result<Vec<String>, String> {
+pub(crate) fn members() -> Result<Vec<String>, String> {
     let tree = output(&mut command(
         "cargo tree --workspace --depth 0 --prefix none",
     ))?;
