@@ -11,6 +11,10 @@ on:
         description: A step of `cargo xtask nightly` to run instead of CI
         type: string
         default: ""
+      full:
+        description: Run the full tier of CI instead of the short one
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -23,9 +27,12 @@ defaults:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.nightly-step && 360 || 90 }}
+    timeout-minutes: ${{ (inputs.nightly-step || inputs.full) && 360 || 90 }}
     env:
       STEP: ${{ inputs.nightly-step }}
+      # The default fills more disk than a runner has.
+      BYZANTINE_FLOOD_SECONDS: "30"
+      FULL: ${{ inputs.full && '--full' || '' }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -55,7 +62,7 @@ jobs:
       - name: Run the checks
         env:
           BYZANTINE_SUDO: "1"
-        run: .ci/run ${STEP:+nightly "$STEP"}
+        run: .ci/run ${STEP:+nightly "$STEP"} ${FULL:+"$FULL"}
       - uses: actions/upload-artifact@v5
         if: ${{ !cancelled() }}
         with:

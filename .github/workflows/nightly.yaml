@@ -1,4 +1,5 @@
-# Runs each step of `cargo xtask nightly` in its own job: together they exceed a job's time limit.
+# Runs the full tier of CI, and each step of `cargo xtask nightly` in its own job: together they
+# exceed a job's time limit.
 # ci.yaml provides Docker and kind to the steps whose names start with e2e or kind.
 name: Nightly
 
@@ -13,6 +14,11 @@ permissions:
 concurrency: nightly
 
 jobs:
+  full:
+    uses: ./.github/workflows/ci.yaml
+    with:
+      full: true
+
   list:
     runs-on: ubuntu-24.04
     timeout-minutes: 10

@@ -19,6 +19,8 @@ defaults:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yaml
+    with:
+      full: true
 
   upgrades:
     uses: ./.github/workflows/ci.yaml

@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let mut benchmark = Command::new(provided.unwrap_or_else(|| built.join("benchmark")));
     benchmark.env("BYZANTINE_PROGRAMS", given.unwrap_or(built));
     if arguments.iter().any(|it| it == AGAINST_RELEASE) {
-        let release = releases::programs(releases::LAST, profile)?;
+        let release = releases::programs(releases::baseline(&arguments[0]), profile)?;
         benchmark.arg("--baseline").arg(release);
     }
     run_command(benchmark.args(arguments))

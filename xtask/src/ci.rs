@@ -1,16 +1,15 @@
-//! `cargo xtask ci`: everything that must pass before a change lands.
+//! `cargo xtask ci`: what must pass before a change lands.
 //!
-//! The long forms of these checks are in [`crate::nightly`].
+//! The short tier runs each step's short form, and one share of the rest. `--full` runs all of it.
+//! Searches and benchmarks are in [`crate::nightly`].
 
 use crate::Done;
 use crate::steps::Lane::{Idle, Side};
 use crate::steps::{self, Step, step};
 
-/// Cargo locks `target/debug` while it builds, so steps that call it there wait for the last build.
+/// Cargo locks a directory while it builds there, so steps that call it wait for the last build.
 const BUILT: &[&str] = &["test-programs"];
-
-/// Tests under load use the optimized `byz`. All others use the debug build, with its assertions.
-const INSTALLED: &[&str] = &["test-programs", "installation"];
+const PROGRAMS: &[&str] = &["programs"];
 
 /// Chromium aborts its requests, also those on loopback, when a pod adds a network interface.
 const BROWSERS: &[&str] = &["js-client", "bank-page"];
@@ -21,51 +20,45 @@ const IDLE: &[&str] = &["lints", "api", "windows", "simulations"];
 /// the time in which other steps leave it no processor. `--all-targets` omits the long tests.
 #[rustfmt::skip]
 const STEPS: &[Step] = &[
-    step("programs", 25, "cargo build --locked --workspace --bins --examples").lane(Side),
-    step("test-programs", 25, "cargo test --locked --workspace --no-run --tests && \
-        cargo test --locked --workspace --no-run --test acceptance --test abuse --test e2e \
-        --test fixtures").lane(Side).needs(&["programs"]),
-    step("e2e", 55, "cargo xtask e2e").lane(Side).needs(BUILT).after(BROWSERS),
-
-    step("format", 5, "cargo fmt --all --check"),
-    step("js-client", 15, "sh clients/js/check").needs(&["programs"]),
-    step("bank-page", 15, "sh examples/bank/page/check").needs(&["programs"]),
-    step("packages", 5, "cargo package --locked --no-verify --allow-dirty --workspace {shipped}"),
-    step("licenses", 5, "cargo deny --locked check --hide-inclusion-graph licenses bans sources"),
-    step("advisories", 5, "cargo deny --locked check advisories"),
-    step("lints-scripts", 15, "bash .ci/lint/check"),
-    step("workflows", 5, "actionlint"),
-    step("manual-runner", 5, "python3 -B -m unittest discover testing/manual"),
-    step("fan-out", 5, "CGO_ENABLED=0 go -C benchmarks/apps test ./fanout"),
-    step("python-client", 20, "bash clients/python/check").needs(&["programs"]),
-    step("installation", 35, "cargo install --locked --path cli"),
-    // These have a target directory of their own, so that no test waits for an idle step's lock.
-    step("lints", 70, "export CARGO_TARGET_DIR={target}/lints && \
-        cargo clippy --locked --workspace --all-targets -- --deny warnings && \
-        cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
-        --test fixtures --test releases -- --deny warnings").lane(Idle).after(BUILT),
-    step("api", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(BUILT),
-    step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
-        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
+    step("installation", 40, "cargo install --locked --path cli").lane(Side),
     // With `byz` selected, the build reuses what the installation has compiled.
-    step("simulations", 60, "cargo build --locked --release --package byz \
-        --package byzantine-simulator --bin sim && \
-        {target}/release/sim ci --schedules 1500 --jobs 2 --minutes 50 --from {seed}")
-        .lane(Idle).needs(&["installation"]),
-    step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
-        cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
-        cargo test --locked"),
-    step("check", 5, "cargo xtask check").needs(BUILT),
-    step("bugs-compile", 10, "cargo xtask bugs --compile").needs(BUILT),
+    step("optimized", 20, "cargo build --locked --release --bins --package byz \
+        --package byzantine-sidecar --package byzantine-adversary --package byzantine-simulator")
+        .lane(Side).needs(&["installation"]),
+    step("test-programs", 40, "cargo test --locked --workspace --no-run --tests --test acceptance \
+        --test abuse --test e2e --test fixtures"),
+    step("programs", 10, "cargo xtask build").needs(&["optimized", "test-programs"]),
+    step("e2e", 55, "cargo xtask e2e").short("cargo xtask e2e --share {share}")
+        .lane(Side).needs(PROGRAMS).after(BROWSERS),
+
+    step("js-client", 15, "{programs} sh clients/js/check").rotating()
+        .short("{programs} sh clients/js/check --short").needs(PROGRAMS),
+    step("bank-page", 15, "{programs} sh examples/bank/page/check").rotating()
+        .short("sh examples/bank/page/check --short").needs(PROGRAMS),
+    step("python-client", 20, "{programs} bash clients/python/check").rotating()
+        .short("{programs} bash clients/python/check --short").needs(PROGRAMS),
     step("tests", 25, "cargo test").needs(BUILT),
+    step("other-tests", 15, "cargo test --locked --package xtask --package bank --package index \
+        --package wallet --package byzantine-acceptance --package byzantine-benchmarks \
+        --package byzantine-demos --package byzantine-e2e --package byzantine-e2e-tool \
+        --package byzantine-harness --package byzantine-models --package byzantine-test-support")
+        .needs(BUILT),
+    step("fixtures", 15, "cargo xtask fixtures").needs(PROGRAMS),
+    step("acceptance", 40, "cargo xtask acceptance")
+        .short("cargo xtask acceptance --share {share}").needs(PROGRAMS),
+    step("commands", 15, "cargo xtask commands")
+        .short("cargo xtask commands --share {share}").needs(PROGRAMS),
+    step("demo", 5, "cargo xtask demo").needs(PROGRAMS),
+    step("manual", 15, "python3 -B testing/manual/run.py target/installed/bin")
+        .needs(&["installation"]),
     step("costs", 5, "cargo test --locked --workspace --test costs -- --ignored --nocapture")
-        .needs(BUILT),
+        .rotating().needs(BUILT),
     step("preload-musl", 5, "cargo test --locked --workspace --test preload -- --ignored musl::")
-        .needs(BUILT),
+        .rotating().needs(BUILT),
     step("preload-old-glibc", 5, "cargo test --locked --workspace --test preload -- \
-        --ignored old_glibc::").needs(BUILT),
+        --ignored old_glibc::").rotating().needs(BUILT),
     step("preload-runtimes", 5, "cargo test --locked --workspace --test preload -- \
-        --ignored runtimes::").needs(BUILT),
+        --ignored runtimes::").rotating().needs(BUILT),
     step("preload-container", 5, "cargo test --locked --workspace --test preload -- \
         --ignored container").needs(BUILT),
     step("read-only-volumes", 5, "cargo test --locked --workspace --test node -- \
@@ -73,24 +66,46 @@ const STEPS: &[Step] = &[
     step("launcher-musl", 5, "cargo test --locked --workspace --test launcher -- --ignored musl")
         .needs(BUILT),
     step("launcher-go", 10, "cargo test --locked --workspace --test launcher -- \
-        --ignored go:: --skip dynamic").needs(BUILT),
-    step("go-servers", 10, "cargo xtask programs --go-requests 60 go go-headers").needs(BUILT),
-    step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav").needs(BUILT),
-    step("bench-smoke", 10, "cargo xtask bench --programs {target}/debug --smoke \
-        --output target/tmp/bench").needs(BUILT),
-    step("endurance-smoke", 10, "cargo xtask bench endurance --programs {target}/debug --smoke")
-        .needs(BUILT),
-    step("demo", 5, "cargo xtask demo").needs(BUILT),
-    step("demo-banks", 5, "cargo xtask demo banks").needs(BUILT),
-    step("demo-index", 10, "cargo xtask demo index").needs(BUILT),
-    step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").needs(BUILT),
-    step("fixtures", 15, "cargo xtask fixtures").needs(BUILT),
-    step("acceptance", 40, "cargo xtask acceptance --programs target/installed/bin").needs(INSTALLED),
+        --ignored go:: --skip dynamic").rotating().needs(BUILT),
+    step("go-servers", 10, "cargo xtask programs --go-requests 60 go go-headers")
+        .rotating().needs(PROGRAMS),
+    step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav").rotating()
+        .short("cargo xtask programs nginx-dav").needs(PROGRAMS),
+    step("bench-smoke", 10, "cargo xtask build benchmark && cargo xtask bench \
+        --programs {target}/programs --smoke --output target/tmp/bench").rotating().needs(PROGRAMS),
+    step("endurance-smoke", 10, "cargo xtask build benchmark && cargo xtask bench endurance \
+        --programs {target}/programs --smoke").rotating().needs(PROGRAMS),
+    step("demo-banks", 5, "cargo xtask demo banks").rotating().needs(PROGRAMS),
+    step("demo-index", 10, "cargo xtask demo index").rotating().needs(PROGRAMS),
+    step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").rotating().needs(PROGRAMS),
+    step("bugs-compile", 10, "cargo xtask bugs --compile").rotating().needs(BUILT),
+
+    step("format", 5, "cargo fmt --all --check"),
+    step("packages", 5, "cargo package --locked --no-verify --allow-dirty --workspace {shipped}"),
+    step("licenses", 5, "cargo deny --locked check --hide-inclusion-graph licenses bans sources"),
+    step("advisories", 5, "cargo deny --locked check advisories"),
+    step("lints-scripts", 15, "bash .ci/lint/check"),
+    step("workflows", 5, "actionlint"),
+    step("manual-runner", 5, "python3 -B -m unittest discover testing/manual"),
+    step("fan-out", 5, "CGO_ENABLED=0 go -C benchmarks/apps test ./fanout").rotating(),
+    step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
+        cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
+        cargo test --locked"),
+    step("check", 5, "cargo xtask check").needs(BUILT),
+
+    // These have a target directory of their own, so that no test waits for an idle step's lock.
+    step("lints", 70, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --workspace \
+        --all-targets --test acceptance --test abuse --test e2e --test fixtures --test releases \
+        -- --deny warnings").lane(Idle).after(BUILT),
+    step("api", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(BUILT),
+    step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
+        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
+    step("simulations", 60, "{target}/release/sim ci --schedules 1500 --jobs 2 --minutes 50 \
+        --from {seed}").short("{target}/release/sim replay && {target}/release/sim swarm \
+        --schedules 100 --jobs 2 --from {seed}").lane(Idle).needs(&["optimized"]),
     // It compares the speeds of clients, which even an idle compiler would disturb.
-    step("abuse", 20, "cargo xtask abuse --programs target/installed/bin").needs(INSTALLED)
-        .after(IDLE),
-    step("manual", 15, "python3 -B testing/manual/run.py target/installed/bin")
-        .needs(&["installation"]),
+    step("abuse", 20, "cargo xtask abuse").short("cargo xtask abuse --share {share}")
+        .needs(PROGRAMS).after(IDLE),
 ];
 
 pub(crate) fn run(arguments: &[String]) -> Done {

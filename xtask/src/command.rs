@@ -11,8 +11,7 @@ use crate::Done;
 /// would run again, and all that rests on them, whenever cargo is called here and then by hand.
 const OF_ANOTHER_PACKAGE: [&str; 2] = ["CARGO_MANIFEST_", "CARGO_PKG_"];
 
-/// Builds all programs. With the examples, dependencies get the features that they have in tests,
-/// and nothing is compiled twice.
+/// Builds all programs.
 pub(crate) const BUILD_ALL: &str = "cargo build --locked --workspace --bins --examples";
 
 /// The root of the workspace: the directory above this crate's.

@@ -1,17 +1,21 @@
 //! `cargo xtask e2e`: the tests of `e2e/` on a real cluster.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use crate::checksum::files_below;
 use crate::cluster::Cluster;
-use crate::command::{command, output, target};
+use crate::command::{command, output};
+use crate::programs::{self, Programs};
 use crate::release::Release;
 use crate::scratch::Scratch;
-use crate::{Done, images, legacy, releases, suite};
+use crate::share::Share;
+use crate::{Done, images, legacy, options, releases, suite};
 
-/// As for all other tests: another selection of crates would compile what they share anew.
-const TEST: &str = "cargo test --locked --workspace --test e2e --";
+const SUITE: &str = "e2e";
+
+/// The programs of the images, besides those that all suites start.
+const TOOLS: [&str; 2] = ["byzantine-operator", "byzantine-e2e-tool"];
 
 /// The word that selects the README's commands.
 const README: &str = "readme";
@@ -53,29 +57,28 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
 /// Runs the tests, or those whose name contains one of the given words.
 pub(crate) fn run(arguments: &[String]) -> Done {
     images::require_linux("e2e")?;
-    let (context, arguments) = crate::options::take(arguments, "--context")?;
-    let (earlier, arguments) = crate::options::take(&arguments, "--earlier-operator")?;
-    let (nodes, arguments): (Vec<_>, Vec<_>) =
-        arguments.into_iter().partition(|it| it == "--nodes");
-    let nodes = !nodes.is_empty();
+    let (context, arguments) = options::take(arguments, "--context")?;
+    let (earlier, arguments) = options::take(&arguments, "--earlier-operator")?;
+    let (nodes, arguments) = options::flag(&arguments, "--nodes");
+    let (programs, arguments) = Programs::take(&arguments)?;
+    let (share, arguments) = Share::take(&arguments)?;
     let mut cluster = match (nodes, context) {
         (true, Some(_)) => return Err("--nodes always uses kind, so it takes no --context".into()),
         (true, None) => Cluster::with_four_nodes()?,
         (false, context) => Cluster::find(context.as_deref())?,
     };
-    images::compile("dev", &["--test=e2e"])?;
+    let programs = &programs.build(&TOOLS)?;
     let readme = !nodes && (arguments.is_empty() || arguments == [README]);
-    let (all, long) = (list(&[])?, list(&[LONG_ONLY.into()])?);
-    let listed = list(&legacy::e2e_filters(&arguments, &all, &long))?;
+    let (all, long) = (suite::list(SUITE, &[])?, suite::ignored(SUITE)?);
+    let mut names = suite::list(SUITE, &legacy::e2e_filters(&arguments, &all, &long))?;
     let with_long = nodes
         || arguments.iter().any(|it| it == LONG_ONLY)
         || std::env::var_os(REQUESTS).is_some_and(|count| !count.is_empty());
-    let names: Vec<_> = listed
-        .iter()
-        .filter(|name| name.starts_with(ON_NODES) == nodes)
-        .filter(|name| with_long || !long.contains(name))
-        .map(String::as_str)
-        .collect();
+    names.retain(|name| name.starts_with(ON_NODES) == nodes && (with_long || !long.contains(name)));
+    if let Some(share) = share {
+        names = share.select(SUITE, names)?;
+    }
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
     if names.is_empty() && !readme {
         return Err(format!(
             "no e2e test has that in its name; see `e2e/tests/e2e`. The long tests need \
@@ -83,21 +86,18 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         ));
     }
     let only_long = names.iter().all(|name| long.iter().any(|it| it == name));
-    let tested = prepare(&mut cluster, &names).and_then(|()| {
+    let tested = prepare(&mut cluster, programs, &names).and_then(|()| {
         if names.iter().any(|it| it.starts_with(OPERATOR_UPGRADE)) {
             load_earlier_operator(&cluster, earlier)?;
         }
-        let readme = if readme { run_readme(&cluster) } else { Ok(()) };
-        run_tests(&cluster, &names, only_long).and(readme)
+        let readme = if readme {
+            run_readme(&cluster, programs)
+        } else {
+            Ok(())
+        };
+        run_tests(&cluster, programs, &names, only_long).and(readme)
     });
     tested.and(cluster.release())
-}
-
-/// The names of the tests that the test harness selects with `arguments`.
-fn list(arguments: &[String]) -> Result<Vec<String>, String> {
-    let listed = output(command(TEST).args(arguments).arg("--list"))?;
-    let names = listed.lines().filter_map(|it| it.strip_suffix(": test"));
-    Ok(names.map(String::from).collect())
 }
 
 /// The project's images and the third-party images that these tests need.
@@ -113,11 +113,11 @@ fn needed(tests: &[&str]) -> (Vec<&'static str>, Vec<&'static str>) {
 
 /// Builds the images that changed, and loads all that the tests need: another checkout may have
 /// loaded its own under the same names. Downloads take longest, so the rest is done meanwhile.
-fn prepare(cluster: &mut Cluster, tests: &[&str]) -> Done {
+fn prepare(cluster: &mut Cluster, programs: &Path, tests: &[&str]) -> Done {
     let (own, third_party) = needed(tests);
     let third_party = thread::spawn(move || images::third_party::archives(&third_party));
     let started = cluster.start();
-    let load = |name: &&str| cluster.load(&images::own(name, &target().join("debug"))?);
+    let load = |name: &&str| cluster.load(&images::own(name, programs)?);
     let own = started.and_then(|()| own.iter().try_for_each(load));
     let third_party = third_party.join();
     own?;
@@ -150,15 +150,14 @@ fn load_earlier_operator(cluster: &Cluster, program: Option<String>) -> Done {
 }
 
 /// Writes a release outside the checkout, and runs the README's Kubernetes commands in it.
-fn run_readme(cluster: &Cluster) -> Done {
+fn run_readme(cluster: &Cluster, programs: &Path) -> Done {
     let scratch = Scratch::new("readme")?;
     let folder = scratch.path().join("a release");
     let mut helm = command("helm");
     cluster.environment(&mut helm);
-    let (programs, registry) = (&target().join("debug"), images::LOCAL);
     Release {
         programs,
-        registry,
+        registry: images::LOCAL,
         helm,
     }
     .write(&folder)?;
@@ -179,7 +178,7 @@ fn run_readme(cluster: &Cluster) -> Done {
     removed.into_iter().fold(followed, Result::and)
 }
 
-fn run_tests(cluster: &Cluster, names: &[&str], only_long: bool) -> Done {
+fn run_tests(cluster: &Cluster, programs: &Path, names: &[&str], only_long: bool) -> Done {
     if names.is_empty() {
         return Ok(());
     }
@@ -187,8 +186,9 @@ fn run_tests(cluster: &Cluster, names: &[&str], only_long: bool) -> Done {
     let options = ["--exact", "--include-ignored"].into_iter();
     let options = options.chain(only_long.then_some("--nocapture"));
     let options: Vec<_> = options.map(String::from).collect();
-    let (mut tests, scratch) = (suite::tests("e2e", &options), Scratch::new("chart")?);
+    let (mut tests, scratch) = (suite::tests(SUITE, &options), Scratch::new("chart")?);
     tests.env("BYZANTINE_CHART_MARKER", scratch.path().join("installed"));
+    tests.env(programs::VARIABLE, programs);
     let done = crate::command::run(cluster.environment(tests.args(names)));
     done.map_err(|error| format!("{error} The namespaces of failed tests were not deleted."))
 }

@@ -52,33 +52,20 @@ pub(crate) fn run(arguments: &[String]) -> Result<Vec<PathBuf>, String> {
         }
         self::in_container(&names().collect::<Vec<_>>(), profile)
     } else {
-        let programs = compile(profile, &options)?;
+        let programs = compile(&names().collect::<Vec<_>>(), profile, &options)?;
         names().map(|name| own(name, &programs)).collect()
     };
     archives.inspect(|_| println!("archives: {}", target().join("images").display()))
 }
 
-/// Compiles the programs of the images on the host, and returns their directory.
-pub(crate) fn compile(profile: &str, options: &[&str]) -> Result<PathBuf, String> {
-    compile_only(&names().collect::<Vec<_>>(), profile, options)
-}
-
-/// The same for the programs of the named images.
-pub(crate) fn compile_only(
-    names: &[&str],
-    profile: &str,
-    options: &[&str],
-) -> Result<PathBuf, String> {
+/// Compiles the programs of the named images on the host, and returns their directory.
+pub(crate) fn compile(names: &[&str], profile: &str, options: &[&str]) -> Result<PathBuf, String> {
     let mut build = command("cargo build --locked --workspace --profile");
     build.arg(profile).args(options);
     let images = IMAGES.iter().filter(|(name, _)| names.contains(name));
     build.args(images.flat_map(|(_, program)| ["--bin", program]));
-    // With an example among the targets, dependencies get the features that they have in tests, so
-    // nothing is compiled twice.
-    let shared_with_tests = profile == "dev";
-    let has_test = options.iter().any(|option| option.starts_with("--test="));
-    run_command(build.args((shared_with_tests && !has_test).then_some("--example=counter")))?;
-    Ok(target().join(if shared_with_tests { "debug" } else { profile }))
+    run_command(&mut build)?;
+    Ok(target().join(if profile == "dev" { "debug" } else { profile }))
 }
 
 /// Builds the named images through the compile stage, and returns their archives.

@@ -13,6 +13,7 @@ mod demo;
 mod directions;
 mod documents;
 mod e2e;
+mod features;
 mod fuzz;
 mod helm_test;
 mod images;
@@ -20,10 +21,12 @@ mod kind;
 mod legacy;
 mod nightly;
 mod options;
+mod programs;
 mod release;
 mod releases;
 mod rules;
 mod scratch;
+mod share;
 mod steps;
 mod suite;
 mod tools;
@@ -42,9 +45,13 @@ Usage: cargo xtask TASK
   demo banks [--keep]            three banks settle payments; --keep serves their web pages
   demo index [--keep]            a lying provider and a lying index are caught
   acceptance [WORD]              the long tests, with real processes
+  commands [WORD]                the tests of byz that start apps
   programs [NAME...]             unmodified third-party programs on four replicas
-  abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
+  abuse [WORD]                   attacks by one client or one faulty replica
   fixtures [WORD]                the stored data and proofs of every release
+  build [PROGRAM...]             only the programs that these tests start, and more, in target/programs
+                                 (all of the above but `demo kind`, and e2e and chaos, test an optimized
+                                 byz; --debug: an unoptimized one; --programs DIR: the one in DIR)
   releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
                                  (--release COMMIT; --programs DIR: use its byz and wallet from there;
                                  --clients: test only its clients, and build only its byz)
@@ -80,12 +87,13 @@ Usage: cargo xtask TASK
                                  (--output DIR, --profile NAME, --registry HOST/PATH,
                                  --programs DIR, --glibc VERSION)
   kind up|load|down              a kind cluster with four nodes (up --one-node: one), and the images
-  check                          dependency order; paths in documents, rules and bugs
+  check                          dependency order and features; paths in documents, rules and bugs
   api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
   bugs [NAME...]                 built-in bugs: each must be found (--compile: must compile)
-  ci [--list] [STEP...]          everything that must pass before a change lands
+  ci [--list] [STEP...]          what must pass before a change lands: the short form of each check,
+                                 and one share of the long tests (--share N: that one; --full: all)
   nightly [--list] [STEP...]     everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
   settlement [OPTIONS]           5,000 random orders among three banks, under faults and kills
@@ -102,8 +110,10 @@ fn main() -> ExitCode {
     let rest: Vec<String> = arguments.collect();
     let done = match task.as_deref() {
         Some("demo") => demo::run(&rest),
-        Some(name @ ("acceptance" | "abuse" | "fixtures")) => demo::tests(name, &rest),
-        Some("programs") => demo::programs(&rest),
+        Some(name @ ("acceptance" | "abuse" | "fixtures")) => suite::run(name, &rest),
+        Some(name @ ("programs" | "chaos")) => demo::tool(name, &rest),
+        Some("commands") => suite::commands(&rest),
+        Some("build") => programs::run(&rest),
         Some("releases") => releases::run(&rest),
         Some("bench") => bench::run(&rest),
         Some(name) if legacy::BENCHMARK_TASKS.contains(&name) => {
@@ -123,7 +133,6 @@ fn main() -> ExitCode {
         Some("nightly") => nightly::run(&rest),
         Some("fuzz") => fuzz::run(&rest),
         Some("settlement") => demo::settlement(&rest),
-        Some("chaos") => demo::chaos(&rest),
         other => {
             println!("{USAGE}");
             return ExitCode::from(if other.is_none() { 0 } else { 2 });
@@ -140,6 +149,7 @@ fn main() -> ExitCode {
 
 fn check() -> Done {
     directions::check()?;
+    features::check()?;
     command::run(&mut command::command(IMPORTS))?;
     bugs::check()?;
     documents::check()?;

@@ -29,10 +29,8 @@ const STEPS: &[Step] = &[
     step("faults", 90, "BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
         --include-ignored"),
     step("differential", 60, "BYZANTINE_FULL=1 cargo xtask acceptance differential::"),
-    step("release-build", 30, "cargo build --locked --release --package byz"),
     step("packages", 60, "cargo package --locked --allow-dirty --workspace {shipped}"),
-    step("crowd", 40, "BYZANTINE_SECONDS=180 cargo xtask abuse --programs {target}/release \
-        crowd").needs(&["release-build"]),
+    step("crowd", 40, "BYZANTINE_SECONDS=${BYZANTINE_FLOOD_SECONDS:-180} cargo xtask abuse crowd"),
     step("regression", 90, "cargo xtask bench compare --against-release"),
     step("bench", 120, "cargo xtask bench --output target/bench --against-release"),
     step("endurance", 180, "cargo xtask bench endurance --against-release"),
@@ -46,7 +44,8 @@ const STEPS: &[Step] = &[
     step("clock", 30, "cargo test --locked --workspace --test programs -- --ignored \
         --nocapture a_look_at_the_clock"),
     step("failover", 90, "cargo xtask bench failover --against-release"),
-    step("fairness", 60, "cargo xtask bench fairness --against-release"),
+    step("fairness", 60, "cargo xtask bench fairness --seconds ${BYZANTINE_FLOOD_SECONDS:-180} \
+        --against-release"),
     step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
     step("idle-points", 40, "cargo xtask acceptance directory_idle:: --ignored"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
@@ -58,8 +57,7 @@ const STEPS: &[Step] = &[
     step("regret", 30, "python3 -B examples/index/python/regret.py"),
     step("index-keys", 40, "cargo xtask demo index --keys 1000"),
     step("restarts", 240, "cargo xtask bench restarts --against-release"),
-    step("faulty-replica", 40, "BYZANTINE_SECONDS=300 cargo xtask abuse --programs \
-        {target}/release faulty").needs(&["release-build"]),
+    step("faulty-replica", 40, "BYZANTINE_SECONDS=300 cargo xtask abuse faulty"),
     step("programs", 120, "cargo xtask programs"),
     step("programs-doctor", 120, "cargo xtask programs --doctor spring-boot aspnet nginx-dav rails \
         pocketbase apache-dav dokuwiki registry wiremock tiddlywiki node-red kinto meilisearch \
@@ -70,8 +68,7 @@ const STEPS: &[Step] = &[
     step("launcher-fuzzing", 40, "cargo test --locked --workspace --test launcher \
         --test preload -- --ignored fuzzing"),
     step("e2e-directory", 240, "BYZANTINE_REQUESTS=100000 cargo xtask e2e --ignored launcher::"),
-    step("migration-kills", 90, "BYZANTINE_FULL=1 cargo test --locked --workspace --test \
-        fixtures interrupted"),
+    step("migration-kills", 90, "BYZANTINE_FULL=1 cargo xtask fixtures interrupted"),
     step("e2e-reconfigurations", 60, "cargo xtask e2e --ignored reconfiguration::"),
     step("e2e-helm", 60, "cargo xtask e2e --ignored deployment_tools::"),
     step("e2e-rollouts", 60, "cargo xtask e2e --ignored rollouts::"),
@@ -91,13 +88,14 @@ const STEPS: &[Step] = &[
     step("kind-nodes", 90, "cargo xtask e2e --nodes"),
     step("kind-compile-stage", 90, "cargo xtask helm-test --in-container"),
     step("kind-release", 120, "cargo xtask helm-test --release"),
-    step("releases", 90, "cargo xtask releases"),
-    step("debug-build", 30, "cargo build --locked --workspace --bins --examples"),
-    step("js-client", 90, "BYZANTINE_FULL=1 sh clients/js/check").needs(&["debug-build"]),
-    step("bank-page", 40, "BYZANTINE_FULL=1 sh \
-        examples/bank/page/check").needs(&["debug-build"]),
-    step("python-client", 60, "BYZANTINE_FULL=1 bash clients/python/check \
-        -s").needs(&["debug-build"]),
+    step("releases", 150, "cargo xtask releases"),
+    step("test-programs", 40, "cargo xtask build"),
+    step("js-client", 90, "{programs} BYZANTINE_FULL=1 sh clients/js/check")
+        .needs(&["test-programs"]),
+    step("bank-page", 40, "{programs} BYZANTINE_FULL=1 sh examples/bank/page/check")
+        .needs(&["test-programs"]),
+    step("python-client", 60, "{programs} BYZANTINE_FULL=1 bash clients/python/check -s")
+        .needs(&["test-programs"]),
     step("mutants", 300, "CARGO_INCREMENTAL=1 cargo mutants --sharding round-robin \
         --shard $(({seed} % 20))/20 --output {target}/logs/nightly"),
     step("fuzzing", 300, "cargo xtask fuzz 5"),

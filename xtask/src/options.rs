@@ -1,4 +1,10 @@
-//! Command-line options with a value.
+//! Command-line options.
+
+/// Removes `name`. Returns whether it was given, and the other arguments.
+pub(crate) fn flag(arguments: &[String], name: &str) -> (bool, Vec<String>) {
+    let rest: Vec<_> = arguments.iter().filter(|it| *it != name).cloned().collect();
+    (rest.len() < arguments.len(), rest)
+}
 
 /// Removes `--name VALUE` or `--name=VALUE`. Returns the value and the other arguments.
 pub(crate) fn take(

@@ -68,9 +68,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let programs = &match (programs, profile) {
         (Some(_), Some(_)) => return Err("--programs and --profile exclude each other".to_owned()),
         (Some(given), None) => fs::canonicalize(&given).map_err(at(Path::new(&given)))?,
-        (None, profile) => {
-            images::compile_only(&IMAGES, profile.as_deref().unwrap_or("dist"), &[])?
-        }
+        (None, profile) => images::compile(&IMAGES, profile.as_deref().unwrap_or("dist"), &[])?,
     };
     if let Some(glibc) = glibc {
         for (_, program) in PROGRAMS {

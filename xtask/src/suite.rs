@@ -1,15 +1,60 @@
 //! The test suites that start real processes. `.config/nextest.toml` says which tests run together.
 
-use std::process::Command;
+use std::env;
+use std::process::{Command, Stdio};
 
-use crate::command::{command, output};
+use crate::Done;
+use crate::command::{built, command, output, run as run_command};
+use crate::programs::{self, Programs};
+use crate::share::Share;
+
+const IGNORED: &str = "--ignored";
 
 /// The options of the standard test harness that nextest accepts too.
-const COMMON: [&str; 4] = ["--exact", "--ignored", "--include-ignored", "--skip"];
+const COMMON: [&str; 4] = ["--exact", IGNORED, "--include-ignored", "--skip"];
+
+/// Builds the programs, and runs the tests of a suite that `arguments` select.
+pub(crate) fn run(suite: &str, arguments: &[String]) -> Done {
+    let (programs, arguments) = Programs::take(arguments)?;
+    let (share, mut arguments) = Share::take(&arguments)?;
+    let directory = programs.build(&[])?;
+    if let Some(share) = share {
+        let mut names = list(suite, &arguments)?;
+        if !arguments.iter().any(|it| it == IGNORED) {
+            let ignored = ignored(suite)?;
+            names.retain(|name| !ignored.contains(name));
+        }
+        arguments = ["--exact", "--include-ignored"].map(String::from).to_vec();
+        arguments.extend(share.select(suite, names)?);
+    }
+    // A `byz` in another directory finds the apps on PATH.
+    let others = env::var_os("PATH").unwrap_or_default();
+    let search = env::join_paths(env::split_paths(&others).chain([built("")]));
+    let mut tests = tests(suite, &arguments);
+    tests.env("PATH", search.map_err(|error| format!("PATH: {error}"))?);
+    run_command(tests.env(programs::VARIABLE, directory))
+}
+
+/// Runs the tests of `byz` that start apps, which `cargo test` ignores.
+pub(crate) fn commands(arguments: &[String]) -> Done {
+    run("commands", &[arguments, &[IGNORED.to_owned()]].concat())
+}
+
+/// The names of the tests that the test harness selects with `arguments`, ignored ones included.
+pub(crate) fn list(suite: &str, arguments: &[String]) -> Result<Vec<String>, String> {
+    let mut list = command("cargo test --locked --workspace --test");
+    list.args([suite, "--", "--list"]).args(arguments);
+    let listed = output(list.stderr(Stdio::inherit()))?;
+    let names = listed.lines().filter_map(|it| it.strip_suffix(": test"));
+    Ok(names.map(String::from).collect())
+}
+
+/// The names of the tests that have `#[ignore]`.
+pub(crate) fn ignored(suite: &str) -> Result<Vec<String>, String> {
+    list(suite, &[IGNORED.to_owned()])
+}
 
 /// The command that runs a suite, with `arguments` for the test harness.
-///
-/// It selects the whole workspace: with another selection, Cargo would compile dependencies again.
 pub(crate) fn tests(suite: &str, arguments: &[String]) -> Command {
     let mut options = arguments.iter().filter(|it| it.starts_with('-'));
     let concurrent = options.all(|option| COMMON.contains(&option.as_str())) && has_nextest();

@@ -152,7 +152,7 @@ fn build(keep: bool) -> Result<Vec<PathBuf>, String> {
         run_command(&mut command("cargo build --locked --package byz"))?;
         return images::in_container(&names, "dev");
     }
-    let programs = images::compile_only(&[&names[..], &["byz"]].concat(), "dev", &[])?;
+    let programs = images::compile(&[&names[..], &["byz"]].concat(), "dev", &[])?;
     names.iter().map(|it| images::own(it, &programs)).collect()
 }
 

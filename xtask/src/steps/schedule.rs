@@ -140,10 +140,7 @@ mod tests {
     fn the_time_limit_ends_every_process_of_a_step() {
         // The lock is held by an orphan in a session of its own.
         let line = "(setsid flock lock sleep 100 &); sleep 100";
-        let hangs = Step {
-            limit: Duration::from_secs(3),
-            ..step("hangs", 0, line)
-        };
+        let hangs = step("hangs", 0, line).limited(Duration::from_secs(3));
         let after = step("after", 1, "[ -e lock ] && flock --wait 20 lock true");
         assert_eq!(failed(&[hangs, after], &Skips::default()), ["hangs"]);
     }

@@ -2,11 +2,17 @@
 
 use std::time::Duration;
 
+use crate::share::Share;
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(super) name: &'static str,
     /// A Bash command, run in the root of the workspace.
     pub(super) line: &'static str,
+    /// What the short tier runs instead, if anything.
+    short: Option<&'static str>,
+    /// Whether one share of the short tier runs `line` nevertheless.
+    rotates: bool,
     pub(super) limit: Duration,
     pub(super) lane: Lane,
     /// Earlier steps that must pass first.
@@ -31,6 +37,8 @@ pub(crate) const fn step(name: &'static str, minutes: u64, line: &'static str) -
     Step {
         name,
         line,
+        short: Some(line),
+        rotates: false,
         limit: Duration::from_mins(minutes),
         lane: Lane::Main,
         needs: &[],
@@ -50,6 +58,49 @@ impl Step {
     pub(crate) const fn needs(self, needs: &'static [&'static str]) -> Self {
         Self { needs, ..self }
     }
+
+    /// The short tier always runs this command instead.
+    pub(crate) const fn short(self, line: &'static str) -> Self {
+        Self {
+            short: Some(line),
+            ..self
+        }
+    }
+
+    /// One share of the short tier runs the step. The others run its short form, if that is given
+    /// afterwards.
+    pub(crate) const fn rotating(self) -> Self {
+        Self {
+            short: None,
+            rotates: true,
+            ..self
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) const fn is_in_every_share(&self) -> bool {
+        self.short.is_some()
+    }
+
+    #[cfg(test)]
+    pub(super) const fn limited(self, limit: Duration) -> Self {
+        Self { limit, ..self }
+    }
+}
+
+/// The steps of the short tier. A step that is `named` and has no short form runs in full.
+pub(super) fn shorten(table: &[Step], share: Share, named: &[&str]) -> Vec<Step> {
+    let mut rotating = 0..;
+    let shortened = table.iter().filter_map(|step| {
+        let has_its_turn = step.rotates && rotating.next().is_some_and(|at| share.has(at));
+        let line = match step.short {
+            Some(short) if !has_its_turn => short,
+            _ if has_its_turn || named.contains(&step.name) => step.line,
+            _ => return None,
+        };
+        Some(Step { line, ..*step })
+    });
+    shortened.collect()
 }
 
 /// The named steps and those that they need, or all if none is named. The error is an unknown name.
@@ -71,6 +122,24 @@ pub(super) fn select<'a>(table: &[Step], names: &[&'a str]) -> Result<Vec<Step>,
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rotating_step_runs_in_full_in_one_share() {
+        let table = [
+            step("a", 1, "A"),
+            step("b", 1, "B").rotating(),
+            step("c", 1, "C").short("c"),
+            step("d", 1, "D").rotating().short("d"),
+        ];
+        let lines = |seed, named: &[&str]| {
+            let steps = shorten(&table, Share::of_seed(seed), named);
+            steps.iter().map(|it| it.line).collect::<String>()
+        };
+        assert_eq!(lines(0, &[]), "ABcd");
+        assert_eq!(lines(1, &[]), "AcD");
+        assert_eq!(lines(2, &[]), "Acd");
+        assert_eq!(lines(2, &["b", "d"]), "ABcd");
+    }
 
     #[test]
     fn a_selection_includes_what_it_needs_and_refuses_unknown_names() {
