@@ -1,8 +1,8 @@
 """Reads the shell blocks of a Markdown page.
 
 An `sh` block holds commands. A `console` block holds commands after `$ `, each followed by lines
-of its output. A `text` block holds no commands. A comment `<!-- ci: MARK -->` on the line before a
-block changes how it is checked; `Mark` lists the marks.
+of its output. A `text` or `yaml` block holds no commands. A comment `<!-- ci: MARK -->` on the
+line before a block changes how it is checked; `Mark` lists the marks.
 """
 
 import re
@@ -61,7 +61,7 @@ def read_blocks(name: str, text: str) -> list[Block]:
         body = take_until(lines, opening["indent"] + opening["fence"], place)
         body = [(place, line.removeprefix(opening["indent"])) for place, line in body]
         language = opening["language"].strip()
-        if language == "text" and not any(line.startswith(PROMPT) for _, line in body):
+        if language in ("text", "yaml") and not any(line.startswith(PROMPT) for _, line in body):
             continue
         if language not in ("sh", "console"):
             raise ManualError(f"{place}: this block would not be run; make it `sh` or `console`")

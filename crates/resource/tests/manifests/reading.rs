@@ -37,6 +37,14 @@ fn the_smallest_manifest_has_every_default() {
 }
 
 #[test]
+fn the_manifest_in_the_readme_is_valid() {
+    let readme = include_str!("../../../../README.md");
+    let (_, from_manifest) = readme.split_once("```yaml\n").unwrap();
+    let (manifest, _) = from_manifest.split_once("```").unwrap();
+    assert_eq!(read(manifest).unwrap().spec.replica_count(), 4);
+}
+
+#[test]
 fn all_that_the_page_shows_is_read() {
     let service = read(include_str!("../full.yaml")).unwrap();
     let spec = &service.spec;
