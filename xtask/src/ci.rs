@@ -78,6 +78,8 @@ const STEPS: &[Step] = &[
     step("demo-banks", 5, "cargo xtask demo banks").rotating().needs(PROGRAMS),
     step("demo-index", 10, "cargo xtask demo index").rotating().needs(PROGRAMS),
     step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").rotating().needs(PROGRAMS),
+    step("reconciles", 10, "BYZANTINE_RECONCILES=2500 cargo test --locked --workspace \
+        --test operator all_reconciles_converge").rotating().needs(BUILT),
     step("bugs-compile", 10, "cargo xtask bugs --compile").rotating().needs(BUILT),
 
     step("format", 5, "cargo fmt --all --check"),

@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use story::Story;
 
 /// Reconciles of services, over all stories; `BYZANTINE_RECONCILES` asks for more.
-const RECONCILES: usize = 2_500;
+const RECONCILES: usize = 500;
 
 /// Counted over all stories.
 #[derive(Default)]
