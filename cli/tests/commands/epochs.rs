@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use crate::history::{History, http, members};
-use crate::limits::with_growing_limit;
+use crate::limits::STALL;
 use byzantine_proof::{Change, HttpSettings, Policy};
 use gateway::{Behavior, Service};
 use tempfile::TempDir;
@@ -118,15 +118,12 @@ fn a_lying_gateway_neither_moves_nor_stalls_the_client() {
         assert_eq!(stored, scene.service.history().ends[..kept].concat());
         scene.byz(&format!("call {liar} URL"), 0, "epoch 2");
     }
-    with_growing_limit(1, |seconds| {
-        let scene = Scene::new();
-        scene.rotate(1);
-        let slow = scene.service.gateway(Behavior::Stalls);
-        let words = format!("end of epoch 0: no response within {seconds}s");
-        scene.byz(&format!("call {slow} --timeout {seconds}s"), 3, &words);
-        let line = format!("call {slow} URL --timeout {}s", 2 * seconds);
-        scene.byz(&line, 0, "epoch 1");
-    });
+    let scene = Scene::new();
+    scene.rotate(1);
+    let slow = scene.service.gateway(Behavior::Stalls);
+    let words = format!("end of epoch 0: no response within {STALL}");
+    scene.byz(&format!("call {slow} --timeout {STALL}"), 3, &words);
+    scene.byz(&format!("call {slow} URL --timeout {STALL}"), 0, "epoch 1");
 }
 
 #[test]

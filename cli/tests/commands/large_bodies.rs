@@ -13,7 +13,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use gateway::{Behavior, Gateway, Service, pattern};
 use tempfile::TempDir;
 
-use crate::limits::with_growing_limit;
+use crate::limits::STALL;
 
 const MIB: usize = 1 << 20;
 
@@ -155,13 +155,11 @@ fn no_byte_of_a_faulty_gateway_is_released() {
 
 #[test]
 fn a_stalled_download_moves_to_the_next_gateway() {
-    with_growing_limit(3, |seconds| {
-        let scene = Scene::new();
-        let [bad, good] = scene.gateways([Behavior::Stalls, Behavior::Correct]);
-        let urls = format!("{}/make/{MIB} {}", bad.url, good.url);
-        let called = scene.run(&format!("call --timeout {seconds}s {urls}"));
-        assert!(expect(called, 0, "the transfer stalled") == pattern(MIB));
-    });
+    let scene = Scene::new();
+    let [bad, good] = scene.gateways([Behavior::Stalls, Behavior::Correct]);
+    let urls = format!("{}/make/{MIB} {}", bad.url, good.url);
+    let called = scene.run(&format!("call --timeout {STALL} {urls}"));
+    assert!(expect(called, 0, "the transfer stalled") == pattern(MIB));
 }
 
 #[test]
