@@ -38,7 +38,7 @@ const STEPS: &[Step] = &[
     step("python-client", 20, "{programs} bash clients/python/check").rotating()
         .short("{programs} bash clients/python/check --short").needs(PROGRAMS),
     step("tests", 25, "cargo test").needs(BUILT),
-    step("other-tests", 15, "cargo test --locked --package xtask --package bank --package index \
+    step("other-tests", 15, "cargo test --locked --package bank --package index \
         --package wallet --package byzantine-acceptance --package byzantine-benchmarks \
         --package byzantine-demos --package byzantine-e2e --package byzantine-e2e-tool \
         --package byzantine-harness --package byzantine-models --package byzantine-test-support")
@@ -71,10 +71,10 @@ const STEPS: &[Step] = &[
         .rotating().needs(PROGRAMS),
     step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav").rotating()
         .short("cargo xtask programs nginx-dav").needs(PROGRAMS),
-    step("bench-smoke", 10, "cargo xtask build benchmark && cargo xtask bench \
-        --programs {target}/programs --smoke --output target/tmp/bench").rotating().needs(PROGRAMS),
-    step("endurance-smoke", 10, "cargo xtask build benchmark && cargo xtask bench endurance \
-        --programs {target}/programs --smoke").rotating().needs(PROGRAMS),
+    step("bench-smoke", 10, "{programs} cargo run --locked --package byzantine-benchmarks -- \
+        throughput --smoke --output target/tmp/bench").rotating().needs(PROGRAMS),
+    step("endurance-smoke", 10, "{programs} cargo run --locked --package byzantine-benchmarks -- \
+        endurance --smoke").rotating().needs(PROGRAMS),
     step("demo-banks", 5, "cargo xtask demo banks").rotating().needs(PROGRAMS),
     step("demo-index", 10, "cargo xtask demo index").rotating().needs(PROGRAMS),
     step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").rotating().needs(PROGRAMS),

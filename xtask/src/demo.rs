@@ -28,7 +28,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
 pub(crate) fn tool(name: &str, arguments: &[String]) -> Done {
     let (programs, arguments) = Programs::take(arguments)?;
     let mut tool = Command::new(built(name));
-    tool.env(programs::VARIABLE, programs.build(&[name])?);
+    programs::provide(&programs.build(&[name])?, &mut tool)?;
     run_command(tool.args(arguments))
 }
 

@@ -49,7 +49,7 @@ Usage: cargo xtask TASK
   programs [NAME...]             unmodified third-party programs on four replicas
   abuse [WORD]                   attacks by one client or one faulty replica
   fixtures [WORD]                the stored data and proofs of every release
-  build [PROGRAM...]             only the programs that these tests start, and more, in target/programs
+  build                          only the programs that these tests start, in target/programs
                                  (all of the above but `demo kind`, and e2e and chaos, test an optimized
                                  byz; --debug: an unoptimized one; --programs DIR: the one in DIR)
   releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one

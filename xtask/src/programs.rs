@@ -4,6 +4,7 @@
 //! Hard links bring both kinds into one directory, because `byz` looks for apps beside itself.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs, io};
 
 use crate::command::{command, run as run_command, target};
@@ -67,14 +68,22 @@ impl Programs {
     }
 }
 
-/// `cargo xtask build [TOOL...]`, for the tests that no task starts.
+/// Directs a command to the programs in `directory`. A `byz` there finds the apps on `PATH`.
+pub(crate) fn provide(directory: &Path, command: &mut Command) -> Done {
+    let others = env::var_os("PATH").unwrap_or_default();
+    let search = env::join_paths(env::split_paths(&others).chain([target().join("debug")]));
+    command.env("PATH", search.map_err(|error| format!("PATH: {error}"))?);
+    command.env(VARIABLE, directory);
+    Ok(())
+}
+
+/// `cargo xtask build`, for the tests that no task starts.
 pub(crate) fn run(arguments: &[String]) -> Done {
-    let (programs, tools) = Programs::take(arguments)?;
-    let tools: Vec<_> = tools.iter().map(String::as_str).collect();
-    if tools.iter().any(|it| it.starts_with('-')) {
-        return Err("usage: cargo xtask build [--debug] [PROGRAM...]".to_owned());
+    let (programs, rest) = Programs::take(arguments)?;
+    if !rest.is_empty() {
+        return Err("usage: cargo xtask build [--debug]".to_owned());
     }
-    println!("{VARIABLE}={}", programs.build(&tools)?.display());
+    println!("{VARIABLE}={}", programs.build(&[])?.display());
     Ok(())
 }
 

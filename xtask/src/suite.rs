@@ -1,10 +1,9 @@
 //! The test suites that start real processes. `.config/nextest.toml` says which tests run together.
 
-use std::env;
 use std::process::{Command, Stdio};
 
 use crate::Done;
-use crate::command::{built, command, output, run as run_command};
+use crate::command::{command, output, run as run_command};
 use crate::programs::{self, Programs};
 use crate::share::Share;
 
@@ -24,15 +23,20 @@ pub(crate) fn run(suite: &str, arguments: &[String]) -> Done {
             let ignored = ignored(suite)?;
             names.retain(|name| !ignored.contains(name));
         }
-        arguments = ["--exact", "--include-ignored"].map(String::from).to_vec();
-        arguments.extend(share.select(suite, names)?);
+        let names = share.select(suite, names)?;
+        // Without a name, the harness would run every test.
+        if names.is_empty() {
+            return Err(format!(
+                "share {share} has none of these tests\nLeave out --share."
+            ));
+        }
+        arguments.retain(|it| it == "--nocapture");
+        arguments.extend(["--exact", "--include-ignored"].map(String::from));
+        arguments.extend(names);
     }
-    // A `byz` in another directory finds the apps on PATH.
-    let others = env::var_os("PATH").unwrap_or_default();
-    let search = env::join_paths(env::split_paths(&others).chain([built("")]));
     let mut tests = tests(suite, &arguments);
-    tests.env("PATH", search.map_err(|error| format!("PATH: {error}"))?);
-    run_command(tests.env(programs::VARIABLE, directory))
+    programs::provide(&directory, &mut tests)?;
+    run_command(&mut tests)
 }
 
 /// Runs the tests of `byz` that start apps, which `cargo test` ignores.
