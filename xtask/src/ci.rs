@@ -17,7 +17,8 @@ const BROWSERS: &[&str] = &["js-client", "bank-page"];
 const IDLE: &[&str] = &["lints", "api", "windows", "simulations"];
 
 /// Each limit, in minutes, allows for a machine of half the speed. An idle step's limit includes
-/// the time in which other steps leave it no processor. `--all-targets` omits the long tests.
+/// the time in which other steps leave it no processor. `--all-targets` and `--tests` omit the
+/// long tests, even beside `--test`.
 #[rustfmt::skip]
 const STEPS: &[Step] = &[
     step("installation", 40, "cargo install --locked --path cli").lane(Side),
@@ -25,8 +26,9 @@ const STEPS: &[Step] = &[
     step("optimized", 20, "cargo build --locked --release --bins --package byz \
         --package byzantine-sidecar --package byzantine-adversary --package byzantine-simulator")
         .lane(Side).needs(&["installation"]),
-    step("test-programs", 40, "cargo test --locked --workspace --no-run --tests --test acceptance \
-        --test abuse --test e2e --test fixtures"),
+    step("test-programs", 40, "cargo test --locked --workspace --no-run --tests && \
+        cargo test --locked --workspace --no-run --test acceptance --test abuse --test e2e \
+        --test fixtures"),
     step("programs", 10, "cargo xtask build").needs(&["optimized", "test-programs"]),
     step("e2e", 55, "cargo xtask e2e").short("cargo xtask e2e --share {share}")
         .lane(Side).needs(PROGRAMS).after(BROWSERS),
@@ -96,9 +98,10 @@ const STEPS: &[Step] = &[
     step("check", 5, "cargo xtask check").needs(BUILT),
 
     // These have a target directory of their own, so that no test waits for an idle step's lock.
-    step("lints", 70, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --workspace \
-        --all-targets --test acceptance --test abuse --test e2e --test fixtures --test releases \
-        -- --deny warnings").lane(Idle).after(BUILT),
+    step("lints", 70, "export CARGO_TARGET_DIR={target}/lints && \
+        cargo clippy --locked --workspace --all-targets -- --deny warnings && \
+        cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
+        --test fixtures --test releases -- --deny warnings").lane(Idle).after(BUILT),
     step("api", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(BUILT),
     step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
         --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
