@@ -190,8 +190,10 @@ fn a_body_over_the_limit_is_not_sent_if_enough_gateways_agree() {
 fn without_a_temporary_directory_only_large_bodies_fail() {
     let scene = Scene::new();
     let [gateway] = scene.gateways([Behavior::Correct]);
+    // A request of this length gets no standby attempt, which a slow machine would add to the count.
+    fs::write(scene.path("input"), pattern(MIB / 4)).unwrap();
     let call = |length: usize| {
-        let mut command = scene.byz(&format!("call {}/make/{length}", gateway.url));
+        let mut command = scene.byz(&format!("call -T input {}/make/{length}", gateway.url));
         command
             .env("TMPDIR", scene.path("missing"))
             .output()
