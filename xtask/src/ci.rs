@@ -39,7 +39,7 @@ const STEPS: &[Step] = &[
         .short("sh examples/bank/page/check --short").needs(PROGRAMS),
     step("python-client", 20, "{programs} bash clients/python/check").rotating()
         .short("{programs} bash clients/python/check --short").needs(PROGRAMS),
-    step("tests", 25, "cargo test").needs(BUILT),
+    step("tests", 40, "cargo test").needs(BUILT),
     step("other-tests", 15, "cargo test --locked --package bank --package index \
         --package wallet --package byzantine-acceptance --package byzantine-benchmarks \
         --package byzantine-demos --package byzantine-e2e --package byzantine-e2e-tool \
