@@ -59,8 +59,8 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Parses the process's arguments, or exits with help or an error.
-    pub(crate) fn from_command_line() -> Self {
+    /// Parses the process's arguments. Help and the version are errors too.
+    pub(crate) fn from_command_line() -> Result<Self, clap::Error> {
         let mut words: Vec<_> = std::env::args_os().collect();
         // kubectl runs a plugin under this name, which help should not show.
         let is_plugin =
@@ -68,12 +68,12 @@ impl Arguments {
         if let Some(program) = words.first_mut().filter(is_plugin) {
             *program = "kubectl byz".into();
         }
-        Self::try_parse_from(words).unwrap_or_else(|mut error| {
+        Self::try_parse_from(words).map_err(|mut error| {
             if let Some(tip) = misplaced_word(&error) {
                 let tips = ContextValue::StyledStrs(vec![tip.into()]);
                 error.insert(ContextKind::Suggested, tips);
             }
-            error.exit()
+            error
         })
     }
 }
@@ -109,7 +109,11 @@ Exit codes:
   0  success, or the response is verified
   1  failure, or the response is not verified
   2  invalid usage
-  3  no result: an input is unreadable, or the service is unreachable";
+  3  no result: an input is unreadable, or the service is unreachable
+
+If standard output cannot be written, a command says so, finishes its work, and exits with 1 instead
+of 0. A closed pipe, as with `| head`, gives no message and changes no exit code. In both cases
+`status --watch` and a proxy that is starting end, and `run` keeps serving.";
 
 /// What to do.
 #[derive(Debug, Subcommand)]

@@ -118,11 +118,16 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
         Ok(Err(failure)) => return Err(no_answer(&failure, &key.value, &client.epochs.current())),
         Err(_) => return Err(timed_out(limit, &key.value, &url)),
     };
-    // Printing ends the program at once if the reader has gone.
+    // A slow reader must not keep the port forwards open.
     kubectl::end_all().await;
     let report = &arguments.report;
-    let code = report.write(&response, &key.value, arguments.head)?;
-    if report.is_text() && !arguments.client.quiet {
+    let written = report.write(&response, &key.value, arguments.head);
+    if written.is_err() || output::has_failed() {
+        // A script that retries after a failure would otherwise run the request twice.
+        output::warn(repeat_with(&key.value));
+    }
+    let code = written?;
+    if report.is_text() && !arguments.client.quiet && !output::is_lost() {
         let facts = response.verified.facts();
         let summary = explanation::summary(&facts, &response.policy);
         let sender = client.identity().map(|it| format!(", for client {it}"));

@@ -60,8 +60,7 @@ impl Console {
     /// Says something of `byz run` itself.
     pub(crate) async fn announce(&self, text: impl Display) {
         // The writer lives until `end`.
-        let text = output::printable(text);
-        let _ = self.items.send(Item::Announcement(text)).await;
+        let _ = self.items.send(Item::Announcement(text.to_string())).await;
     }
 
     /// Shows a warning on standard error. It is never left out, not even with `--quiet`.
@@ -117,7 +116,7 @@ impl Label {
     }
 }
 
-/// Failures to write are not our users' concern: a closed terminal must not end the service.
+/// A closed terminal or a full disk must not end the service.
 fn write(mut items: mpsc::Receiver<Item>, dropped: &AtomicU64) {
     let live = output::is_watched();
     let (mut status, dimmed) = (String::new(), Style::new().dimmed());
@@ -131,11 +130,7 @@ fn write(mut items: mpsc::Receiver<Item>, dropped: &AtomicU64) {
             let _ = writeln!(stderr, "({lost} lines omitted; they are in the log files)");
         }
         match item {
-            Item::Announcement(text) => {
-                let mut stdout = io::stdout().lock();
-                let _ = writeln!(stdout, "{text}");
-                let _ = stdout.flush();
-            }
+            Item::Announcement(text) => output::print(text),
             Item::Log(text) => {
                 let _ = writeln!(stderr, "{text}");
             }

@@ -106,8 +106,16 @@ use crate::error::CliError;
 /// Runs the command that the process's arguments name.
 #[doc(hidden)]
 pub fn main() -> ExitCode {
-    let arguments = Arguments::from_command_line();
-    match dispatch(arguments.command) {
+    let result = match Arguments::from_command_line() {
+        Ok(arguments) => dispatch(arguments.command),
+        Err(error) if error.use_stderr() => error.exit(),
+        Err(help) => {
+            output::print_with(|| help.print());
+            Ok(ExitCode::SUCCESS)
+        }
+    };
+    match result {
+        Ok(code) if code == ExitCode::SUCCESS && output::has_failed() => ExitCode::FAILURE,
         Ok(code) => code,
         Err(error) => {
             output::complain(&error);

@@ -2,9 +2,13 @@
 //!
 //! Much of what is printed comes from gateways, replicas and apps. None of it may steer a terminal,
 //! where it could draw a success that never was.
+//!
+//! A failed write never ends the process, which may be halfway through a change or have a failure
+//! still to report. It is recorded here, and decides the exit code only of a command that succeeds.
 
 use std::fmt::{Display, Write as _};
 use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::OnceLock;
 
 use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
@@ -13,6 +17,9 @@ use serde::Serialize;
 
 /// Lines of a list that are shown; all of them are in the JSON.
 const LISTED: usize = 20;
+
+/// Why the first write to standard output failed.
+static LOSS: OnceLock<io::ErrorKind> = OnceLock::new();
 
 /// For people or for programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
@@ -29,7 +36,7 @@ pub(crate) fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
-/// Prints text to standard output. A reader that went away (`| head`) ends the program quietly.
+/// Prints text to standard output.
 pub(crate) fn print(text: impl Display) {
     print_bytes(format!("{}\n", printable(text)).as_bytes());
 }
@@ -45,15 +52,31 @@ pub(crate) fn print_certified(bytes: &[u8]) {
 
 /// Prints bytes to standard output as they are: our own, or those of who asked for that.
 pub(crate) fn print_bytes(bytes: &[u8]) {
-    if try_print_bytes(bytes).is_err() {
-        std::process::exit(0);
+    print_with(|| io::stdout().write_all(bytes));
+}
+
+/// Runs something that writes to standard output, and reports the first failure at once.
+pub(crate) fn print_with(write: impl FnOnce() -> io::Result<()>) {
+    if let Err(error) = write().and_then(|()| io::stdout().flush())
+        && LOSS.set(error.kind()).is_ok()
+        && has_failed()
+    {
+        complain(&format_args!(
+            "cannot write to standard output: {error}\n  next: check the free disk space; only the \
+             output is lost, so see what the command has done before you repeat it"
+        ));
     }
 }
 
-/// The same, for a command that has to clean up before it ends.
-pub(crate) fn try_print_bytes(bytes: &[u8]) -> io::Result<()> {
-    let mut stdout = io::stdout().lock();
-    stdout.write_all(bytes).and_then(|()| stdout.flush())
+/// Whether some output did not arrive. A command that only prints can then stop.
+pub(crate) fn is_lost() -> bool {
+    LOSS.get().is_some()
+}
+
+/// Whether output is lost for another reason than a reader that has had enough (`| head`).
+pub(crate) fn has_failed() -> bool {
+    LOSS.get()
+        .is_some_and(|kind| *kind != io::ErrorKind::BrokenPipe)
 }
 
 pub(crate) fn print_json(document: &impl Serialize) {

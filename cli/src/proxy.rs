@@ -101,7 +101,8 @@ pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliEr
     let (open, mut tasks) = (GracefulShutdown::new(), JoinSet::new());
     let mut recreated =
         std::pin::pin!(OptionFuture::from(cluster.as_ref().map(Cluster::recreated)));
-    if output::try_print_bytes(format!("listening on http://{address}\n").as_bytes()).is_err() {
+    output::print(format_args!("listening on http://{address}"));
+    if output::is_lost() {
         return Ok(ExitCode::SUCCESS);
     }
     let result = loop {

@@ -90,6 +90,9 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
         if !arguments.watch {
             return Ok(Verdict::of(&statuses).exit_code());
         }
+        if output::is_lost() {
+            return Ok(ExitCode::SUCCESS);
+        }
         tokio::time::sleep(PERIOD).await;
     }
 }
@@ -128,6 +131,9 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
             }
         }
         if arguments.watch {
+            if output::is_lost() {
+                return Ok(ExitCode::SUCCESS);
+            }
             tokio::time::sleep(PERIOD).await;
         } else if statuses.iter().all(Option::is_none) {
             return Err(CliError::Kubectl {

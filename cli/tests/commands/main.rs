@@ -34,6 +34,8 @@ mod limits;
 #[cfg(target_os = "linux")]
 mod local;
 #[cfg(target_os = "linux")]
+mod lost_output;
+#[cfg(target_os = "linux")]
 mod online_backups;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
