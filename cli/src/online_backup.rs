@@ -34,7 +34,7 @@ Examples:
   byz online-backup wallet.age --config sidecar.yaml --recipient age1...")]
 #[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config"])))]
 pub(crate) struct OnlineBackupArguments {
-    /// The file to create, or an existing directory in which to create NAME-TIME.age
+    /// The file to create, or an existing directory in which to create NAME-TIME-ID.age
     #[arg(value_name = "PATH")]
     path: PathBuf,
     #[command(flatten)]
@@ -42,7 +42,7 @@ pub(crate) struct OnlineBackupArguments {
     /// The public key to encrypt to; repeat it for several
     #[arg(short, long, value_name = "AGE1...", required = true)]
     recipient: Vec<String>,
-    /// Then delete all but so many of the service's backups in that directory, at least 1
+    /// Then delete all but so many of the backups with this service's ID there, at least 1
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
     /// The output format
@@ -71,17 +71,24 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
             }
         };
         attempts.iter().for_each(output::warn);
-        let path = destination.finish(part, &service.name)?;
+        let (path, mut deleted) = (destination.finish(part, &service)?, Vec::new());
+        let removed = destination.remove_old(&service, &path, &mut deleted);
         let path = path.display().to_string();
         match arguments.output {
-            OutputFormat::Json => output::print_json(
-                &json!({"file": path, "replica": number, "sequence": sequence, "bytes": bytes}),
-            ),
-            OutputFormat::Text => output::print(format_args!(
-                "backed up replica {number} up to sequence {sequence} to {path} ({bytes} bytes)"
-            )),
+            OutputFormat::Json => output::print_json(&json!({
+                "file": path, "replica": number, "sequence": sequence, "bytes": bytes,
+                "deleted": deleted,
+            })),
+            OutputFormat::Text => {
+                output::print(format_args!(
+                    "backed up replica {number} up to sequence {sequence} to {path} ({bytes} bytes)"
+                ));
+                for old in deleted {
+                    output::print(format_args!("deleted {old}"));
+                }
+            }
         }
-        return Ok(ExitCode::SUCCESS);
+        return removed.map(|()| ExitCode::SUCCESS);
     }
     let attempts = attempts.join("\n");
     Err(CliError::NoBackup { attempts })

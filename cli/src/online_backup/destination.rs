@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use tempfile::NamedTempFile;
 
+use super::replicas::Service;
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::output;
@@ -56,35 +57,60 @@ impl Destination {
         Ok(part.map_err(write_error(&self.directory))?)
     }
 
-    pub(super) fn finish(&self, part: NamedTempFile, service: &str) -> Result<PathBuf, CliError> {
+    pub(super) fn finish(
+        &self,
+        part: NamedTempFile,
+        service: &Service,
+    ) -> Result<PathBuf, CliError> {
         let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-        let name = format!("{service}-{}.age", time.replace(['-', ':'], ""));
+        let time = time.replace(['-', ':'], "");
+        let name = format!("{}-{time}-{}.age", service.name, service.id);
         let path = self.file.clone();
-        let path = path.unwrap_or_else(|| self.directory.join(&name));
+        let path = path.unwrap_or_else(|| self.directory.join(name));
         let synced = part.as_file().sync_all();
         synced
             .and_then(|()| part.persist_noclobber(&path).map_err(|it| it.error))
             .and_then(|_| byzantine_files::sync_directory(&self.directory))
             .map_err(write_error(&path))?;
-        if let Some(keep) = self.keep {
-            self.remove_old(service, &name, keep)?;
-        }
         Ok(path)
     }
 
-    /// The `new` one stays even if the clock has gone back.
-    fn remove_old(&self, service: &str, new: &str, keep: u32) -> Result<(), CliError> {
+    /// Applies `--keep`, and adds each file to `deleted`, also if a later one fails. The `new` one
+    /// stays even if the clock has gone back.
+    pub(super) fn remove_old(
+        &self,
+        service: &Service,
+        new: &Path,
+        deleted: &mut Vec<String>,
+    ) -> Result<(), CliError> {
+        let Some(keep) = self.keep else {
+            return Ok(());
+        };
         let entries = fs::read_dir(&self.directory).map_err(read_error(&self.directory))?;
-        let mut others = Vec::new();
-        for entry in entries.flatten() {
+        let (mut others, mut unknown) = (Vec::new(), Vec::new());
+        let ending = format!("-{}.age", service.id);
+        for entry in entries.flatten().filter(|it| it.path() != new) {
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name != new && is_backup_of(service, &name) {
+            if is_named(&name, &service.name, &ending) {
                 others.push(entry.path());
+            } else if is_named(&name, &service.name, ".age") {
+                unknown.push(name);
             }
         }
+        if !unknown.is_empty() {
+            unknown.sort_unstable();
+            output::warn(format_args!(
+                "--keep leaves backups without an ID in their names, which may be of another \
+                 service: {}\n  next: delete or move them when you no longer need them here",
+                output::summary(&unknown)
+            ));
+        }
         others.sort_unstable();
-        let mut old = others.iter().rev().skip(keep as usize - 1);
-        Ok(old.try_for_each(|it| files::remove(it))?)
+        for old in &others[..others.len().saturating_sub(keep as usize - 1)] {
+            files::remove(old)?;
+            deleted.push(old.display().to_string());
+        }
+        Ok(())
     }
 }
 
@@ -98,10 +124,11 @@ fn remove_abandoned(directory: &Path) {
     }
 }
 
-fn is_backup_of(service: &str, name: &str) -> bool {
+/// Whether `name` consists of the service's name, a time and `ending`.
+fn is_named(name: &str, service: &str, ending: &str) -> bool {
     let time = name
         .strip_prefix(service)
         .and_then(|it| it.strip_prefix('-'));
-    let time = time.and_then(|it| it.strip_suffix(".age"));
+    let time = time.and_then(|it| it.strip_suffix(ending));
     time.is_some_and(|it| it.replace(|letter: char| letter.is_ascii_digit(), "0") == TIME)
 }

@@ -3,6 +3,7 @@
 #[cfg(target_os = "linux")]
 use std::path::PathBuf;
 
+use byzantine_proof::Digest;
 use byzantine_status::BackupRequest;
 use clap::Args;
 use serde_json::Value;
@@ -19,6 +20,9 @@ use crate::kubectl::{
 use crate::output;
 use crate::target::ServiceArguments;
 
+/// The length of a service's ID, in hexadecimal digits.
+const ID_DIGITS: usize = 16;
+
 /// Which replicas the command is for.
 #[derive(Debug, Args)]
 pub(super) struct ReplicaArguments {
@@ -31,6 +35,8 @@ pub(super) struct ReplicaArguments {
 
 pub(super) struct Service {
     pub(super) name: String,
+    /// Tells it from other services with that name.
+    pub(super) id: String,
     /// In the order in which they are asked.
     pub(super) replicas: Vec<Replica>,
     /// What they cannot know to include.
@@ -88,6 +94,13 @@ impl ReplicaArguments {
                 "the backup cannot be restored on Kubernetes: {error}"
             ));
         }
+        let [genesis, namespace, uid] = [
+            &resource["status"]["membership"]["genesis"],
+            &resource["metadata"]["namespace"],
+            &resource["metadata"]["uid"],
+        ]
+        .map(|it| it.as_str().unwrap_or_default());
+        let id = id(namespace, if genesis.is_empty() { uid } else { genesis });
         let documents = [
             ("resource.json", resource),
             (BLUEPRINT_FILE, serde_json::json!(blueprint)),
@@ -97,6 +110,7 @@ impl ReplicaArguments {
         request.documents = documents.into();
         Ok(Service {
             name: name.to_owned(),
+            id,
             replicas: replicas.collect(),
             request,
         })
@@ -112,12 +126,12 @@ impl ReplicaArguments {
             number,
             place: Place::Data(data),
         };
-        let (name, replicas) = if let Some(config) = self.service.local.sidecar()? {
+        let (first, replicas) = if let Some(config) = self.service.local.sidecar()? {
             let text = crate::files::read_text(&config.membership)?;
             let members = byzantine_proof::Membership::parse(&text);
             let members = members.map_err(|source| CliError::Membership { source })?;
             let replicas = vec![replica(config.replica.into(), config.data)];
-            (members.service().name().to_owned(), replicas)
+            (members, replicas)
         } else {
             let directory = data::find(self.service.local.data())?;
             let identity = ServiceRecord::read(&directory)?.identity;
@@ -130,14 +144,23 @@ impl ReplicaArguments {
             ];
             (request.files, request.has_bases) = (files.map(str::to_owned).into(), true);
             let data = |number| replica(number, ReplicaDirectory::of(&directory, number).ledger());
-            (identity.name, (0..identity.replicas).map(data).collect())
+            let replicas = (0..identity.replicas).map(data).collect();
+            (crate::membership::read(&directory)?, replicas)
         };
         Ok(Service {
-            name,
+            name: first.service().name().to_owned(),
+            id: id(first.service().namespace(), &first.digest().to_string()),
             replicas,
             request,
         })
     }
+}
+
+/// `genesis`, the digest of the first membership, outlasts reconfigurations and recoveries. A copy
+/// that was restored into another namespace has it too.
+fn id(namespace: &str, genesis: &str) -> String {
+    let digest = Digest::of(format!("{namespace} {genesis}").as_bytes());
+    digest.to_string()[..ID_DIGITS].to_owned()
 }
 
 impl Replica {

@@ -6,7 +6,7 @@ use std::path::Path;
 use byzantine_proof::Digest;
 use serde_json::{Value, json};
 
-use crate::stand_in::{Cluster, until};
+use crate::stand_in::{Cluster, resource, until};
 
 const FIXTURES: &str = "../testing/acceptance/fixtures/online-backup-1";
 
@@ -57,8 +57,8 @@ fn a_failed_backup_names_each_cause_and_deletes_no_earlier_one() {
     let (cluster, line) = cluster();
     let earlier = [
         "wallet-2-20200101T000000.000Z.age",
-        "wallet-20200101T000000.000Z.age",
-        "wallet-20210101T000000.000Z.age",
+        "wallet-20200101T000000.000Z-390f3d6aeae10b33.age",
+        "wallet-20210101T000000.000Z-390f3d6aeae10b33.age",
         "wallet-yearly.age",
     ];
     for name in earlier {
@@ -100,6 +100,46 @@ fn a_failed_backup_names_each_cause_and_deletes_no_earlier_one() {
     let exec = "exec --stdin wallet-2-0 --container=sidecar -- /proc/1/exe backup \
         --config=/etc/byzantine/sidecar.yaml --replica=2";
     assert!(cluster.runs().contains(exec), "{}", cluster.runs());
+}
+
+#[test]
+fn keep_deletes_only_backups_of_the_same_service_and_names_them() {
+    let (cluster, line) = cluster();
+    respond(&cluster, 0, &complete("sealed"));
+    let back_up = |namespace: &str, genesis, epoch, options| {
+        let mut resource = resource(genesis, epoch);
+        resource["metadata"]["namespace"] = namespace.into();
+        cluster.set_resource(&resource);
+        let line = line.replace("shop", namespace);
+        let mut byz = cluster.byz(&format!("{line} --from 0 --keep 1 --output {options}"));
+        let output = byz.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap())
+    };
+    let report = |[text, _]: [String; 2]| serde_json::from_str::<Value>(&text).unwrap();
+    // Release 0.2.0 names the backups of every `wallet` like this.
+    let unknown = "wallet-20200101T000000.000Z.age";
+    cluster.write(&format!("out/{unknown}"), "earlier");
+    let first = report(back_up("production", "first", 0, "json"));
+    // Another service, one of another cluster, and a restored copy.
+    for (namespace, genesis) in [
+        ("staging", "second"),
+        ("production", "third"),
+        ("staging", "first"),
+    ] {
+        let [_, warnings] = back_up(namespace, genesis, 0, "text");
+        assert!(cluster.path(first["file"].as_str().unwrap()).exists());
+        assert!(warnings.contains(unknown), "{warnings}");
+    }
+    assert_eq!(stored(&cluster).len(), 5);
+
+    let second = report(back_up("production", "first", 1, "json"));
+    assert_eq!(second["deleted"], json!([first["file"]]));
+    let [text, _] = back_up("production", "first", 1, "text");
+    let deleted = format!("\ndeleted {}\n", second["file"].as_str().unwrap());
+    assert!(text.ends_with(&deleted), "{text}");
+    assert_eq!(stored(&cluster).len(), 5);
+    assert_eq!(stored(&cluster)[0], unknown);
 }
 
 #[test]
