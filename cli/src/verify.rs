@@ -108,15 +108,15 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     if separate.is_some() {
         file = file.with_final_empty_line();
     }
+    let is_whole = whole.len() == start.len() as u64;
+    if file.is_utf16() && !is_whole {
+        return Ok(rejection::long_utf16(format, path));
+    }
     let saved = match file.response() {
-        Ok(saved) => with_body(saved, separate_start.as_deref(), path)?,
+        Ok(saved) => with_body(saved, is_whole, separate_start.as_deref(), path)?,
         Err(error) => {
-            return Ok(rejection::unreadable(
-                format,
-                path,
-                &error,
-                file.diagnose_format(),
-            ));
+            let advice = file.diagnose_format().map(rejection::advice);
+            return Ok(rejection::unreadable(format, path, &error, advice));
         }
     };
     let inputs = Inputs::new(arguments, &epochs, &saved)?;
@@ -147,7 +147,8 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
             Ok(rejection::refused(format, &error, None))
         }
         Err(error) => {
-            let advice = file.diagnose(&saved, &error).map(rejection::advice);
+            let advice = rejection::preceded(&saved, &error);
+            let advice = advice.or_else(|| file.diagnose(&saved, &error).map(rejection::advice));
             let advice = advice.or_else(|| inputs.missing_type(&saved, &error));
             let advice = advice.or_else(|| inputs.missing_client(&error));
             let advice = advice.or_else(|| epoch::advice(&epochs.get(), &error));
@@ -163,14 +164,18 @@ fn open_examined(path: &Path) -> Result<(Body, Bytes), CliError> {
     Ok((whole, start))
 }
 
+/// `is_whole` says whether `head` extends to the end of its file.
 fn with_body<'a>(
     head: SavedResponse<'a>,
+    is_whole: bool,
     body: Option<&'a [u8]>,
     path: &Path,
 ) -> Result<SavedResponse<'a>, CliError> {
     match body {
         None => Ok(head),
-        Some(body) if head.body.trim_ascii().is_empty() => Ok(SavedResponse { body, ..head }),
+        Some(body) if is_whole && head.body.trim_ascii().is_empty() => {
+            Ok(SavedResponse { body, ..head })
+        }
         Some(_) => Err(CliError::Usage {
             problem: format!("{} already has a body", path.display()),
             next: "verify one response at a time; a second file is the body for a file of headers",

@@ -3,19 +3,38 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use byzantine_proof::{Diagnosis, SavedResponseError, VerifyError};
+use byzantine_proof::{Diagnosis, SavedResponse, SavedResponseError, VerifyError};
 use serde_json::json;
 
+use super::EXAMINED_BYTES;
 use crate::explanation;
 use crate::output::{self, OutputFormat};
 
 const CANNOT_DECIDE: u8 = 3;
+
+const SAVE: &str = "save the headers and the body together: curl -si -o FILE URL";
 
 /// A cause and a next step that are more specific than those of the error.
 pub(super) type Advice = (String, String);
 
 pub(super) fn advice(diagnosis: Diagnosis) -> Advice {
     (diagnosis.cause.to_owned(), diagnosis.next_step.to_owned())
+}
+
+/// Advice for a response without a proof whose body is another response.
+pub(super) fn preceded(saved: &SavedResponse<'_>, error: &VerifyError) -> Option<Advice> {
+    let has_no_proof = matches!(error, VerifyError::NoProof { link: None });
+    (has_no_proof && SavedResponse::parse(saved.body).is_ok()).then(|| {
+        (
+            format!(
+                "the file holds a response with status {} and no proof, followed by another one",
+                saved.status
+            ),
+            "if your own proxy sent the first, delete its lines, or save with curl \
+             --suppress-connect-headers; otherwise keep the file as evidence and use another gateway"
+                .to_owned(),
+        )
+    })
 }
 
 pub(super) fn refused(
@@ -52,15 +71,21 @@ pub(super) fn refused(
     ExitCode::from(CANNOT_DECIDE)
 }
 
+/// Only the start of such a file is decoded, and the rest must not go unchecked.
+pub(super) fn long_utf16(format: OutputFormat, path: &Path) -> ExitCode {
+    let cause = format!("it is UTF-16 and larger than {} MiB", EXAMINED_BYTES >> 20);
+    let advice = Some((cause, SAVE.to_owned()));
+    unreadable(format, path, &SavedResponseError::NoStatusLine, advice)
+}
+
 /// A file that holds no response at all.
 pub(super) fn unreadable(
     format: OutputFormat,
     path: &Path,
     error: &SavedResponseError,
-    diagnosis: Option<Diagnosis>,
+    advice: Option<Advice>,
 ) -> ExitCode {
-    let save = "save the headers and the body together: curl -si -o FILE URL";
-    let (cause, next) = diagnosis.map_or_else(|| (error.to_string(), save.to_owned()), advice);
+    let (cause, next) = advice.unwrap_or_else(|| (error.to_string(), SAVE.to_owned()));
     let name = error.name();
     match format {
         OutputFormat::Json => output::print_json(&json!({

@@ -180,3 +180,37 @@ fn an_unordered_read_is_named_with_the_way_to_a_logged_response() {
         assert!(next.contains("without the Byzantine-Read header"), "{told}");
     }
 }
+
+#[test]
+fn nothing_before_the_response_can_stand_in_for_it() {
+    let sample = Sample::new("transfer");
+    let clean = format!("{}{}", sample.head, sample.body);
+    let tunnel = "HTTP/1.1 200 Connection established\r\n";
+    for (before, expected) in [
+        (tunnel.to_owned(), 0),
+        (format!("{tunnel}\r\nHTTP/1.1 100 Continue\r\n"), 0),
+        ("HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n".to_owned(), 0),
+        (format!("{tunnel}x-payment: accepted\r\n"), 1),
+        (tunnel.replace("200", "402"), 1),
+        ("HTTP/1.1 103\r\ncontent-type: text/html\r\n".to_owned(), 1),
+    ] {
+        let (code, told) = sample.verify(&[], &[format!("{before}\r\n{clean}").as_bytes()]);
+        assert_eq!(code, expected, "{before}: {told}");
+        assert_eq!(told.to_string().contains("followed by another"), code == 1);
+    }
+    let hidden = clean.replacen(" OK", " OK\rcontent-type: text/html\r\rpaid", 1);
+    assert_eq!(sample.verify(&[], &[hidden.as_bytes()]).0, 1);
+}
+
+#[test]
+fn the_end_of_a_long_file_is_not_ignored() {
+    let sample = Sample::new("transfer");
+    let (head, body) = (&sample.head, &sample.body);
+    // With the byte order mark, the certified body ends at 20 MiB.
+    let padding = "\n".repeat((10 << 20) - 1 - format!("{head}{body}").encode_utf16().count());
+    let (code, told) = sample.verify(&[], &[&utf16(&format!("{padding}{head}{body}, paid"))]);
+    assert!(code == 1 && told.to_string().contains("20 MiB"), "{told}");
+
+    let head = format!("{head}{}paid", "\n".repeat(20 << 20));
+    assert_eq!(sample.verify(&[], &[head.as_bytes(), body.as_bytes()]).0, 2);
+}

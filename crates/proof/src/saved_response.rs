@@ -1,9 +1,10 @@
 //! A response as `curl -si` saves it: status line, header fields, an empty line, the body.
 //!
-//! Interim responses and a proxy's `Connection established` before it are passed over; a
-//! redirect that was followed (`curl -L`) is noted, for such a response proves nothing about
-//! the URL asked for.
+//! What precedes it is skipped only if a reader can take no other content from it: a proxy's empty
+//! `200 Connection established`, and interim responses that agree with the final one. A redirect
+//! that was followed (`curl -L`) is noted, for such a response proves nothing about the URL asked for.
 
+use crate::header_list::values;
 use crate::verify::ReceivedResponse;
 use crate::verify_error::VerifyError;
 
@@ -12,6 +13,9 @@ const MAX_HOPS: usize = 64;
 
 /// More header fields than any gateway sends.
 const MAX_FIELDS: usize = 1100;
+
+/// Fields that are never certified, and that each message of an exchange has for itself.
+const PER_MESSAGE: [&str; 2] = ["connection", "date"];
 
 /// The parts of a saved response: all of them lie in the bytes that were read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,23 +65,29 @@ impl SavedResponseError {
 }
 
 impl<'a> SavedResponse<'a> {
-    /// Reads the last response of those saved.
+    /// Reads the first response that cannot be skipped. All that follows its head is its body.
     ///
     /// # Errors
     /// [`SavedResponseError`].
     pub fn parse(bytes: &'a [u8]) -> Result<Self, SavedResponseError> {
         let (mut rest, mut redirected) = (bytes, false);
+        let (mut interims, mut may_tunnel) = (Vec::<Self>::new(), true);
         for _ in 0..MAX_HOPS {
             let read = Self::first(rest)?;
             let follows = read.body.starts_with(b"HTTP/");
             let interim = matches!(read.status, 100 | 102..200);
-            let tunnel = follows && read.reason.ends_with(b"onnection established");
+            let tunnel = follows && may_tunnel && read.is_empty_preamble();
             let hop = follows && (300..400).contains(&read.status);
             if !(interim || tunnel || hop) {
+                let other = interims.into_iter().find(|it| it.contradicts(&read));
+                let read = other.unwrap_or(read);
                 return Ok(Self { redirected, ..read });
             }
             redirected |= hop;
+            // Only a new request can open another tunnel.
+            may_tunnel = hop;
             rest = read.body;
+            interims.extend(interim.then_some(read));
         }
         Err(SavedResponseError::TooManyHops)
     }
@@ -96,6 +106,23 @@ impl<'a> SavedResponse<'a> {
             headers: &self.fields,
             body: self.body,
         }
+    }
+
+    /// Whether this is a proxy's response to `CONNECT` that says nothing but the proxy's name.
+    fn is_empty_preamble(&self) -> bool {
+        let mut names = self.fields.iter().map(|(name, _)| name);
+        self.status == 200
+            && self.reason.eq_ignore_ascii_case(b" connection established")
+            && names.all(|name| name.eq_ignore_ascii_case("proxy-agent"))
+    }
+
+    /// Whether it gives a field of `last` another value. A reader may take the first that it finds.
+    fn contradicts(&self, last: &Self) -> bool {
+        self.fields.iter().any(|(name, value)| {
+            let mut later = values(&last.fields, name).peekable();
+            let may_differ = PER_MESSAGE.iter().any(|it| it.eq_ignore_ascii_case(name));
+            !may_differ && later.peek().is_some() && later.all(|it| it != *value)
+        })
     }
 
     fn first(bytes: &'a [u8]) -> Result<Self, SavedResponseError> {
@@ -136,7 +163,13 @@ fn status(line: &[u8]) -> Result<(u16, &[u8]), SavedResponseError> {
     let number = std::str::from_utf8(word).ok().filter(|_| digits);
     let number = number.and_then(|text| text.parse().ok());
     let refused = || SavedResponseError::Status(word.escape_ascii().to_string());
-    Ok((number.ok_or_else(refused)?, reason))
+    let number = number.ok_or_else(refused)?;
+    // After a CR, for example, a reader would find header fields and a body in the reason phrase.
+    let is_control = |byte: &u8| byte.is_ascii_control() && *byte != b'\t';
+    if reason.iter().any(is_control) {
+        return Err(SavedResponseError::NoStatusLine);
+    }
+    Ok((number, reason))
 }
 
 #[cfg(test)]
@@ -174,6 +207,37 @@ mod tests {
     }
 
     #[test]
+    fn only_heads_without_content_of_their_own_are_skipped() {
+        let tunnel = "HTTP/1.1 200 Connection established\r\n";
+        let (hints, last) = (
+            "HTTP/1.1 103\r\n",
+            "HTTP/1.1 402\r\na: b\r\ndate: 2\r\n\r\nbody",
+        );
+        for (before, status) in [
+            (tunnel.to_owned(), 402),
+            (format!("{tunnel}Proxy-agent: tinyproxy\r\n"), 402),
+            (format!("{tunnel}\r\nHTTP/1.1 100 Continue\r\n"), 402),
+            (format!("{hints}link: </a>\r\nA: b\r\nDate: 1\r\n"), 402),
+            (format!("{tunnel}x-payment: accepted\r\n"), 200),
+            (format!("{tunnel}content-length: 40\r\n"), 200),
+            (format!("{tunnel}\r\n{tunnel}"), 200),
+            (format!("{hints}\r\n{tunnel}"), 200),
+            (tunnel.replace("200", "201"), 201),
+            (tunnel.replace("200", "200 Paid."), 200),
+            (format!("{hints}A: c\r\n"), 103),
+            (format!("{hints}a: c\r\n\r\nHTTP/1.1 100\r\n"), 103),
+        ] {
+            let text = format!("{before}\r\n{last}");
+            let read = SavedResponse::parse(text.as_bytes()).unwrap();
+            assert_eq!(read.status, status, "{before}");
+            assert_eq!(read.body == b"body", status == 402, "{before}");
+        }
+        let followed = format!("{tunnel}\r\nHTTP/1.1 302\r\n\r\n{tunnel}\r\n{last}");
+        let read = SavedResponse::parse(followed.as_bytes()).unwrap();
+        assert_eq!((read.status, read.redirected), (402, true));
+    }
+
+    #[test]
     fn other_bytes_are_refused() {
         let many = format!(
             "HTTP/1.1 200 OK\r\n{}\r\n",
@@ -182,6 +246,7 @@ mod tests {
         let cases = [
             ("", "E_NO_PROOF"),
             ("hello\r\n\r\n", "E_NO_PROOF"),
+            ("HTTP/1.1 200 OK\ra: b\r\rbody\r\n\r\n", "E_NO_PROOF"),
             ("HTTP/1.1 2x0 OK\r\n\r\n", "E_STATUS"),
             ("HTTP/1.1 2000 OK\r\n\r\n", "E_STATUS"),
             ("HTTP/1.1 200 OK\r\nno colon\r\n\r\n", "E_FIELDS"),
