@@ -127,7 +127,7 @@ export interface VerifiedResponse extends Response {
 export interface Answer extends Certified {
   /** The gateway that delivered the response. */
   gateway: string
-  /** The request's idempotency key, without quotes. */
+  /** The request's idempotency key, without quotes. After a redirect, that of the last request. */
   key: string
   /** Hexadecimal digests of the request and response bodies. Verification never uses SHA-1. */
   digests(algorithm?: 'SHA-256' | 'SHA-1'): Promise<{ input: string; output: string }>
@@ -269,7 +269,7 @@ export type ClientCode =
 export class ByzantineError extends Error {
   private constructor()
   readonly code: VerificationCode | ClientCode
-  /** For a failed call: the idempotency key with which to retry it. */
+  /** For a failed call: the idempotency key with which to retry it, also after a redirect. */
   readonly key?: string
   /** For a failed call: the last error of each gateway. */
   readonly attempts?: ByzantineError[]

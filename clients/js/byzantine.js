@@ -1563,7 +1563,8 @@ function expiringKey(request, now) {
   const { key, expiry } = request
   if (!key) {
     const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
-    return `until-${now + LIFETIME_MS}-${random}`
+    request.expiry = `until-${now + LIFETIME_MS}-`
+    return request.expiry + random
   }
   if (expiry) return expiry + key
   request.expiry = EXPIRY.exec(key)?.[0]
@@ -2352,7 +2353,8 @@ class Call {
    * @returns {ByzantineError}
    */
   #failure(error) {
-    const [{ key }, attempts] = [this.#request, [...this.#errors.values()]]
+    const key = this.#request.firstKey ?? this.#request.key
+    const attempts = [...this.#errors.values()]
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
       ...attempts.map((attempt) => `  ${attempt.gateway}: ${attempt.message}`),
@@ -2384,12 +2386,12 @@ async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
-    if (answer.kind !== 'reused' || request.key) return answer
+    if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
+    demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
     lap.push(...lap.splice(0, 1))
   }
 }
@@ -2472,7 +2474,7 @@ async function verifiedFetch(client, original) {
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
       throw new TypeError(`${url} redirects too often; try redirect: 'manual'`)
     }
-    request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
+    request = await redirect(request, answer, nextTarget(client, new URL(location, url)))
   }
 }
 
@@ -2488,19 +2490,23 @@ function nextTarget({ settings, policy }, url) {
 }
 
 /**
- * Builds the next request. Its key is derived from the caller's, so a repeated chain runs once.
+ * Builds the next request. Its key is derived from the last one, so a repeated chain runs once.
+ * A read gets a random key unless the caller chose one: a gateway could use a derived key in
+ * advance, and then deliver what was read before the redirect.
  * @param {Outgoing} request
- * @param {number} status
+ * @param {Result} answer
  * @param {string} url
  * @returns {Promise<Outgoing>}
  */
-async function redirect(request, status, url) {
-  const key = request.key && hex(await sha256(textOf(['byzantine-redirect/v1', request.key])))
-  const { method } = request
+async function redirect(request, { status, key: sent }, url) {
+  const { method, firstKey = sent, drawn = !request.key } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
-  if (!becomesGet) return { ...request, url, key }
+  const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
+  const key = drawn && (becomesGet || SAFE.includes(method)) ? undefined : derived
+  const next = { ...request, url, key, firstKey, drawn }
+  if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))
-  return { ...request, url, key, method: 'GET', headers, body: EMPTY }
+  return { ...next, method: 'GET', headers, body: EMPTY }
 }
 
 /**

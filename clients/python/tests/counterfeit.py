@@ -1,5 +1,7 @@
 """A service in memory that holds the vectors' keys, to sign what real replicas never would."""
 
+import re
+
 import httpx
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
@@ -113,7 +115,8 @@ def leaf_and_block(request, kind, status, fields):
     covered = " ".join([to_base64(second_digest(first, headers, names)), *sorted(names)])
     lines = "".join(f"{name}: {value}\n" for name, value in [*fields, ("x-certified", "yes")])
     block = f"byzantine-fields/v1\nrequest-fields {covered}\nrequest-dropped\n{lines}"
-    key_hash = to_base64(sha256(f"byzantine-key/v1\n-\n{key}\n"))
+    signer = re.search('keyid="(.+?)"', request.headers.get("signature-input", ""))
+    key_hash = to_base64(sha256(f"byzantine-key/v1\n{signer[1] if signer else '-'}\n{key}\n"))
     leaf = (
         f"byzantine-response/v1\nservice {POLICY.service}\nseq 1 0\ntime 0\nkind {kind}\n"
         f"key {key_hash}\nid {key_hash}\nuntil 0\nrequest {to_base64(first)}\nstatus {status}\n"

@@ -217,7 +217,8 @@ class Call {
    * @returns {ByzantineError}
    */
   #failure(error) {
-    const [{ key }, attempts] = [this.#request, [...this.#errors.values()]]
+    const key = this.#request.firstKey ?? this.#request.key
+    const attempts = [...this.#errors.values()]
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
       ...attempts.map((attempt) => `  ${attempt.gateway}: ${attempt.message}`),
@@ -249,12 +250,12 @@ export async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
-    if (answer.kind !== 'reused' || request.key) return answer
+    if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
+    demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
     lap.push(...lap.splice(0, 1))
   }
 }

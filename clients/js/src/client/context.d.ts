@@ -21,8 +21,12 @@ export interface Outgoing {
   headers: Fields
   body: Uint8Array<ArrayBuffer>
   credentials: RequestCredentials
-  /** The caller's idempotency key. */
+  /** The caller's idempotency key, or the one that a redirect derived. */
   key?: string
+  /** After a redirect: the key of the first request, with which a retry must begin. */
+  firstKey?: string
+  /** After a redirect: whether the client chose that key. */
+  drawn?: boolean
   /** The start of that key in a signed call, kept across redirects. */
   expiry?: string
   /** Finds the proof of a read (§17). */

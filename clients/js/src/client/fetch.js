@@ -4,6 +4,7 @@ import { EMPTY, hex } from '../bytes.js'
 import { digest, sha256 } from '../crypto.js'
 import { textOf } from '../grammar.js'
 import { valuesOf } from '../headers.js'
+import { SAFE } from '../reads/verify.js'
 import { parseKey } from '../request.js'
 import { callWithOwnKey } from './call.js'
 import { within } from './timeout.js'
@@ -88,7 +89,7 @@ export async function verifiedFetch(client, original) {
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
       throw new TypeError(`${url} redirects too often; try redirect: 'manual'`)
     }
-    request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
+    request = await redirect(request, answer, nextTarget(client, new URL(location, url)))
   }
 }
 
@@ -104,19 +105,23 @@ function nextTarget({ settings, policy }, url) {
 }
 
 /**
- * Builds the next request. Its key is derived from the caller's, so a repeated chain runs once.
+ * Builds the next request. Its key is derived from the last one, so a repeated chain runs once.
+ * A read gets a random key unless the caller chose one: a gateway could use a derived key in
+ * advance, and then deliver what was read before the redirect.
  * @param {Outgoing} request
- * @param {number} status
+ * @param {Result} answer
  * @param {string} url
  * @returns {Promise<Outgoing>}
  */
-async function redirect(request, status, url) {
-  const key = request.key && hex(await sha256(textOf(['byzantine-redirect/v1', request.key])))
-  const { method } = request
+async function redirect(request, { status, key: sent }, url) {
+  const { method, firstKey = sent, drawn = !request.key } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
-  if (!becomesGet) return { ...request, url, key }
+  const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
+  const key = drawn && (becomesGet || SAFE.includes(method)) ? undefined : derived
+  const next = { ...request, url, key, firstKey, drawn }
+  if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))
-  return { ...request, url, key, method: 'GET', headers, body: EMPTY }
+  return { ...next, method: 'GET', headers, body: EMPTY }
 }
 
 /**

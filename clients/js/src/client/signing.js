@@ -84,7 +84,8 @@ function expiringKey(request, now) {
   const { key, expiry } = request
   if (!key) {
     const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
-    return `until-${now + LIFETIME_MS}-${random}`
+    request.expiry = `until-${now + LIFETIME_MS}-`
+    return request.expiry + random
   }
   if (expiry) return expiry + key
   request.expiry = EXPIRY.exec(key)?.[0]

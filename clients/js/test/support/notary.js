@@ -178,7 +178,8 @@ function leafAndBlock(log, request, { kind = 'app', status = 200, fields = [], b
   const [first, second] = requestDigests(request)
   const lines = fields.map((field) => field.join(': '))
   const block = text('byzantine-fields/v1', second, 'request-dropped', ...lines)
-  const key = sha256(text('byzantine-key/v1', '-', JSON.parse(request.headers['idempotency-key'])))
+  const [, by = '-'] = /keyid="(.+?)"/.exec(request.headers['signature-input']) ?? []
+  const key = sha256(text('byzantine-key/v1', by, JSON.parse(request.headers['idempotency-key'])))
   const leaf = text(
     'byzantine-response/v1',
     `service ${SERVICE}`,

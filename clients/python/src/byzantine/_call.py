@@ -13,7 +13,7 @@ from ._policy import Policy
 from ._race import Refused, Unavailable
 from ._read import READ_FIELD, SAFE_METHODS, asks_for_read, has_read_proof
 from ._recovery import REMEDY
-from ._redirect import headers_of
+from ._redirect import headers_of, hop_to
 from ._refusal import STATUSES, Refusal
 from ._request import OwnRequest, parse_key, quote_key
 from ._response import ReceivedResponse
@@ -66,12 +66,15 @@ class Call:
             headers[READ_FIELD] = "1"
         fresh = expiring_key(now_ms) if signer else secrets.token_hex(16)
         key = fresh if given is None else parse_key(given)
-        self.key = quote_key(key)
+        hop = hop_to(request)
+        self.sent_key = key
+        # What errors report: a retry begins with the first request of a chain of redirects.
+        self.key = quote_key(hop.first_key if hop else key)
         self.request = _outgoing(request, headers, key)
         if signer:
             self.request = signer.sign(self.request, key)
         self.suspects: dict[str, Lie] = {}
-        self._is_key_fresh = given is None
+        self._is_key_fresh = hop.is_key_fresh if hop else given is None
 
     def is_read(self, response: ReceivedResponse) -> bool:
         """Whether the response must be verified as an unordered read."""

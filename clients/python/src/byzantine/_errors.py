@@ -25,7 +25,7 @@ class CallError(httpx.TransportError):
         self, message: str, key: str = "", failures: Mapping[str, Exception] | None = None
     ) -> None:
         self.key = key
-        """The value of `Idempotency-Key` under which the request was sent."""
+        """The `Idempotency-Key` for a retry. After a redirect, that of the first request."""
         self.failures = dict(failures or {})
         """What last went wrong at each server."""
         lines = (f"\n  {server}: {failure}" for server, failure in self.failures.items())

@@ -125,7 +125,9 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         if not isinstance(receipt.verified, VerifiedRead):
             await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
         response = call.response(receipt)
-        prepare_next(request, response, self._is_own, signed=self._signer is not None)
+        prepare_next(
+            request, response, self._is_own, call.sent_key, signed=self._signer is not None
+        )
         return response
 
     def _is_own(self, url: httpx.URL) -> bool:
