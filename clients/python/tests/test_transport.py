@@ -464,6 +464,41 @@ def only_address(serve):
     return httpx.AsyncClient(transport=transport, base_url=SERVERS[0], timeout=5)
 
 
+@pytest.mark.parametrize("size", [0, 9], ids=["shorter", "longer"])
+async def test_another_log_at_the_only_address_is_a_fork(size):
+    log = Log()
+    client = only_address(log.serve)
+    for _ in range(3):
+        await client.post("/pay")
+    log.hashes = [bytes(32)] * size
+    with pytest.raises(byzantine.Forked, match="E_ROLLBACK"):
+        await client.post("/pay")
+
+
+async def test_a_lagging_gateway_behind_the_only_address_is_no_fork():
+    log, denials = Log(), [httpx.Response(404) for _ in range(5)]
+
+    async def balancer(request):
+        return denials.pop() if is_page(request) and denials else await log.serve(request)
+
+    client = only_address(balancer)
+    for _ in range(2):
+        await client.post("/pay")
+    assert not denials
+
+
+@pytest.mark.parametrize(
+    ("status", "error"), [(404, byzantine.Forked), (410, byzantine.CheckpointExpired)]
+)
+async def test_two_gateways_of_five_are_more_than_may_be_faulty(status, error):
+    spare = replace(POLICY.cosigners[3], name=f"{POLICY.origin}/r4")
+    stage = Stage(policy=replace(POLICY, cosigners=(*POLICY.cosigners, spare)))
+    await stage.call()
+    stage.faults = on_paths(status, status, 503, 503)
+    with pytest.raises(error):
+        await stage.call()
+
+
 @pytest.mark.parametrize(("length", "tries"), [((256 << 10) - 1, 4), (256 << 10, 1)])
 async def test_a_long_upload_to_the_only_address_gets_no_copy(length, tries):
     log, asked = Log(), []

@@ -13,6 +13,7 @@ from ._epochs import Epochs
 from ._errors import CheckpointExpired, Forked
 from ._race import Race, Refused, Unavailable
 from ._reconfiguration import epoch_of
+from ._refusal import is_enough
 from ._text import digest, lines, require
 from ._tree import Checkpoint
 from ._wire import page
@@ -96,14 +97,13 @@ class History:
         if await race.run(servers, PATIENCE, deadline):
             return
         policy, failures = self._epochs.current, race.failures.values()
-        tolerated = len(policy.cosigners) - policy.quorum
         pruned = sum(isinstance(failure, Pruned) for failure in failures)
         denials = sum(isinstance(failure, Behind | Refused) for failure in failures) - pruned
         # Once a correct gateway has pruned the path, denials say nothing: a lagging one denies too.
-        if pruned > tolerated or pruned == len(servers):
+        if is_enough(policy, len(servers), pruned):
             self._expire(call, seen, new, race.failures)
             return
-        if denials > tolerated:
+        if is_enough(policy, len(servers), denials):
             raise Forked(_fork(seen, new), call.key, race.failures)
         raise call.unanswered("no gateway proved that the log is consistent", race.failures)
 

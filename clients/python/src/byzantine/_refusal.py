@@ -49,15 +49,14 @@ def agreed(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> R
     """The refusal of more gateways than may be faulty, or of all that the client knows."""
     refusals = [failure for failure in failures.values() if isinstance(failure, Refusal)]
     for status, count in Counter(refusal.status for refusal in refusals).most_common(1):
-        if count > _faults(policy) or count == servers:
+        if is_enough(policy, servers, count):
             return next(refusal for refusal in refusals if refusal.status == status)
     return None
 
 
 def is_recovered(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> bool:
     """Whether more gateways than may be faulty, or all, have sent an unaccepted recovery record."""
-    count = sum(map(is_unaccepted, failures.values()))
-    return count > _faults(policy) or count == servers
+    return is_enough(policy, servers, sum(map(is_unaccepted, failures.values())))
 
 
 def is_final(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> bool:
@@ -65,6 +64,11 @@ def is_final(policy: Policy, servers: int, failures: Mapping[str, Exception]) ->
     refusing = sum(isinstance(failure, Refusal) for failure in failures.values())
     enough = refusing > _faults(policy) and refusing >= servers - _faults(policy)
     return enough and len(failures) == servers and agreed(policy, servers, failures) is not None
+
+
+def is_enough(policy: Policy, servers: int, count: int) -> bool:
+    """Whether `count` gateways are more than may be faulty, or all that the client knows."""
+    return count > _faults(policy) or count == servers
 
 
 def _faults(policy: Policy) -> int:
