@@ -24,8 +24,8 @@ def accepting(text: str) -> str:
     return f"# accept-recovery {sha256(text).hex()}\n"
 
 
-def record_of(text: str) -> str:
-    extra = to_base64(f"{RECORD.leaf}\n{text}".encode())
+def record_of(text: str, leaf: str = RECORD.leaf) -> str:
+    extra = to_base64(f"{leaf}\n{text}".encode())
     return re.sub("(?<=\nextra ).+", extra, VECTOR["record"])
 
 
@@ -73,6 +73,51 @@ def test_the_responses_before_and_after_a_recovery_verify_once_it_is_accepted() 
 def test_a_record_that_would_split_the_epochs_file_is_refused() -> None:
     record = re.sub("\n\n.+", "\n\nc2sp.org/tlog-proof@v1", VECTOR["record"], count=1)
     assert ending(accepting(RECORD.block), record) == "E_EPOCH"
+
+
+LARGEST, LABEL = 2**63 - 1, "a" * 63
+LONG_NAME = f"{LABEL}." * 4
+
+# For each line of a batch leaf, values that are valid and values that are not.
+LEAF_LINES = {
+    "service": (
+        ["a.b.c", "0.a--b.c.d", LONG_NAME[:253]],
+        ["a.b", "a..c", "a.b.c.", "-a.b.c", "a.b-.c", f"a.b.a{LABEL}", LONG_NAME[:254]],
+    ),
+    "seq": ([LARGEST], ["01", LARGEST + 1]),
+    "time": ([LARGEST], ["01", LARGEST + 1]),
+    "batch": (["A" * 43 + "="], ["x", "AAAA", "A" * 42 + "B="]),
+    "count": (["4294967295 4294967295"], ["4294967296 0", "0 4294967296", "00 0"]),
+    "calls": ([LARGEST], ["01", LARGEST + 1]),
+    "resolved": (
+        ["0", "9 10", f"{LARGEST - 1} {LARGEST}", " ".join(map(str, range(1024)))],
+        ["2 1", "1 1", "01", LARGEST + 1, " ".join(map(str, range(1025)))],
+    ),
+}
+
+
+def skipping(record: str) -> str:
+    """What becomes of a record in a file whose policy is of the next epoch."""
+    epochs = Epochs(Policy.parse(VECTOR["policy"] + accepting(RECORD.block)))
+    epochs.extend(VECTOR["record"])
+    try:
+        Epochs(epochs.current).load(record)
+    except VerificationError as error:
+        return error.code
+    return "skipped"
+
+
+@pytest.mark.parametrize("name", LEAF_LINES)
+def test_the_leaf_of_a_record_must_be_a_batch_leaf_also_if_it_is_skipped(name) -> None:
+    valid, invalid = LEAF_LINES[name]
+    for value in valid + invalid:
+        record = record_of(RECORD.block, re.sub(f"\n{name} .*", f"\n{name} {value}", RECORD.leaf))
+        wanted = ("followed", "skipped") if value in valid else ("E_EPOCH", "E_EPOCH")
+        assert (ending(accepting(RECORD.block), record), skipping(record)) == wanted, value
+
+
+def test_a_record_that_is_skipped_has_at_most_64_kib() -> None:
+    assert skipping(record_of("x" * 2**16 + RECORD.block)) == "E_EPOCH"
 
 
 def test_only_a_comment_with_exactly_the_three_words_accepts() -> None:

@@ -4,15 +4,15 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from ._text import decimal, digest, match, require
+from ._text import SERVICE, decimal, digest, match, require
 
 MAX_LEAF_BYTES = 1024
 
 LEGACY_START = "byzantine-response/v1\norigin "
 
-FORM = """\
+FORM = f"""\
 byzantine-response/v1
-service (?P<service>[!-~]+)
+service (?P<service>{SERVICE})
 seq (?P<sequence>[0-9]+) (?P<index>[0-9]+)
 time (?P<time>.+)
 kind (?P<kind>app|verdict|reused|late)

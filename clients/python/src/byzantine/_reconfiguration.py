@@ -8,23 +8,25 @@ from ._keys import COSIGNER, VerifierKey, is_valid_key
 from ._policy import MAX_QUORUM, MAX_REPLICAS, Policy
 from ._proof import Proof
 from ._recovery import recovered_origin, require_accepted
-from ._text import MAX_DECIMAL, decimal, digest, lines, match, require, sha256
+from ._text import MAX_DECIMAL, SERVICE, decimal, digest, lines, match, require, sha256
 
 MAX_RECONFIGURATION_BYTES = 64 * 1024
 
-BATCH_LEAF = """\
+BATCH_LEAF = f"""\
 byzantine-batch/v1
-service [a-z0-9.-]{1,253}
+service {SERVICE}
 seq (?P<sequence>[0-9]+)
-time [0-9]+
+time (?P<time>[0-9]+)
 batch (?P<batch>.+)
-count [0-9]+ [0-9]+
-calls [0-9]+
-resolved(?: -|(?: [0-9]+){1,1024})
+count (?P<leaves>[0-9]+) (?P<duplicates>[0-9]+)
+calls (?P<calls>[0-9]+)
+resolved(?: -|(?P<resolved>(?: [0-9]+){{1,1024}}))
 """
 
 MEMBERSHIP_START = "byzantine-membership/v1\n"
-MEMBERSHIP = MEMBERSHIP_START + "service (.+)\nepoch (.+)\nfaults (.+)\nquorum (.+)\n((?s:.+))"
+MEMBERSHIP = (
+    f"{MEMBERSHIP_START}service ({SERVICE})\nepoch (.+)\nfaults (.+)\nquorum (.+)\n((?s:.+))"
+)
 
 
 def epoch_of(service: str, origin: str) -> int | None:
@@ -35,7 +37,7 @@ def epoch_of(service: str, origin: str) -> int | None:
 
 def ended_origin(text: str) -> str:
     """The origin of the epoch that a proof claims to end."""
-    proof = Proof.parse(text)
+    proof, _ = _parse(text)
     return recovered_origin(proof) or proof.note.checkpoint.origin
 
 
@@ -44,9 +46,7 @@ def next_policy(policy: Policy, text: str, accepted: Collection[str]) -> Policy:
 
     `accepted` has the digests of the recovery records that may be followed.
     """
-    require(len(text.encode()) <= MAX_RECONFIGURATION_BYTES, "it exceeds 64 KiB")
-    proof = Proof.parse(text)
-    leaf = match(BATCH_LEAF, proof.leaf, "a batch leaf")
+    proof, leaf = _parse(text)
     if (recovered := recovered_origin(proof)) is None:
         _check_ordered(policy, proof, leaf)
         return _listed_policy(policy, proof)
@@ -56,6 +56,21 @@ def next_policy(policy: Policy, text: str, accepted: Collection[str]) -> Policy:
     following = _listed_policy(policy, proof)
     require_accepted(proof, recovered, accepted)
     return following
+
+
+def _parse(text: str) -> tuple[Proof, re.Match[str]]:
+    """Checks all of the form: nothing else protects the leaf of a record, or a skipped proof."""
+    require(len(text.encode()) <= MAX_RECONFIGURATION_BYTES, "it exceeds 64 KiB")
+    proof = Proof.parse(text)
+    leaf = match(BATCH_LEAF, proof.leaf, "a batch leaf")
+    digest(leaf["batch"])
+    for number in leaf.group("sequence", "time", "calls"):
+        decimal(number)
+    for count in leaf.group("leaves", "duplicates"):
+        decimal(count, largest=2**32 - 1)
+    resolved = [decimal(sequence) for sequence in (leaf["resolved"] or "").split()]
+    require(resolved == sorted(set(resolved)), "its resolved sequences do not ascend")
+    return proof, leaf
 
 
 def _check_ordered(policy: Policy, proof: Proof, leaf: re.Match[str]) -> None:
@@ -87,7 +102,6 @@ def _batch_digest(sequence: int, configuration: str) -> bytes:
 
 def _policy_of(membership: str) -> Policy:
     service, *numbers, rest = match(MEMBERSHIP, membership, "a membership").groups()
-    match("[a-z0-9.-]{1,253}", service, "the name of a service")
     epoch, faults, quorum = map(decimal, numbers)
     members = [_keys(replica, line) for replica, line in enumerate(lines(rest))]
     require(len(members) <= MAX_REPLICAS, f"the membership exceeds {MAX_REPLICAS} replicas")

@@ -6,6 +6,10 @@ import re
 
 MAX_DECIMAL = 2**63 - 1
 
+LABEL = "(?!-)[a-z0-9-]{1,63}(?<!-)"
+# The rest of a line: three or more DNS labels.
+SERVICE = rf"(?=.{{1,253}}\n){LABEL}(?:\.{LABEL}){{2,}}"
+
 
 def require(condition: object, otherwise: str) -> None:
     if not condition:
