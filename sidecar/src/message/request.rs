@@ -194,6 +194,7 @@ impl RequestRules {
             request = request.with_context(context.encode());
         }
         self.check(&request)?;
+        check_reserved_names(&request)?;
         self.signatures.check(&request).map(|()| request)
     }
 
@@ -408,6 +409,24 @@ fn plain(path: &str) -> String {
 /// Whether a response to `method` may not change the app's state (RFC 9110 §9.2.1).
 pub(crate) fn is_safe(method: &str) -> bool {
     matches!(method, "GET" | "HEAD")
+}
+
+/// Refuses a field that an app could read as one of the sidecar's: PHP and CGI turn more than `-` into
+/// `_`. Only a gateway applies this, since requests with such fields are in existing ledgers.
+fn check_reserved_names(request: &Request) -> Result<(), Problem> {
+    let is_reserved = |name: &str| {
+        let rest = name.strip_prefix("byzantine");
+        rest.is_some_and(|it| it.starts_with(|next: char| !next.is_ascii_alphanumeric()))
+    };
+    match request.fields().iter().find(|(name, _)| is_reserved(name)) {
+        Some((name, _)) => {
+            let detail = format!(
+                "The header field `{name}` could be read as one that the sidecar sets. Rename it."
+            );
+            Err(Problem::new(ProblemKind::InvalidHeader, detail))
+        }
+        None => Ok(()),
+    }
 }
 
 fn check_orderable(head: &Parts) -> Result<(), Problem> {

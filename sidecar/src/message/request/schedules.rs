@@ -77,8 +77,23 @@ mod tests {
 
     #[test]
     fn a_service_without_schedules_refuses_neither() {
-        let request = sent(&unscheduled(), "/jobs/a", "byzantine.schedule").unwrap();
-        assert_eq!(request.fields().len(), 1);
+        let mut request = sent(&unscheduled(), "/jobs/a", "x").unwrap();
+        request.headers[0].0 = "byzantine.schedule".to_owned();
+        assert!(unscheduled().check(&request).is_ok());
+    }
+
+    #[test]
+    fn a_gateway_refuses_every_spelling_of_a_reserved_field() {
+        for name in ["time", "ordinal", "seed", "client", "schedule"] {
+            for separator in "!#$%&'*+.^`|~".chars() {
+                let field = format!("Byzantine{separator}{name}");
+                let problem = sent(&unscheduled(), "/", &field).unwrap_err();
+                assert_eq!(problem.kind, ProblemKind::InvalidHeader, "{field}");
+            }
+        }
+        for field in ["byzantine", "byzantines.time", "x-byzantine.time"] {
+            assert_eq!(sent(&unscheduled(), "/", field).unwrap().fields().len(), 1);
+        }
     }
 
     #[test]
