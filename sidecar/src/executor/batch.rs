@@ -205,7 +205,12 @@ impl Executor {
             // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
             let repeatable = !self.app.kind().is_replayed() && attempts == 0;
-            if repeatable && matches!(result, Err(CallFailure::Dropped)) {
+            let is_accident = match result {
+                Err(CallFailure::Dropped) => true,
+                Err(CallFailure::Unreadable(_)) => self.app.has_failed_on_reuse(),
+                _ => false,
+            };
+            if repeatable && is_accident {
                 self.recovery.forget_state();
                 attempts += 1;
                 continue;

@@ -19,6 +19,7 @@ use super::idleness::{Idleness, has_watcher, wait_until_idle};
 use super::instance::{Callee, Instance, Instances};
 use super::outgoing::Outgoing;
 use super::probe::Prober;
+use super::replay_check::summary;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal};
 use crate::config::limits::buffered_bytes;
@@ -27,6 +28,7 @@ use crate::message::request::is_safe;
 use crate::message::response::{Received, Responder};
 use crate::message::rules::HttpRules;
 use crate::storage::blobs::BlobStore;
+use crate::storage::void_log::position;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
@@ -82,6 +84,8 @@ pub(super) struct Caller {
     late: Option<LateCall>,
     /// The last call, if the app dropped its connection and has responded to none since.
     dropped: Option<u64>,
+    /// Whether the last call failed on a reused connection, which may have been the cause.
+    has_failed_on_reuse: bool,
     /// The late calls that were dropped since the app's last response.
     unanswered: Vec<u64>,
     /// The last call whose body could not be read.
@@ -146,6 +150,7 @@ impl Caller {
             late_timeout: parts.late_timeout,
             late: None,
             dropped: None,
+            has_failed_on_reuse: false,
             unanswered: Vec::new(),
             unreadable: None,
         }
@@ -314,7 +319,9 @@ impl Caller {
                 .await
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
+        let could_reuse = self.client.reuses();
         let result = progress.within(self.app.timeout, &mut exchange).await;
+        self.has_failed_on_reuse = could_reuse && !self.client.reuses();
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {
             self.late = Some(LateCall {
@@ -326,6 +333,11 @@ impl Caller {
             });
             Err(CallFailure::Late)
         })
+    }
+
+    /// Whether the last call failed on a reused connection. No later call gets such a connection.
+    pub(super) const fn has_failed_on_reuse(&self) -> bool {
+        self.has_failed_on_reuse
     }
 
     /// How many items at the front may run at once: reads, if the app declares that they change
@@ -390,6 +402,10 @@ impl Caller {
         let rules = self.rules(item.place);
         let (place, request, responder) = (item.place, &item.request, &rules.responder);
         let dropped = matches!(result, Err(CallFailure::Dropped));
+        if let Err(failure @ (CallFailure::Unreadable(_) | CallFailure::Dropped)) = &result {
+            let (request, call) = (position(item), summary(item));
+            tracing::warn!(target: LOG_TARGET, %request, call, %failure, "the app gave no usable response");
+        }
         let answer = match result {
             Ok(response) => responder.answer_admitted(place, request, base, response),
             Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),

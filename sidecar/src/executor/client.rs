@@ -2,7 +2,9 @@
 //!
 //! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
+use std::io;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -83,6 +85,8 @@ pub(super) struct AppClient {
     /// Absent where the kernel cannot be asked about the app's port.
     sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
+    /// False once a call has failed on a connection that an earlier call had used.
+    reuses: AtomicBool,
     /// The start of the app that was found to skip what it did not read of a body, and how much.
     skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
@@ -110,6 +114,7 @@ impl AppClient {
             stream_limit: app_timeout + Duration::from_secs(1),
             address,
             idle: Mutex::default(),
+            reuses: AtomicBool::new(true),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
         }
@@ -134,7 +139,7 @@ impl AppClient {
         let before = std::mem::replace(&mut lock(&self.rules).1, Arc::clone(&rules));
         if before.responder.rules().behavior() != self.behavior() {
             // A connection keeps the limits that it was opened with.
-            lock(&self.idle).clear();
+            self.close_all();
         }
         rules
     }
@@ -209,25 +214,50 @@ impl AppClient {
             }
             whole @ Either::Left(_) => whole,
         });
-        // Pinned here and boxed on its rare paths, so that each call copies little of this future.
-        let exchange = pin!(self.exchange(
-            Outgoing { request, plain },
-            Callee {
-                instances,
-                instance
-            },
-            &call
-        ));
-        let result = call.progress.within(limit, exchange).await;
+        let (callee, mut was_reused) = (Callee::new(instances, instance), false);
+        let result = {
+            // Pinned here and boxed on its rare paths, so that each call copies little of this future.
+            let outgoing = Outgoing { request, plain };
+            let exchange = pin!(self.exchange(outgoing, callee, &call, &mut was_reused));
+            call.progress.within(limit, exchange).await
+        };
         match result.map_err(|_| CallFailure::TimedOut)? {
-            Err(CallFailure::Broken(_))
-                if self.behavior() >= Behavior::V2
-                    && Box::pin(self.survives(instances, instance, EXIT_GRACE)).await =>
-            {
-                Err(CallFailure::Dropped)
-            }
-            result => result,
+            Ok(response) => Ok(response),
+            Err(failure) => Err(Box::pin(self.examine(failure, callee, was_reused)).await),
         }
+    }
+
+    /// Tells a dropped connection from an app that has exited, and ends the reuse of connections if
+    /// that may be the cause of the failure.
+    async fn examine(
+        &self,
+        failure: CallFailure,
+        callee: Callee<'_>,
+        was_reused: bool,
+    ) -> CallFailure {
+        let certifies_drops = self.behavior() >= Behavior::V2;
+        let is_dropped = matches!(failure, CallFailure::Broken(_))
+            && (certifies_drops || was_reused)
+            && (self.survives(callee.instances, callee.instance, EXIT_GRACE)).await;
+        let is_suspect = is_dropped || matches!(failure, CallFailure::Unreadable(_));
+        if was_reused && is_suspect && self.reuses.swap(false, Relaxed) {
+            self.close_all();
+            tracing::warn!(
+                %failure,
+                "a call failed on a reused connection, so each call gets a new connection until \
+                 the sidecar restarts"
+            );
+        }
+        if is_dropped && certifies_drops {
+            CallFailure::Dropped
+        } else {
+            failure
+        }
+    }
+
+    /// Whether a connection may still carry more than one call.
+    pub(super) fn reuses(&self) -> bool {
+        self.reuses.load(Relaxed)
     }
 
     /// Sends an unordered read, and holds up to `limit` bytes of the response in memory. Its failure
@@ -243,11 +273,12 @@ impl AppClient {
     ) -> Option<AppResponse> {
         let (connection, _) = self.connection(instances, instance).await.ok()?;
         let (mut sender, _) = self.with_library(connection).await.ok()?;
+        let is_head = request.method() == Method::HEAD;
         let response = sender.send_request(request).await.ok();
         let response = read(response.filter(|it| !is_event_stream(it))?, limit)
             .await
             .ok()?;
-        self.keep(Connection::Library(sender, 0), instance, &response);
+        self.keep(Connection::Library(sender, 0), instance, is_head, &response);
         Some(response)
     }
 
@@ -318,9 +349,11 @@ impl AppClient {
         Outgoing { request, plain }: Outgoing,
         callee: Callee<'_>,
         call: &CallProgress,
+        was_reused: &mut bool,
     ) -> Result<Received, CallFailure> {
         let last = self.is_last(request.body(), callee.instance);
         let (mut connection, kept) = self.connection(callee.instances, callee.instance).await?;
+        *was_reused = kept;
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
             && (kept || direct.stream().is_quiet())
         {
@@ -330,13 +363,13 @@ impl AppClient {
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
                 if plain.is_open && !last {
-                    self.keep(connection, callee.instance, &plain.response);
+                    self.keep(connection, callee.instance, is_head, &plain.response);
                 }
                 let (response, spooled) = (plain.response, None);
                 return Ok(Received { response, spooled });
             }
         }
-        let first = (connection, kept);
+        let first = (connection, was_reused);
         Box::pin(self.exchange_with_library(request, first, callee, last, call)).await
     }
 
@@ -344,12 +377,13 @@ impl AppClient {
     async fn exchange_with_library(
         &self,
         mut request: http::Request<CallBody>,
-        (mut connection, mut kept): (Connection, bool),
+        (mut connection, kept): (Connection, &mut bool),
         callee: Callee<'_>,
         last: bool,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
         let is_get = request.method() == Method::GET;
+        let is_head = request.method() == Method::HEAD;
         if last && may_ask_to_close(&request) {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
@@ -370,18 +404,18 @@ impl AppClient {
                     let response = receive(response, &self.rules().responder, call).await?;
                     if !last && calls < LIBRARY_CALLS {
                         let used = Connection::Library(sender, calls + 1);
-                        self.keep(used, callee.instance, &response.response);
+                        self.keep(used, callee.instance, is_head, &response.response);
                     }
                     return Ok(response);
                 }
                 Err(mut error) => match error.take_message() {
                     // Nothing was written: the app had closed the connection while it was idle.
-                    Some(message) if kept && !is_begun => request = message,
+                    Some(message) if *kept && !is_begun => request = message,
                     Some(_) => return Err(unsent(error.into_error())),
                     None => return Err(CallFailure::of(error.into_error())),
                 },
             }
-            (connection, kept) = self.connection(callee.instances, callee.instance).await?;
+            (connection, *kept) = self.connection(callee.instances, callee.instance).await?;
         }
     }
 
@@ -460,19 +494,37 @@ impl AppClient {
     async fn stream(&self) -> Result<TcpStream, CallFailure> {
         let unreachable = |source| CallFailure::Unreachable {
             address: self.address.clone(),
-            source,
+            source: self.with_advice(source),
         };
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, connect(&self.address));
         let stream = connecting
             .await
-            .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
+            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         stream.map_err(unreachable)
     }
 
-    /// Keeps a connection for the next call, unless bytes of this response are left on it.
-    fn keep(&self, connection: Connection, instance: &Instance, response: &AppResponse) {
+    /// Names the address at which the app probably listens, such as the `::1` that `localhost` gives.
+    fn with_advice(&self, error: io::Error) -> io::Error {
+        let Some(other) = self.sockets.as_ref().and_then(ListeningSockets::elsewhere) else {
+            return error;
+        };
+        let advice = format!(
+            "{error}, but a program listens at {other}; if that is the app, bind it to {}",
+            self.address
+        );
+        io::Error::new(error.kind(), advice)
+    }
+
+    /// Keeps a connection for the next call, if that is safe after this response.
+    fn keep(
+        &self,
+        connection: Connection,
+        instance: &Instance,
+        is_head: bool,
+        response: &AppResponse,
+    ) {
         let mut idle = lock(&self.idle);
-        if idle.len() < MAX_IDLE && matches!(response.body, AppBody::Whole(_)) {
+        if idle.len() < MAX_IDLE && self.reuses() && ends_cleanly(response, is_head) {
             idle.push(Idle {
                 connection,
                 instance: instance.clone(),
@@ -484,6 +536,11 @@ impl AppClient {
     /// Closes what would not be used again: an app may serve one connection at a time.
     pub(super) fn close_idle(&self) {
         lock(&self.idle).retain(|idle| idle.since.elapsed() < MAX_IDLE_TIME);
+    }
+
+    /// Closes every connection that carries no call. An app may wait for them before it exits.
+    pub(super) fn close_all(&self) {
+        lock(&self.idle).clear();
     }
 
     fn take_idle(&self) -> Option<Idle> {
@@ -513,6 +570,14 @@ where
         let _ = connection.await;
     });
     Ok(sender)
+}
+
+/// Whether neither bytes nor the end of the connection are likely to follow a response. Servers close
+/// the connection after an exception without notice, and send bodies where HTTP allows none.
+fn ends_cleanly(response: &AppResponse, is_head: bool) -> bool {
+    let is_bodiless = is_head || matches!(response.status.as_u16(), 204 | 304);
+    let has_failed = response.status.as_u16() >= 500;
+    matches!(response.body, AppBody::Whole(_)) && !is_bodiless && !has_failed
 }
 
 /// Release `ab6b100` never sent `Connection: close`, and a replay must not add it.

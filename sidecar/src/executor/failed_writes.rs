@@ -2,12 +2,14 @@
 //!
 //! A write with a certified 5xx may have failed for a passing reason, such as a full disk, and
 //! succeed in a replay. It is omitted only after a replay with it has differed, and only as long as
-//! every later response is the certified one.
+//! every later response is the certified one. The last resort is to omit all writes whose connection
+//! was dropped, since a request that meets a closing connection never reaches the app.
 //!
 //! Each such replay costs a `Durable` app its data. So nothing is guessed for it, and the series
 //! that must be omitted are recorded.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 
 /// The most failed writes before a difference that are tried as its cause. Each costs a replay.
 const MAX_GUESSES: usize = 4;
@@ -25,7 +27,9 @@ pub(super) enum Certified {
     Success,
     /// A 5xx of the app.
     Failure,
-    /// A 502. The app has often executed such a write.
+    /// The 502 for a dropped connection.
+    Dropped,
+    /// Another 502. The app has often executed such a write.
     Unknown,
 }
 
@@ -40,6 +44,12 @@ pub(super) struct FailedWrites {
     in_series: bool,
     /// Those that are omitted because a later response differed.
     guesses: BTreeSet<u64>,
+    /// The calls among which every dropped write is omitted.
+    dropped: Option<RangeInclusive<u64>>,
+    /// The first dropped write after those that any replay has sent.
+    first_dropped: Option<u64>,
+    /// Whether the running instance may lack a write because its connection was closing.
+    may_lack_write: bool,
     /// The call whose response has just differed.
     differed: Option<u64>,
     /// The difference of the replay that omitted nothing.
@@ -63,6 +73,7 @@ impl FailedWrites {
     pub(super) fn start_over(&mut self) {
         self.sent.clear();
         self.omitted.clear();
+        self.may_lack_write = false;
         (self.in_series, self.differed) = (false, None);
     }
 
@@ -89,8 +100,13 @@ impl FailedWrites {
             durable.unstored = 0;
         }
         let is_unstored = self.durable.as_ref().is_some_and(|it| call <= it.unstored);
+        let is_dropped = certified == Certified::Dropped;
         let omits = ((self.in_series || is_unstored) && certified == Certified::Failure)
+            || (is_dropped && self.dropped.as_ref().is_some_and(|it| it.contains(&call)))
             || self.guesses.contains(&call);
+        if is_dropped && !omits {
+            self.first_dropped.get_or_insert(call);
+        }
         // A void write costs its data to each `Durable` app that is not known to lack it.
         if omits && self.durable.is_none() && self.omitted.len() < MAX_LISTED {
             self.omitted.insert(call);
@@ -110,12 +126,18 @@ impl FailedWrites {
 
     /// Whether an omission depends on the response to this call, even if it is a read.
     pub(super) fn depends_on(&self, call: u64) -> bool {
-        let mut firsts = self.series.first().into_iter().chain(self.guesses.first());
-        firsts.any(|first| *first < call)
+        let dropped = self.dropped.as_ref().map(RangeInclusive::start);
+        let firsts = [self.series.first(), self.guesses.first(), dropped];
+        firsts.into_iter().flatten().any(|first| *first < call)
     }
 
     pub(super) const fn note_difference(&mut self, call: u64) {
         self.differed = Some(call);
+    }
+
+    /// A call with a certified 502 has failed on a reused connection, which no later replay uses.
+    pub(super) const fn note_failure_on_reuse(&mut self) {
+        self.may_lack_write = true;
     }
 
     /// A replayed call got a response that is neither the certified one nor a 5xx.
@@ -131,15 +153,19 @@ impl FailedWrites {
         (is_new && self.sent.back() == Some(&call)).then_some(call)
     }
 
-    /// After a replay has stopped for this reason: omits more in the next one.
+    /// After a replay has stopped for this reason: omits more in the next one, unless a connection may
+    /// have been the cause. `due` is the last call that is known.
     ///
     /// # Errors
     /// The reason to report, if nothing is left to try. All omissions are then withdrawn.
-    pub(super) fn omit_more(&mut self, reason: String) -> Result<(), String> {
+    pub(super) fn omit_more(&mut self, reason: String, due: u64) -> Result<(), String> {
         let Some(differed) = self.differed.take() else {
             *self = Self::default();
             return Err(reason);
         };
+        if std::mem::take(&mut self.may_lack_write) {
+            return Ok(());
+        }
         let original = self.original.take().unwrap_or(reason);
         match self.sent.back() {
             Some(&call) if call == differed && self.series.len() < MAX_SERIES => {
@@ -149,8 +175,12 @@ impl FailedWrites {
                 self.guesses.insert(call);
             }
             _ => {
-                *self = Self::default();
-                return Err(original);
+                let tried = std::mem::take(self);
+                let Some(first) = tried.first_dropped else {
+                    return Err(original);
+                };
+                let first = tried.dropped.map_or(first, |it| first.min(*it.start()));
+                self.dropped = Some(first..=due.max(differed));
             }
         }
         self.original = Some(original);
@@ -162,12 +192,14 @@ impl FailedWrites {
 mod tests {
     use super::*;
 
-    /// The writes that a replay omits. In `history`, `x` has failed and `?` has a 502.
+    /// The writes that a replay omits. In `history`, `x` has failed, `-` was dropped and `?` has
+    /// another 502.
     fn omitted(writes: &mut FailedWrites, history: &str) -> Vec<u64> {
         writes.start_over();
         let calls = (1..).zip(history.chars());
         let certified = |kind| match kind {
             'x' => Certified::Failure,
+            '-' => Certified::Dropped,
             '?' => Certified::Unknown,
             _ => Certified::Success,
         };
@@ -180,7 +212,7 @@ mod tests {
         let mut writes = FailedWrites::default();
         assert!(omitted(&mut writes, "x.x").is_empty());
         writes.note_difference(3);
-        writes.omit_more("first".into()).unwrap();
+        writes.omit_more("first".into(), 8).unwrap();
         assert_eq!(omitted(&mut writes, "x.xx?x.x"), [3, 4, 6]);
         assert!(!writes.depends_on(2) && writes.depends_on(4));
     }
@@ -213,13 +245,34 @@ mod tests {
     }
 
     #[test]
+    fn the_last_resort_omits_all_dropped_writes_up_to_the_last_known_call() {
+        let (mut writes, history) = (FailedWrites::default(), ".-----?.-");
+        let differ = |writes: &mut FailedWrites| {
+            omitted(writes, &history[..7]);
+            writes.note_difference(8);
+            writes.omit_more("differs".into(), 8)
+        };
+        for _ in 0..=MAX_GUESSES {
+            differ(&mut writes).unwrap();
+        }
+        assert!(!writes.depends_on(2) && writes.depends_on(3));
+        assert_eq!(omitted(&mut writes, &history[..8]), [2, 3, 4, 5, 6]);
+        assert!(!writes.omits(9, Certified::Dropped));
+
+        let mut writes = FailedWrites::default();
+        let replays = std::iter::repeat_with(|| differ(&mut writes));
+        assert_eq!(replays.take(100).position(|it| it.is_err()), Some(6));
+        assert!(omitted(&mut writes, history).is_empty());
+    }
+
+    #[test]
     fn guesses_that_do_not_help_are_withdrawn() {
         let mut writes = FailedWrites::default();
         for guesses in 0..=MAX_GUESSES {
             assert_eq!(omitted(&mut writes, "xxxxxx.").len(), guesses);
             writes.note_difference(7);
             let last = (guesses == MAX_GUESSES).then(|| "0".to_owned());
-            assert_eq!(writes.omit_more(guesses.to_string()).err(), last);
+            assert_eq!(writes.omit_more(guesses.to_string(), 7).err(), last);
         }
         assert!(omitted(&mut writes, "xxxxxx.").is_empty());
     }

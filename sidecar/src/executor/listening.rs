@@ -72,6 +72,13 @@ impl ListeningSockets {
         Some(format!("{} {inodes:?}", self.namespace).into_bytes())
     }
 
+    /// An address with the same port at which something listens that does not take these connections.
+    pub(super) fn elsewhere(&self) -> Option<SocketAddr> {
+        let sockets = sock_diag::listening(self.address.port()).ok()?;
+        let mut addresses = sockets.into_iter().map(|(local, _)| local);
+        addresses.find(|it| it.port() == self.address.port() && self.fit(*it).is_none())
+    }
+
     fn asked(&self) -> Option<Vec<(Fit, u64)>> {
         let sockets = sock_diag::listening(self.address.port()).ok()?;
         let sockets = sockets.into_iter();
@@ -262,6 +269,18 @@ mod tests {
             None
         );
         assert_eq!(identity(&[line("0100007F1:1F90", LISTENS, 3)], &[]), None);
+    }
+
+    #[test]
+    fn a_listener_at_another_address_of_the_port_is_named() {
+        let listener = TcpListener::bind("127.0.0.2:0").unwrap();
+        let bound = listener.local_addr().unwrap();
+        let elsewhere = |ip| {
+            let sockets = ListeningSockets::of(&format!("{ip}:{}", bound.port()));
+            sockets.unwrap().elsewhere()
+        };
+        assert_eq!(elsewhere("127.0.0.1"), Some(bound));
+        assert_ne!(elsewhere("127.0.0.2"), Some(bound));
     }
 
     #[test]

@@ -19,7 +19,9 @@ use super::failure::{CallFailure, ReplayError};
 use super::health::Health;
 use super::instance::Instance;
 use super::pass::{Prepared, Sent};
-use super::replay_check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write};
+use super::replay_check::{
+    Expected, ReplayChecker, difference, has_failed, is_failure, is_write, recorded,
+};
 use super::skipped_calls::SkippedCalls;
 use super::stamp::ordinal;
 use super::suspects::{End, Suspects};
@@ -213,7 +215,7 @@ impl Replayer {
                 ordinal,
             };
             if !self.skips(replay.health, call, expected.is_some())?
-                && !self.omits((batch, position), expected, ordinal)
+                && !self.omits(replay.app, (batch, position), expected, ordinal)
                 && !self.omits_on_trial(batch, position, ordinal)
             {
                 replay.report_progress(ordinal, reported);
@@ -266,17 +268,23 @@ impl Replayer {
 
     fn omits(
         &mut self,
+        app: &Caller,
         (batch, position): (&Execution, usize),
         expected: Option<&Expected<'_>>,
         ordinal: u64,
     ) -> bool {
+        let item = &batch.items[position];
+        let was_dropped = || {
+            let dropped = (app.rules(item.place).responder).dropped(item.place, &item.request);
+            recorded(batch, position).is_some_and(|it| it.leaf == dropped.leaf)
+        };
         let outcome = || match expected {
             Some(expected) if expected.is_failure() => Certified::Failure,
+            None if was_dropped() => Certified::Dropped,
             None if has_failed(batch, position) => Certified::Unknown,
             _ => Certified::Success,
         };
-        let omits =
-            is_write(&batch.items[position]) && self.failed_writes.omits(ordinal, outcome());
+        let omits = is_write(item) && self.failed_writes.omits(ordinal, outcome());
         if omits {
             tracing::warn!(ordinal, "the replay omits a write that had failed");
         }
@@ -418,16 +426,29 @@ impl Replayer {
     async fn check(
         &mut self,
         replay: &mut Replay<'_>,
-        OrderedCall { item, ordinal, .. }: OrderedCall<'_>,
+        OrderedCall {
+            batch,
+            item,
+            ordinal,
+        }: OrderedCall<'_>,
         expected: Option<&Expected<'_>>,
         Sent { base, result }: Sent,
     ) -> Result<(), ReplayError> {
         self.snapshots.note_replayed();
+        let is_needed = expected.is_some() || batch.recorded.is_none();
         let result = match result {
             Err(CallFailure::Late) => self.wait_for(replay, item).await?,
+            // This does not count against the call: the next replay sends it on a new connection.
+            Err(failure) if replay.app.has_failed_on_reuse() => {
+                if is_needed {
+                    return Err(failure.into());
+                }
+                self.failed_writes.note_failure_on_reuse();
+                Err(failure)
+            }
             result => result,
         };
-        // It may be an accident, such as a connection that was closing, so it is tried again.
+        // It may be an accident, such as a worker process that died, so it is tried again.
         let required = expected.is_some() && self.checker.is_strict_about(item);
         if required && matches!(result, Err(CallFailure::Dropped)) {
             self.note_failure(ordinal, &CallFailure::Dropped);

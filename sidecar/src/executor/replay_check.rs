@@ -35,7 +35,7 @@ impl<'a> Expected<'a> {
     /// `None` for a call that is not certified yet, and for one with a certified 502, whose effect
     /// on the app is unknown.
     pub(super) fn of(batch: &'a Execution, position: usize) -> Option<Self> {
-        let answer = batch.recorded.as_ref()?.get(position)?.as_ref()?;
+        let answer = recorded(batch, position)?;
         let leaf = leaf(answer).filter(|it| it.kind == LeafKind::App && it.status != 502)?;
         (leaf.index == batch.items.get(position)?.place.index).then_some(Self { answer, leaf })
     }
@@ -53,6 +53,11 @@ impl<'a> Expected<'a> {
     }
 }
 
+/// The certified answer of an item, if there is one yet.
+pub(super) fn recorded(batch: &Execution, position: usize) -> Option<&Answer> {
+    batch.recorded.as_ref()?.get(position)?.as_ref()
+}
+
 /// Whether a call is meant to change the app's state.
 pub(super) fn is_write(item: &ExecutionItem) -> bool {
     !READS.contains(&item.request.method.as_str())
@@ -60,9 +65,9 @@ pub(super) fn is_write(item: &ExecutionItem) -> bool {
 
 /// Whether a call has a certified 5xx, so that no client relies on its effect.
 pub(super) fn has_failed(batch: &Execution, position: usize) -> bool {
-    let certified = || leaf(batch.recorded.as_ref()?.get(position)?.as_ref()?);
+    let certified = recorded(batch, position).and_then(leaf);
     let index = batch.items[position].place.index;
-    certified().is_some_and(|it| it.status >= 500 && it.index == index)
+    certified.is_some_and(|it| it.status >= 500 && it.index == index)
 }
 
 /// Whether a response is a 5xx.

@@ -206,6 +206,7 @@ impl RestartPoints {
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
         app.wait_until_idle().await;
         app.inputs().stop_at(RestartPoint { ordinal, ..point });
+        app.client().close_all();
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
         let shutdown = match self

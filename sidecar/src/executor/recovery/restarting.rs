@@ -143,7 +143,7 @@ impl Tracker {
     /// restart does not take a write out of a `Durable` app's data.
     async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, mut detail: String) {
         if app.kind().is_replayed() {
-            match self.replayer.failed_writes().omit_more(detail) {
+            match self.replayer.failed_writes().omit_more(detail, self.due) {
                 Ok(()) => return self.restart(app, old, WITHOUT_FAILED_WRITES).await,
                 Err(original) => detail = original,
             }

@@ -7,6 +7,7 @@ mod banks;
 mod behavior;
 mod clock;
 mod commands;
+mod connections;
 mod crashes;
 mod damage;
 mod differential;
