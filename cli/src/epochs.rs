@@ -1,5 +1,6 @@
 //! The epochs that a client has followed from its policy, and the file that stores their proofs.
 
+use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
@@ -17,6 +18,14 @@ use crate::{files, output};
 pub(crate) const ACCEPT_RECOVERY: &str = "ask the operator, not a gateway, for the digest of the \
      recovery, and run `byz policy URL --policy FILE --accept-recovery DIGEST`. A request may have \
      run, so repeat it with the same key";
+
+/// The lines with which a policy accepts recoveries, and refuses the epochs that they ended.
+pub(crate) fn acceptance(digests: &[impl Display], ended_epochs: &[u64]) -> String {
+    let accepted = digests.iter().map(|it| format!("# accept-recovery {it}\n"));
+    let ended = ended_epochs.iter();
+    let ended = ended.map(|it| format!("# recovery-ended-epoch {it}\n"));
+    accepted.chain(ended).collect()
+}
 
 /// A trusted policy and its successors. Tasks and processes may share them.
 pub(crate) struct KnownEpochs {

@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use clap::{Arg, ArgGroup, Args};
 
 use crate::backup::recovery::{Consent, Task, recover_from_survivors};
+use crate::epochs::acceptance;
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
 use crate::kubectl::resource::resource_name_or;
@@ -100,7 +101,7 @@ pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
         #[cfg(not(target_os = "linux"))]
         Some(_) => return Err(CliError::NeedsLinux),
     };
-    print_next_steps(recovered.digest, recovered.may_lose);
+    print_next_steps(&recovered.digest, None, recovered.may_lose);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -125,12 +126,19 @@ fn for_kubernetes(argument: Arg) -> Arg {
     argument.requires("name").conflicts_with("data")
 }
 
-/// What is left to do once the replicas are installed.
-fn print_next_steps(digest: impl Display, may_lose: bool) {
+/// What is left to do once the replicas are installed, for `epoch` if it is known here.
+fn print_next_steps(digest: &impl Display, epoch: Option<u64>, may_lose: bool) {
     output::print(format_args!(
         "Give clients the digest, by a way that they trust. Each of them runs:\n  byz policy URL \
          --policy FILE --accept-recovery {digest}"
     ));
+    if let Some(ended) = epoch.and_then(|it| it.checked_sub(1)) {
+        let lines = acceptance(&[digest], &[ended]);
+        output::print(format_args!(
+            "or adds these lines to its policy:\n  {}",
+            lines.trim_end().replace('\n', "\n  ")
+        ));
+    }
     if may_lose {
         output::print(
             "A new request can get the random numbers of a lost one. If the app is stateless or has \

@@ -84,7 +84,7 @@ impl From<VerifyError> for Failure {
         let failure = Self::unverified(lines.join("\n  "));
         let lasting = matches!(
             error,
-            VerifyError::Rollback { .. } | VerifyError::Stale { .. }
+            VerifyError::Rollback { .. } | VerifyError::Stale { .. } | VerifyError::Ended { .. }
         );
         let advice = lasting.then(|| error.next_step());
         let foreign_origin = match error {

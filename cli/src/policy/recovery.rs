@@ -15,7 +15,7 @@ use clap::Args;
 use http::Uri;
 
 use super::ANSWER_TIMEOUT;
-use crate::epochs::KnownEpochs;
+use crate::epochs::{KnownEpochs, acceptance};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
 use crate::input::{self, parse_digest};
@@ -79,7 +79,7 @@ impl RecoveryOptions {
                 .clone()
                 .unwrap_or_else(|| path.with_added_extension(extension))
         };
-        let (text, policy) = accepting(path, &self.accept_recovery)?;
+        let (_, policy) = accepting(path, &self.accept_recovery, &[])?;
         let checkpoint = beside(&self.checkpoint, "checkpoint");
         let mut trees: Vec<_> = read_checkpoint(&checkpoint)?
             .map(|it| (&checkpoint, it))
@@ -98,6 +98,10 @@ impl RecoveryOptions {
         for (file, tree) in trees {
             fates.push((file, gateway.fate(tree, &latest).await?));
         }
+        let ended: Vec<u64> = records(&epochs)
+            .filter_map(|it| it.ended_origin().ok()?.epoch())
+            .collect();
+        let (text, _) = accepting(path, &self.accept_recovery, &ended)?;
         files::write_atomically(path, text.as_bytes())?;
         store_epochs(&beside(&self.epochs, "epochs"), &epochs)?;
         output::print(format_args!(
@@ -125,10 +129,9 @@ impl Gateway {
             .await;
         followed.map_err(|error| self.refusal(&error))?;
         let epochs = known.get().clone();
-        let proofs = epochs.as_text().split(PROOF_START).skip(1);
-        let proofs =
-            proofs.filter_map(|it| Reconfiguration::parse(&[PROOF_START, it].concat()).ok());
-        let recoveries: Vec<_> = proofs.filter_map(|it| it.recovery_digest()).collect();
+        let recoveries: Vec<_> = records(&epochs)
+            .filter_map(|it| it.recovery_digest())
+            .collect();
         if let Some(digest) = digests.iter().find(|it| !recoveries.contains(it)) {
             let why = format!("it has no recovery {digest} after the policy's epoch");
             return Err(self.refusal(&why));
@@ -209,22 +212,39 @@ impl Gateway {
     }
 }
 
-/// The text of a policy file with the comments that accept recoveries, and the policy in it.
-fn accepting(path: &Path, digests: &[Digest]) -> Result<(String, Policy), CliError> {
+/// The recovery records that were followed.
+fn records(epochs: &Epochs) -> impl Iterator<Item = Reconfiguration> {
+    let proofs = epochs.as_text().split(PROOF_START).skip(1);
+    let proofs = proofs.filter_map(|it| Reconfiguration::parse(&[PROOF_START, it].concat()).ok());
+    proofs.filter(|it| it.recovery_digest().is_some())
+}
+
+/// Each of `wanted` that is not in `known`, once.
+fn lacking<T: Copy + PartialEq>(wanted: &[T], known: &[T]) -> Vec<T> {
+    let mut lacking = Vec::new();
+    for item in wanted {
+        if !known.contains(item) && !lacking.contains(item) {
+            lacking.push(*item);
+        }
+    }
+    lacking
+}
+
+/// The text of a policy file with the comments about these recoveries, and the policy in it.
+fn accepting(path: &Path, digests: &[Digest], ended: &[u64]) -> Result<(String, Policy), CliError> {
     let invalid = |source| CliError::Policy {
         location: path.display().to_string(),
         source,
     };
-    let mut known = input::read_policy(Some(path))?
-        .accepted_recoveries()
-        .to_vec();
+    let known = input::read_policy(Some(path))?;
+    let lines = acceptance(
+        &lacking(digests, known.accepted_recoveries()),
+        &lacking(ended, known.ended_epochs()),
+    );
     let bytes = files::read(path)?;
     let mut text = decode_text("policy", &bytes).map_err(invalid)?.into_owned();
-    for digest in digests {
-        if !known.contains(digest) {
-            text = format!("{}\n# accept-recovery {digest}\n", text.trim_end());
-            known.push(*digest);
-        }
+    if !lines.is_empty() {
+        text = format!("{}\n{lines}", text.trim_end());
     }
     let policy = Policy::parse(&text).map_err(invalid)?;
     Ok((text, policy))
@@ -277,7 +297,7 @@ fn read_receipt(path: &Path) -> Result<(u64, Digest), CliError> {
     ))
 }
 
-/// Without the record in its file, the client would still believe old members that return.
+/// Without the record in its file, an earlier client would still believe old members that return.
 fn store_epochs(path: &Path, epochs: &Epochs) -> Result<(), CliError> {
     if path.exists() && !epochs.as_text().as_bytes().starts_with(&files::read(path)?) {
         move_away(path)?;

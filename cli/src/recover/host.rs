@@ -154,7 +154,8 @@ fn install(decision: &Decision, copies: &[PathBuf], is_app_empty: bool) -> Resul
         plan.chain().current().membership().epoch(),
         data.join(plan.aside()).display()
     ));
-    print_next_steps(plan.digest(), plan.may_lose());
+    let epoch = plan.chain().current().membership().epoch();
+    print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
     Ok(())
 }
 

@@ -52,7 +52,8 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         plan.aside(),
         stopped.directory.display()
     ));
-    print_next_steps(plan.digest(), plan.may_lose());
+    let epoch = plan.chain().current().membership().epoch();
+    print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
     Ok(())
 }
 

@@ -16,6 +16,7 @@ use super::creation;
 use super::plan::Plan;
 use super::sealing::{self, SECRET_FILE};
 use crate::data::{Identity, ServiceRecord};
+use crate::epochs::acceptance;
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
@@ -355,8 +356,7 @@ fn write_policy(file: &Path, membership: &Membership) -> Result<(), CliError> {
     let old = fs::read(file)
         .ok()
         .and_then(|it| Policy::from_bytes(&it).ok());
-    let accepted = old.iter().flat_map(Policy::accepted_recoveries);
-    lines.extend(accepted.map(|it| format!("# accept-recovery {it}\n")));
+    lines.extend(old.map(|it| acceptance(it.accepted_recoveries(), it.ended_epochs())));
     Ok(files::write_atomically(file, lines.concat().as_bytes())?)
 }
 

@@ -87,7 +87,7 @@ pub(super) fn note(epochs: &Epochs, policy: &Policy) -> Option<String> {
     let derived = (epoch > first).then(|| {
         format!("reconfiguration proofs lead from the policy's epoch {first} to epoch {epoch}")
     });
-    let ended = (policy != epochs.current()).then(|| {
+    let ended = (policy != epochs.current() || policy.has_ended()).then(|| {
         format!("epoch {epoch} has ended, so the proof relies on its retired keys being secret")
     });
     let parts: Vec<String> = derived.into_iter().chain(ended).collect();

@@ -28,6 +28,8 @@ pub struct Epochs {
     text: String,
     /// The digests of the recovery records that it may follow.
     accepted: Vec<Digest>,
+    /// The epochs that only a recovery record can end.
+    ended: Vec<u64>,
 }
 
 /// Why a proof does not lead to the next epoch. Verifiers report it as `E_EPOCH`, or as
@@ -61,8 +63,10 @@ pub enum EpochError {
 impl Epochs {
     /// Knows only the epoch of a trusted policy, and accepts the recoveries that it names.
     pub fn new(mut policy: Policy) -> Self {
+        let (accepted, ended) = policy.take_recoveries();
         Self {
-            accepted: policy.take_recoveries(),
+            accepted,
+            ended,
             policies: vec![policy],
             text: String::new(),
         }
@@ -86,9 +90,9 @@ impl Epochs {
         let parsed = self.parse(proof)?;
         let next = match parsed.recovery_digest() {
             Some(digest) => self.recovered_policy(&parsed, digest)?,
-            None => (parsed.next_policy(self.current())).map_err(|it| self.invalid(it))?,
+            None => self.ordered_policy(&parsed)?,
         };
-        self.policies.push(next);
+        self.policies.push(next.knowing(&self.ended));
         self.text.push_str(proof);
         Ok(())
     }
@@ -163,6 +167,17 @@ impl Epochs {
             renamed.origin = seen.checkpoint.origin.clone();
         }
         check_continuity(&renamed, Some(seen))
+    }
+
+    /// The policy after a reconfiguration. Lost members that run again can order one, too.
+    fn ordered_policy(&self, proof: &Reconfiguration) -> Result<Policy, EpochError> {
+        let next = proof.next_policy(self.current());
+        let next = next.map_err(|cause| self.invalid(cause))?;
+        let epoch = self.current().origin().epoch();
+        if epoch.is_some_and(|it| self.ended.contains(&it)) {
+            return Err(self.invalid(ReconfigurationError::Lost));
+        }
+        Ok(next)
     }
 
     /// Rule 74: the policy after a recovery. The accepted digest covers all that is read here but

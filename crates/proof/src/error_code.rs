@@ -17,7 +17,7 @@ const RETRY_ELSEWHERE: &str = "Send the request to another gateway with the same
 
 /// Every code, in the order of the checks: `E_POLICY`, those of
 /// [`VerifyError::name`](crate::VerifyError::name), and `E_KEY_TAKEN`, `E_EPOCH`,
-/// `E_RECOVERED` and `E_CHECKPOINT_EXPIRED`, which only clients report.
+/// `E_RECOVERED` and `E_CHECKPOINT_EXPIRED`, which clients report.
 pub const ERROR_CODES: &[ErrorCode] = &[
     ErrorCode {
         code: "E_POLICY",
@@ -135,16 +135,18 @@ pub const ERROR_CODES: &[ErrorCode] = &[
                   has ended.",
         next_step: "Send the request to another gateway with the same idempotency key. If all \
                   fail, the service may have been recreated: get its policy from the operator. \
-                  Restore or delete a damaged epochs file.",
+                  Restore or delete an epochs file that is damaged, or has a reconfiguration that \
+                  a recovery lost.",
     },
     ErrorCode {
         code: "E_RECOVERED",
         meaning: "A gateway or the epochs file says that the service lost its quorum and was \
                   recovered with new keys, and the policy does not accept that recovery. Anybody \
                   can make this claim. If it is true, the latest writes may be lost.",
-        next_step: "Ask the operator of the service for the digest of the recovery, without going \
-                  through a gateway. Then run `byz policy URL --accept-recovery DIGEST`, or add \
-                  the line `# accept-recovery DIGEST` to the policy.",
+        next_step: "Ask the operator of the service for the digest of the recovery and the epoch \
+                  that it ended, without going through a gateway. Then run `byz policy URL \
+                  --policy FILE --accept-recovery DIGEST`, or add the lines `# accept-recovery \
+                  DIGEST` and `# recovery-ended-epoch NUMBER` to the policy.",
     },
     ErrorCode {
         code: "E_CHECKPOINT_EXPIRED",

@@ -4,6 +4,7 @@
 //! a gateway serves is for comparison only.
 
 use std::fmt;
+use std::mem::take;
 
 use crate::checked_lines::CheckedLines;
 use crate::cosignature::CosignerKey;
@@ -15,7 +16,7 @@ use crate::note::LogKey;
 use crate::note_signature::NoteSignature;
 use crate::replica_id::ReplicaId;
 use crate::service::Origin;
-use crate::text::small_decimal;
+use crate::text::{decimal, small_decimal};
 
 /// Some comments besides 35 lines of keys.
 const MAX_POLICY_BYTES: usize = 64 * 1024;
@@ -23,14 +24,28 @@ const MAX_POLICY_BYTES: usize = 64 * 1024;
 const FORMAT: &str = "policy";
 
 /// Whose cosignatures a verifier demands.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Eq)]
 pub struct Policy {
     origin: Origin,
     cosigners: Vec<CosignerKey>,
     quorum: usize,
     /// The recovery records that its comments accept.
     recoveries: Vec<Digest>,
+    /// The epochs that, by its comments, a recovery has ended.
+    ended_epochs: Vec<u64>,
+    has_ended: bool,
     checked: CheckedLines,
+}
+
+/// Policies with the same text are equal, whatever else is known about their epoch.
+impl PartialEq for Policy {
+    fn eq(&self, other: &Self) -> bool {
+        self.origin == other.origin
+            && self.cosigners == other.cosigners
+            && self.quorum == other.quorum
+            && self.recoveries == other.recoveries
+            && self.ended_epochs == other.ended_epochs
+    }
 }
 
 impl Policy {
@@ -46,6 +61,8 @@ impl Policy {
             cosigners,
             quorum,
             recoveries: Vec::new(),
+            ended_epochs: Vec::new(),
+            has_ended: false,
             checked: CheckedLines::default(),
         }
     }
@@ -85,11 +102,16 @@ impl Policy {
         }
         let quorum = reader.group(cosigners.len())?;
         reader.end()?;
+        let recoveries = comments(&text, "accept-recovery").filter_map(Digest::from_hex);
+        let ended_epochs = comments(&text, "recovery-ended-epoch").filter_map(decimal);
+        let ended_epochs: Vec<u64> = ended_epochs.collect();
         Ok(Self {
+            has_ended: is_ended(&origin, &ended_epochs),
             origin,
             cosigners,
             quorum,
-            recoveries: text.split('\n').filter_map(accepted_recovery).collect(),
+            recoveries: recoveries.collect(),
+            ended_epochs,
             checked: CheckedLines::default(),
         })
     }
@@ -122,12 +144,30 @@ impl Policy {
         &self.recoveries
     }
 
+    /// The numbers in its comments `# recovery-ended-epoch <number>`.
+    pub fn ended_epochs(&self) -> &[u64] {
+        &self.ended_epochs
+    }
+
+    /// Whether it, or the policy that [`Epochs`](crate::Epochs) derived it from, says that a
+    /// recovery ended its epoch or a later one. It then verifies no live response.
+    pub fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
     pub(crate) const fn checked(&self) -> &CheckedLines {
         &self.checked
     }
 
-    pub(crate) fn take_recoveries(&mut self) -> Vec<Digest> {
-        std::mem::take(&mut self.recoveries)
+    /// Removes the comments, and returns the digests and the epochs in them.
+    pub(crate) fn take_recoveries(&mut self) -> (Vec<Digest>, Vec<u64>) {
+        (take(&mut self.recoveries), take(&mut self.ended_epochs))
+    }
+
+    /// The same policy, for a verifier that knows that recoveries ended these epochs.
+    pub(crate) fn knowing(self, ended_epochs: &[u64]) -> Self {
+        let has_ended = is_ended(&self.origin, ended_epochs);
+        Self { has_ended, ..self }
     }
 
     /// The key that a signature line claims to be of.
@@ -158,16 +198,26 @@ impl fmt::Display for Policy {
         }
         writeln!(formatter, "\nquorum q")?;
         let mut recoveries = self.recoveries.iter();
-        recoveries.try_for_each(|it| writeln!(formatter, "# accept-recovery {it}"))
+        recoveries.try_for_each(|it| writeln!(formatter, "# accept-recovery {it}"))?;
+        let mut ended = self.ended_epochs.iter();
+        ended.try_for_each(|it| writeln!(formatter, "# recovery-ended-epoch {it}"))
     }
 }
 
-fn accepted_recovery(line: &str) -> Option<Digest> {
-    let words = line.split([' ', '\t']).filter(|word| !word.is_empty());
-    match words.take(4).collect::<Vec<_>>()[..] {
-        ["#", "accept-recovery", digest] => Digest::from_hex(digest),
-        _ => None,
-    }
+/// The values in the comments `# <keyword> <value>`.
+fn comments<'a>(text: &'a str, keyword: &'a str) -> impl Iterator<Item = &'a str> {
+    text.split('\n').filter_map(move |line| {
+        let words = line.split([' ', '\t']).filter(|word| !word.is_empty());
+        match words.take(4).collect::<Vec<_>>()[..] {
+            ["#", word, value] if word == keyword => Some(value),
+            _ => None,
+        }
+    })
+}
+
+fn is_ended(origin: &Origin, ended_epochs: &[u64]) -> bool {
+    let epoch = origin.epoch();
+    epoch.is_some_and(|epoch| ended_epochs.iter().any(|ended| epoch <= *ended))
 }
 
 /// The text without a byte order mark and with LF line ends.

@@ -53,6 +53,8 @@ pub enum ReconfigurationError {
     Recovery,
     #[error("its line `recovered` is malformed, or does not name the end of the log")]
     RecoveryLine,
+    #[error("the policy says that a recovery ended this epoch, so the reconfiguration is lost")]
+    Lost,
 }
 
 impl Reconfiguration {

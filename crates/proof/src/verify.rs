@@ -9,7 +9,7 @@ use crate::cosignature::Cosignature;
 use crate::decoding::decode_content;
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::fields::{Field, FieldBlock};
+use crate::fields::{Field, FieldBlock, trim};
 use crate::header::{PROOF_HEADER, decode_header, linked_proof, proof_link};
 use crate::header_list::{Headers, values};
 use crate::idempotency_key::IdempotencyKey;
@@ -157,7 +157,8 @@ pub struct Verified {
     pub unchecked: FieldNames,
 }
 
-/// Verifies a response.
+/// Verifies a response. With the own request, it counts as live, and is refused if the policy
+/// [has ended](Policy::has_ended); [`verify_saved`](crate::verify_saved()) still accepts it.
 ///
 /// # Errors
 /// The first check that fails, in the order of the enum's variants.
@@ -188,8 +189,23 @@ pub fn verify_head(
     conditions: &Conditions<'_>,
     request_content: Option<Digest>,
 ) -> Result<Pending<Verified>, VerifyError> {
+    let is_live = conditions.request.is_some();
+    verify_current(policy, received, conditions, request_content, is_live)
+}
+
+/// [`verify_head`] for a live or a saved response.
+pub(crate) fn verify_current(
+    policy: &Policy,
+    received: &ReceivedResponse<'_>,
+    conditions: &Conditions<'_>,
+    request_content: Option<Digest>,
+    is_live: bool,
+) -> Result<Pending<Verified>, VerifyError> {
     let proof = read_proof(received, conditions)?;
     let signers = check_signatures(policy, &proof.note)?;
+    if is_live {
+        check_live(policy)?;
+    }
     let leaf = check_leaf(policy, &proof)?;
     let block = check_block(&leaf, &proof.fields)?;
     if conditions.redirected {
@@ -304,6 +320,15 @@ pub(crate) fn check_signatures(
         lines: lines.len(),
         needed,
     })
+}
+
+/// The lost members of an epoch can run again, and certify writes that the service never sees.
+pub(crate) fn check_live(policy: &Policy) -> Result<(), VerifyError> {
+    if policy.has_ended() {
+        let origin = policy.origin().clone();
+        return Err(VerifyError::Ended { origin });
+    }
+    Ok(())
 }
 
 fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, VerifyError> {
@@ -496,7 +521,9 @@ fn same_values(name: &str, certified: &[&[u8]], received: &[&[u8]]) -> bool {
         return certified == received;
     }
     let (certified, received) = (certified.join(&b", "[..]), received.join(&b", "[..]));
-    let weakened = name == "etag" && received.strip_prefix(b"W/") == Some(certified.as_slice());
+    // An empty last line leaves a space at the end, which HTTP removes from a joined line.
+    let (certified, received) = (trim(&certified), trim(&received));
+    let weakened = name == "etag" && received.strip_prefix(b"W/") == Some(certified);
     certified == received || weakened
 }
 

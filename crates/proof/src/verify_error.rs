@@ -43,6 +43,11 @@ pub enum VerifyError {
         /// k.
         needed: usize,
     },
+    /// A live response is of an epoch that, by the policy, a recovery has ended.
+    Ended {
+        /// That epoch.
+        origin: Origin,
+    },
     /// The leaf cannot be read, or belongs to another log.
     Leaf {
         /// What is wrong with it.
@@ -232,6 +237,7 @@ impl VerifyError {
             Self::NoProof { link } => link.as_ref().map(|link| format!("a link to {link}")),
             Self::ProofFormat { cause } | Self::Leaf { cause } => Some(cause.to_string()),
             Self::Origin { proof, .. } => Some(proof.to_string()),
+            Self::Ended { origin } => Some(origin.to_string()),
             Self::Signature { name } => Some(format!("an invalid signature from {name}")),
             Self::Quorum { found, lines, .. } => {
                 Some(format!("{lines} cosignatures, {found} from known replicas"))
@@ -257,9 +263,10 @@ impl VerifyError {
 
     fn advice(&self) -> Advice {
         match self {
-            Self::NoProof { .. } | Self::ProofFormat { .. } | Self::Origin { .. } => {
-                self.advice_on_presence()
-            }
+            Self::NoProof { .. }
+            | Self::ProofFormat { .. }
+            | Self::Origin { .. }
+            | Self::Ended { .. } => self.advice_on_presence(),
             Self::Signature { .. }
             | Self::Quorum { .. }
             | Self::Leaf { .. }
@@ -288,6 +295,12 @@ impl VerifyError {
                 meaning: "the proof is for a different service, or a different epoch of this one",
                 next: "get the policy for that service and epoch from its operator, not from the \
                        gateway",
+            },
+            Self::Ended { .. } => Advice {
+                name: "E_EPOCH",
+                meaning: "the policy says that a recovery has ended the epoch of this response",
+                next: "send the request to a gateway of the recovered service with the same key, \
+                       and tell the operator that lost members are running",
             },
             _ => Advice {
                 name: "E_PROOF_FORMAT",

@@ -17,7 +17,7 @@ use crate::request_fields::FieldNames;
 use crate::tree::leaf_hash;
 use crate::verify::{
     Conditions, OwnRequest, ReceivedResponse, check_age, check_block, check_body, check_fields,
-    check_request, check_status, parse_leaf,
+    check_live, check_request, check_status, parse_leaf,
 };
 use crate::verify_error::VerifyError;
 
@@ -68,6 +68,7 @@ pub fn verify_read_head(
     let own = own.ok_or(VerifyError::NoProof { link: None })?;
     let proof = proof_of(received, conditions)?;
     let signers = check_signatures(policy, &proof)?;
+    check_live(policy)?;
     let leaf = parse_leaf(policy, &proof.leaf)?;
     let block = check_block(&leaf, &proof.fields)?;
     if conditions.redirected {

@@ -84,7 +84,7 @@ pub fn verify_saved_head(
     conditions: &Conditions<'_>,
     request_content: Option<Digest>,
 ) -> Result<Pending<VerifiedSaved>, VerifyError> {
-    match verify::verify_head(policy, received, conditions, request_content) {
+    match verify::verify_current(policy, received, conditions, request_content, false) {
         Err(VerifyError::Leaf {
             cause: ProofError::LegacyFormat,
         }) => verify_legacy(policy, received, conditions, request_content),

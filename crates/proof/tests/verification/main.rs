@@ -6,6 +6,7 @@
     reason = "plain assignments read better in vectors"
 )]
 
+mod agreement;
 mod catalogue;
 mod client_signatures;
 mod copied;

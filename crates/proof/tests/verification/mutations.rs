@@ -56,7 +56,7 @@ fn no_mutation_of_what_is_certified_is_accepted() {
 }
 
 /// Whether the wire has status, fields and content as the app sent them.
-fn shows(vector: &Vector, exchange: &Exchange) -> bool {
+pub(crate) fn shows(vector: &Vector, exchange: &Exchange) -> bool {
     let mut names = exchange.fields.iter().map(|(name, _)| *name);
     let same =
         |name| name == "vary" || lines(&vector.headers, name) == lines(&exchange.fields, name);

@@ -159,6 +159,9 @@ fn forged() -> Vec<Case> {
     };
     vec![
         changed("E_ORIGIN", "Another epoch.", epoch, &[0, 1, 2]),
+        altered("E_EPOCH", "A recovery has ended the epoch.", |it| {
+            it.policy += "# recovery-ended-epoch 0\n";
+        }),
         changed(
             "E_SIGNATURE",
             "The leaf was altered.",

@@ -3,20 +3,23 @@
 use byzantine_proof::tree::{inclusion_path, prefix_root};
 use byzantine_proof::{
     Chain, ChainError, Change, Configuration, Digest, EpochError, Epochs, Handover, Policy,
-    Reconfiguration, Recovery, SuccessionError, Switch, TlogProof,
+    Reconfiguration, Recovery, SuccessionError, Switch, TlogProof, verify_saved,
 };
 use serde_json::{Value, json};
 
 use crate::catalogue::received;
 use crate::history::{History, http, members};
 use crate::service::transfer;
+use crate::vector::Vector;
 
 /// The successor of a history's configuration that continues its log, with new keys.
 fn successor(history: &History, carried: usize) -> Configuration {
     let old = &history.configuration;
     let carried = (0..carried).map(|it| Digest::of(it.to_string().as_bytes()));
     let recovery = Recovery::new(history.log.checkpoint(), carried.collect());
-    let membership = members(old.membership().epoch() + 1, 4, 1, 3);
+    let (epoch, n) = (old.membership().epoch() + 1, old.membership().n());
+    let n = u8::try_from(n).unwrap();
+    let membership = members(epoch, n, (n - 1) / 3, 2 * ((n - 1) / 3) + 1);
     let next = old.recovered(recovery, membership, old.seats().to_vec());
     next.unwrap()
 }
@@ -39,7 +42,7 @@ fn recover_at(history: &mut History, certificate: &Reconfiguration) -> Reconfigu
 }
 
 /// Recovers after one more batch.
-fn recover(history: &mut History) -> Reconfiguration {
+pub(crate) fn recover(history: &mut History) -> Reconfiguration {
     let certificate = history.order("any batch\n");
     recover_at(history, &certificate)
 }
@@ -56,9 +59,12 @@ fn digest(record: &Reconfiguration) -> Digest {
     Digest::of(record.text().as_bytes())
 }
 
+pub(crate) fn acceptance_of(record: &Reconfiguration) -> String {
+    format!("# accept-recovery {}\n", digest(record))
+}
+
 fn accepting(epoch: u64, records: &[&Reconfiguration]) -> String {
-    let lines = records.iter();
-    let lines = lines.map(|it| format!("# accept-recovery {}\n", digest(it)));
+    let lines = records.iter().map(|it| acceptance_of(it));
     policy(epoch) + &lines.collect::<Vec<_>>().concat()
 }
 
@@ -190,14 +196,116 @@ fn responses() -> Value {
     })
 }
 
+/// Live responses under a policy that names an ended epoch. Each verifies when it is saved.
+fn ended() -> Vec<Value> {
+    let mut history = first();
+    let respond = |history: &mut History| {
+        let proof = history.answer(&transfer());
+        received("", &history.log, &transfer(), &proof)
+    };
+    let (zero, rotated) = (respond(&mut history), history.resize(4, 1, &[]).to_text());
+    let (one, record) = (respond(&mut history), recover(&mut history));
+    let (two, both) = (respond(&mut history), rotated.clone() + &record.to_text());
+    let unbound = Vector {
+        request: None,
+        ..zero.clone()
+    };
+    let (line, refused) = ("# recovery-ended-epoch 1", "E_EPOCH");
+    let mut cases = vec![
+        ("An epoch before the ended one", line, &zero, "", refused),
+        ("The ended epoch", line, &one, &rotated[..], refused),
+        ("The recovered epoch", line, &two, &both[..], "verified"),
+        ("Without the own request", line, &unbound, "", "verified"),
+        ("Only the acceptance", "", &one, &rotated[..], "verified"),
+    ];
+    let comments = [
+        (" #\trecovery-ended-epoch  0 \r", refused),
+        ("# recovery-ended-epoch 9223372036854775807", refused),
+        ("# recovery-ended-epoch 9223372036854775808", "verified"),
+        ("# recovery-ended-epoch 00", "verified"),
+        ("# recovery-ended-epoch 0 or 1", "verified"),
+        ("# no recovery-ended-epoch 0", "verified"),
+    ];
+    cases.extend(comments.map(|(line, expect)| (line, line, &zero, "", expect)));
+    let case = |(about, line, vector, file, expect): (&str, &str, &Vector, &str, &str)| {
+        let trusted = accepting(0, &[&record]) + line;
+        let mut epochs = Epochs::new(Policy::parse(&trusted).unwrap());
+        epochs.load(file).unwrap();
+        let live = vector.verify_under(epochs.current());
+        assert_eq!(live.map_or_else(|it| it.name(), |_| "verified"), expect);
+        assert!(
+            vector.run(epochs.current(), verify_saved).is_ok(),
+            "{about}"
+        );
+        assert_eq!(*epochs.current(), Policy::parse(&vector.policy).unwrap());
+        let mut json = vector.to_json();
+        (json["about"], json["expect"]) = (json!(about), json!(expect));
+        (json["policy"], json["epochs"]) = (json!(trusted), json!(file));
+        json
+    };
+    cases.into_iter().map(case).collect()
+}
+
+/// The lost members of epoch 0 run again, and order an epoch 1 of their own.
+fn lost_reconfiguration() -> Vec<Case> {
+    let (record, lost) = (recover(&mut first()), first().resize(4, 1, &[]).to_text());
+    let naming = |epoch| {
+        format!(
+            "{}# recovery-ended-epoch {epoch}\n",
+            accepting(0, &[&record])
+        )
+    };
+    vec![
+        (
+            "The ended epoch is named",
+            naming(0),
+            record.to_text(),
+            Ok(1),
+        ),
+        (
+            "A lost reconfiguration",
+            naming(0),
+            lost.clone(),
+            Err("E_EPOCH"),
+        ),
+        (
+            "A reconfiguration before the ended epoch",
+            naming(1),
+            lost,
+            Ok(1),
+        ),
+    ]
+}
+
+#[test]
+fn a_policy_keeps_its_comments_about_recoveries() {
+    let text = accepting(0, &[&recover(&mut first())]) + "# recovery-ended-epoch 0\n";
+    let parsed = Policy::parse(&text).unwrap();
+    assert_eq!(
+        (parsed.ended_epochs(), parsed.has_ended()),
+        (&[0][..], true)
+    );
+    assert_eq!(parsed.to_string(), text);
+    assert_eq!(Epochs::new(parsed).first().to_string(), policy(0));
+}
+
 /// The names and contents of the vector files.
 pub(crate) fn files() -> Vec<(&'static str, String)> {
     let pretty = |value: Value| serde_json::to_string_pretty(&value).unwrap() + "\n";
-    let cases = [acceptance(), texts(), at_a_reconfiguration()];
+    let cases = [
+        acceptance(),
+        texts(),
+        at_a_reconfiguration(),
+        lost_reconfiguration(),
+    ];
     let vectors = cases.into_iter().flatten().map(vector).collect();
     vec![
         ("epochs/recoveries.json", pretty(vectors)),
         ("epochs/recovered.json", pretty(responses())),
+        (
+            "epochs/ended.jsonl",
+            ended().iter().map(|it| it.to_string() + "\n").collect(),
+        ),
     ]
 }
 

@@ -28,6 +28,7 @@ fn texts() -> BTreeMap<&'static str, String> {
         ("transfer.steps.txt", steps),
         ("generated.jsonl", crate::generated::text()),
         ("legacy/edges.jsonl", crate::legacy::edges()),
+        ("mutations.jsonl", crate::agreement::text()),
         ("reads.jsonl", crate::reads::text()),
         ("membership.txt", log.membership.to_text()),
         ("policy.txt", Policy::of(&log.membership).to_string()),

@@ -196,6 +196,7 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     says(&unaccepted, 1, &["MAY BE LOST", "add --accept-loss"]);
     let recovered = recover(&service, &["--accept-loss"]);
     says(&recovered, 0, &["MAY BE LOST", "--secret-generation"]);
+    says(&recovered, 0, &["# recovery-ended-epoch 0"]);
     service.start().await;
     let fates = ["early: survived", "late: lost", "policy.checkpoint: lost"];
     says(
@@ -215,6 +216,15 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     destroy(&service, &[3]);
     service.start_without(Some(3)).await;
     says(&user.read(), 1, &["E_EPOCH", "has ended"]);
+    // The policy alone refuses them, and still verifies their receipts.
+    let bare = User::of(&service, "bare");
+    fs::copy(user.file("policy"), bare.file("policy")).unwrap();
+    says(&bare.read(), 1, &["E_EPOCH", "lost members are running"]);
+    says(
+        &bare.byz(&["verify", &user.file("late")]),
+        0,
+        &["has ended"],
+    );
     service.kill_everything();
 
     // One of them takes its old place among the new members.

@@ -65,6 +65,8 @@ const RESPONSES: &[(&str, &str, &str)] = &[
     ("a:1|a:2", "a:2|a:1", "E_FIELDS"),
     ("a:1|a:1", "a:1", "E_FIELDS"),
     ("a:", "", "E_FIELDS"),
+    ("a:1|a:", "a:1,", VERIFIED),
+    ("a:1|a:", "a:1", "E_FIELDS"),
     ("a:x", "a:X", "E_FIELDS"),
     ("a:1", "a:W/1", "E_FIELDS"),
     ("a:1|a-b:2", "a:1|a-b:2", VERIFIED),
