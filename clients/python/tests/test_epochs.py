@@ -26,7 +26,7 @@ def read(name: str) -> str:
     [
         ("proofs.json", 30, Epochs.extend, "proof"),
         ("files.json", 10, Epochs.load, "epochs"),
-        ("recoveries.json", 19, Epochs.load, "epochs"),
+        ("recoveries.json", 22, Epochs.load, "epochs"),
     ],
 )
 def test_the_vectors_lead_to_their_policy_or_are_refused(name, least, method, member) -> None:

@@ -163,9 +163,40 @@ def test_a_record_is_followed_only_if_its_line_is_well_formed_and_its_text_accep
     assert len(endings) == 3
 
 
+def test_a_live_response_of_an_ended_epoch_is_refused_and_a_saved_one_verifies() -> None:
+    vectors = [json.loads(line) for line in read("ended.jsonl").splitlines()]
+    assert {vector["expect"] for vector in vectors} == {"verified", "E_EPOCH"}
+    for vector in vectors:
+        epochs = Epochs(Policy.parse(vector["policy"]))
+        epochs.load(vector["epochs"])
+        live, saved = (
+            outcome(vector, verify, epochs.current)
+            for verify in (byzantine.verify, byzantine.verify_saved)
+        )
+        assert live[0] == vector["expect"], vector["about"]
+        assert saved == ("verified", vector["certified"]), vector["about"]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("rotates", [False, True])
+async def test_lost_members_are_refused_without_an_epochs_file(rotates: bool) -> None:
+    recovered, lost = Log([sha256("kept")]), Log([sha256("kept")])
+    policy = Policy.parse(f"{POLICY_TEXT}{recovered.recover()}# recovery-ended-epoch 0")
+    if rotates:
+        lost.rotate_keys()
+    stage = stage_of(lost, policy)
+    with pytest.raises(byzantine.NoAnswer, match=r"E_EPOCH.*a recovery ended"):
+        await stage.call()
+    stage.log = recovered
+    await stage.call()
+
+
 def test_epochs_of_a_policy_without_the_acceptance_are_refused() -> None:
     with pytest.raises(ValueError, match="lacks a recovery"):
         Stage(policy=Policy.parse(POLICY_TEXT + accepting("")), epochs=Epochs(IN_MEMORY))
+    ended = Policy.parse(f"{POLICY_TEXT}# recovery-ended-epoch 0")
+    with pytest.raises(ValueError, match="lacks a recovery"):
+        Stage(policy=ended, epochs=Epochs(IN_MEMORY))
 
 
 @pytest.mark.anyio

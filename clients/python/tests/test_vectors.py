@@ -65,11 +65,11 @@ def test_a_changed_proof_is_refused_and_raises_nothing_else():
             assert verify(policy, response, proof=proof).proof == genuine
 
 
-def outcome(vector, verify=verify):
+def outcome(vector, verify=verify, policy=None):
     request, seen = vector["request"], vector["seen"]
     try:
         verified = verify(
-            Policy.parse(vector["policy"]),
+            policy or Policy.parse(vector["policy"]),
             received(vector),
             request and OwnRequest(**with_bytes(request)),
             seen=seen and (Checkpoint.parse(seen["checkpoint"]), [*map(b64decode, seen["path"])]),

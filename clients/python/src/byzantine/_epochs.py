@@ -12,10 +12,10 @@ import httpx
 
 from ._epochs_file import MAX_EPOCHS_BYTES, EpochsFile
 from ._errors import NoAnswer, VerificationError
-from ._policy import Policy
+from ._policy import Policy, epoch_of
 from ._race import Refused, Unavailable
 from ._read import has_only_read_proof
-from ._reconfiguration import MAX_RECONFIGURATION_BYTES, ended_origin, epoch_of, next_policy
+from ._reconfiguration import MAX_RECONFIGURATION_BYTES, ended_origin, next_policy
 from ._recovery import is_unaccepted
 from ._response import ReceivedResponse
 from ._text import require

@@ -1,5 +1,6 @@
 """The policy (§4): whose signatures count."""
 
+import re
 from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
@@ -8,7 +9,7 @@ from typing import Self
 from ._errors import failing_as
 from ._keys import VerifierKey
 from ._policy_text import MAX_FILE_BYTES, read_policy
-from ._text import decimal, match, require
+from ._text import MAX_DECIMAL, decimal, match, require
 from ._tree import ORIGIN
 
 MAX_REPLICAS = 32
@@ -26,6 +27,8 @@ class Policy:
     """The file that it was read from, beside which `Epochs` stores its proofs."""
     accepted_recoveries: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
     """The digests in its comments `# accept-recovery <digest>`."""
+    ended_epochs: frozenset[int] = field(default=frozenset(), compare=False, repr=False)
+    """The numbers in the comments `# recovery-ended-epoch <number>` of the trusted policy."""
 
     @classmethod
     def read(cls, path: str | PathLike[str]) -> Self:
@@ -38,7 +41,7 @@ class Policy:
     def parse(cls, text: str | bytes) -> Self:
         """Reads a tlog-policy, or raises a `VerificationError` with the code `E_POLICY`."""
         with failing_as("E_POLICY"):
-            statements, accepted = read_policy(text)
+            statements, accepted, ended = read_policy(text)
             expected = f"expected a log, 1 to {MAX_REPLICAS} witnesses, a group and a quorum"
             require(1 <= len(statements) - 3 <= MAX_REPLICAS, expected)
             first, *witnesses, group, last = statements
@@ -46,7 +49,8 @@ class Policy:
             keys = tuple(_witness(log.name, i, line) for i, line in enumerate(witnesses))
             require(len({key.public for key in keys}) == len(keys), "duplicate witness key")
             match("quorum q", last, "`quorum q`")
-            return cls(log, keys, _threshold(group, len(keys)), accepted_recoveries=accepted)
+            quorum = _threshold(group, len(keys))
+            return cls(log, keys, quorum, accepted_recoveries=accepted, ended_epochs=ended)
 
     @property
     def origin(self) -> str:
@@ -55,6 +59,12 @@ class Policy:
     @property
     def service(self) -> str:
         return self.origin.partition("/")[0]
+
+
+def epoch_of(service: str, origin: str) -> int | None:
+    """The epoch that an origin of `service` names."""
+    found = re.match(f"{re.escape(service)}/(0|[1-9][0-9]{{0,18}})-", origin)
+    return int(found[1]) if found and int(found[1]) <= MAX_DECIMAL else None
 
 
 def _log(line: str) -> VerifierKey:

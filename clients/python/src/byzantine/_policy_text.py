@@ -3,7 +3,7 @@
 import codecs
 import re
 
-from ._text import require
+from ._text import MAX_DECIMAL, require
 
 MAX_POLICY_BYTES = 64 * 1024
 
@@ -11,14 +11,15 @@ MAX_POLICY_BYTES = 64 * 1024
 MAX_FILE_BYTES = 2 * MAX_POLICY_BYTES + 2
 
 ACCEPTANCE = re.compile("# accept-recovery ([0-9a-f]{64})")
+ENDING = re.compile("# recovery-ended-epoch (0|[1-9][0-9]{0,18})")
 
 TOO_LARGE = f"the policy is larger than {MAX_POLICY_BYTES} bytes"
 HAS_NUL = "the policy has NUL bytes and is probably UTF-16; save it as UTF-8"
 PASS_CONTENTS = "pass the policy's text to Policy.parse, or a path to Policy.read"
 
 
-def read_policy(source: object) -> tuple[list[str], frozenset[str]]:
-    """The statements, and the digests of the recoveries that the comments accept.
+def read_policy(source: object) -> tuple[list[str], frozenset[str], frozenset[int]]:
+    """The statements, and the accepted recoveries and the ended epochs that the comments name.
 
     A statement is a line that is neither blank nor a comment, with single spaces between its words.
     """
@@ -35,7 +36,9 @@ def read_policy(source: object) -> tuple[list[str], frozenset[str]]:
     may_be_path = len(lines) == 1 and not text.startswith(("log ", "#"))
     require(not may_be_path, f"the policy is a single line, perhaps a path; {PASS_CONTENTS}")
     recoveries = frozenset(it[1] for it in map(ACCEPTANCE.fullmatch, lines) if it)
-    return [statement for statement in found if statement], recoveries
+    numbers = (int(it[1]) for it in map(ENDING.fullmatch, lines) if it)
+    ended = frozenset(number for number in numbers if number <= MAX_DECIMAL)
+    return [statement for statement in found if statement], recoveries, ended
 
 
 def _decode(data: bytes) -> str:

@@ -5,10 +5,10 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ._keys import COSIGNER, VerifierKey, is_valid_key
-from ._policy import MAX_QUORUM, MAX_REPLICAS, Policy
+from ._policy import MAX_QUORUM, MAX_REPLICAS, Policy, epoch_of
 from ._proof import Proof
 from ._recovery import recovered_origin, require_accepted
-from ._text import MAX_DECIMAL, SERVICE, decimal, digest, lines, match, require, sha256
+from ._text import SERVICE, decimal, digest, lines, match, require, sha256
 
 MAX_RECONFIGURATION_BYTES = 64 * 1024
 
@@ -29,12 +29,6 @@ MEMBERSHIP = (
 )
 
 
-def epoch_of(service: str, origin: str) -> int | None:
-    """The epoch that an origin of `service` names."""
-    found = re.match(f"{re.escape(service)}/(0|[1-9][0-9]{{0,18}})-", origin)
-    return int(found[1]) if found and int(found[1]) <= MAX_DECIMAL else None
-
-
 def ended_origin(text: str) -> str:
     """The origin of the epoch that a proof claims to end."""
     proof, _ = _parse(text)
@@ -49,6 +43,9 @@ def next_policy(policy: Policy, text: str, accepted: Collection[str]) -> Policy:
     proof, leaf = _parse(text)
     if (recovered := recovered_origin(proof)) is None:
         _check_ordered(policy, proof, leaf)
+        # Lost members that run again can order a reconfiguration, too.
+        is_lost = epoch_of(policy.service, policy.origin) in policy.ended_epochs
+        require(not is_lost, "the policy says that a recovery ended this epoch")
         return _listed_policy(policy, proof)
     # The digest does not cover the note, whose origin could be the line that splits an epochs file.
     is_own = epoch_of(policy.service, proof.note.checkpoint.origin) is not None
@@ -90,7 +87,7 @@ def _listed_policy(policy: Policy, proof: Proof) -> Policy:
     before, after = (epoch_of(policy.service, one.origin) for one in (policy, following))
     follows = before is not None and after == before + 1
     require(follows, "its membership is not the next epoch of the same service")
-    return following
+    return replace(following, ended_epochs=policy.ended_epochs)
 
 
 def _batch_digest(sequence: int, configuration: str) -> bytes:

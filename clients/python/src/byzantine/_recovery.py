@@ -11,8 +11,8 @@ from ._tree import ORIGIN
 RECOVERED = f"recovered ({ORIGIN}) ([^ ]+)((?: [^ ]+){{1,32}})"
 
 REMEDY = (
-    "ask the operator, not a gateway, for the digest of the recovery, and add the line "
-    "`# accept-recovery DIGEST` to the policy"
+    "ask the operator, not a gateway, for the digest of the recovery, and add the lines "
+    "`# accept-recovery DIGEST` and `# recovery-ended-epoch NUMBER` to the policy"
 )
 
 

@@ -51,7 +51,8 @@ def check_body(response: ReceivedResponse, length: int, digest: bytes) -> bytes:
 def _same_values(name: str, certified: list[str], received: list[str]) -> bool:
     if name == "set-cookie" or not certified or not received:
         return certified == received
-    expected, found = ", ".join(certified), ", ".join(received)
+    # An empty last line leaves a space at the end, which HTTP removes from a joined line.
+    expected, found = (", ".join(lines).rstrip(" ") for lines in (certified, received))
     return found == expected or (name == "etag" and found == f"W/{expected}")
 
 

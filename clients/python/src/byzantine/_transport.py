@@ -74,6 +74,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         require(self._epochs.find(policy.origin) == policy, "`epochs` has another policy")
         lacking = "`epochs` lacks a recovery that the policy accepts; create it from this policy"
         require(policy.accepted_recoveries <= self._epochs._accepted, lacking)
+        require(policy.ended_epochs <= self._epochs.current.ended_epochs, lacking)
         self._signer = None if identity is None else Signer(identity, policy.origin)
         self._deadline = deadline
         self._unordered_reads = unordered_reads

@@ -2,14 +2,14 @@
 
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Generic, Literal, TypeVar
 
 from ._errors import VerificationError, failing_as
 from ._fields import FieldBlock, Fields
 from ._leaf import LEGACY_START, Leaf
 from ._legacy import LegacyBlock, LegacyLeaf, check_legacy_request
-from ._policy import Policy
+from ._policy import Policy, epoch_of
 from ._proof import Proof, from_header, link_to
 from ._read import READ_PROOF_FIELD, ReadProof, asks_for_read
 from ._request import OwnRequest, check_key, check_request
@@ -74,9 +74,12 @@ def verify(
 
     Without `request` it shows only that this is *a* response of the service. `proof` is used
     instead of the response's header. `seen` is an earlier checkpoint with a consistency path.
+    With `request`, the response counts as live, so its epoch must not have ended by a recovery.
     """
     text, parsed = _read_proof(response, proof)
     signers, checkpoint = parsed.note.check(policy), parsed.note.checkpoint
+    if request is not None:
+        _check_live(policy)
     with failing_as("E_LEAF"):
         leaf = Leaf.parse(parsed.leaf)
         require(leaf.service == policy.service, f"the leaf is for another service, {leaf.service}")
@@ -104,7 +107,8 @@ def verify_saved(
     now_ms: int | None = None,
     seen: tuple[Checkpoint, Sequence[bytes]] | None = None,
 ) -> Verified | VerifiedLegacy:
-    """Like `verify`, but also accepts the legacy format (§14). Only for saved responses."""
+    """Like `verify`, but only for saved responses: accepts ended epochs and the legacy format."""
+    policy = replace(policy, ended_epochs=frozenset())
     text, parsed = _read_proof(response, proof)
     if not parsed.leaf.startswith(LEGACY_START):
         return verify(
@@ -149,6 +153,7 @@ def verify_read(
         raise VerificationError("E_NO_PROOF", "no unordered read was asked for")
     text, parsed = _unordered_proof(response, proof)
     signers = parsed.check(policy)
+    _check_live(policy)
     with failing_as("E_LEAF"):
         leaf = Leaf.parse(parsed.leaf)
         require(leaf.service == policy.service, f"the leaf is for another service, {leaf.service}")
@@ -192,6 +197,13 @@ def _read_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, Pro
     with failing_as("E_PROOF_FORMAT"):
         text = from_header(response.headers) if proof is None else proof
         return text, Proof.parse(text)
+
+
+def _check_live(policy: Policy) -> None:
+    """Lost members can run again, and certify writes that the service never sees."""
+    epoch = epoch_of(policy.service, policy.origin) if policy.ended_epochs else None
+    if epoch is not None and epoch <= max(policy.ended_epochs):
+        raise VerificationError("E_EPOCH", f"the policy says that a recovery ended {policy.origin}")
 
 
 def _check_logged(proof: Proof, leaf: Leaf | LegacyLeaf) -> None:
