@@ -1,4 +1,4 @@
-//! The courier, which carries receipts and reconfiguration proofs between banks.
+//! The courier, which carries receipts, reconfiguration proofs and recovery records between banks.
 //!
 //! Nobody trusts it, and it stores nothing: each pass starts from the banks' lists of pending
 //! orders. Any number of couriers can run. A faulty gateway can mislead one pass, so each pass
@@ -215,7 +215,18 @@ async fn follow(source: &Survey<'_>, bank: &Survey<'_>, peer: &Peer) -> Step {
     let Some(proof) = source.gateways.end_of_epoch(peer.epoch).await else {
         return Ok(None);
     };
-    let epoch = bank.gateways.announce(&peer.name, proof).await?.epoch;
+    let epoch = match bank.gateways.announce(&peer.name, proof).await {
+        // Anybody can write a record, so the digest must not come from here.
+        Err(Failure::Refused { detail, .. }) if detail.starts_with("E_RECOVERED") => {
+            return Err(format!(
+                "a gateway says that it was recovered; this bank's administrator must get the \
+                 recovery's digest from its operator, and PUT it to /banks/{}/recoveries",
+                peer.name
+            )
+            .into());
+        }
+        other => other?.epoch,
+    };
     Ok((epoch > peer.epoch).then(|| format!("now in epoch {epoch}")))
 }
 

@@ -20,6 +20,7 @@ mod page;
 mod peers;
 mod positions;
 mod receipt;
+mod recoveries;
 mod routes;
 mod settlement;
 mod snapshot;

@@ -23,6 +23,9 @@ pub(crate) const MAX_NICKNAMES: i64 = 100_000;
 pub(crate) const MAX_NICKNAME_CHARACTERS: usize = 64;
 pub(crate) const MAX_ORIGIN_BYTES: usize = 160;
 
+/// The recoveries of one bank that the administrator can accept ahead of their records.
+pub(crate) const MAX_AWAITED: usize = 64;
+
 /// The currencies that one bank issues, and those in the limits of one peer.
 pub(crate) const MAX_CURRENCIES: u16 = 256;
 

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_proof::{Epochs, Policy};
+use byzantine_proof::{Digest, Policy};
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::answer::{Answer, Code, Result};
+use crate::answer::{Answer, Code, Error, Result};
 use crate::call::Call;
 use crate::column::Json;
 use crate::limits::{MAX_CURRENCIES, MAX_PEERS};
 use crate::names::{check_amount, check_currency, check_name, check_origin};
 use crate::notaries::Trust;
+use crate::recoveries;
 
 /// The name of the bank's own entry.
 pub(crate) const SELF: &str = "self";
@@ -53,8 +54,13 @@ impl Entry {
         self.trust.as_ref()?.shortfall(&own.policy, &self.policy)
     }
 
-    fn to_json(&self, own: &Self) -> Value {
-        json!({
+    /// The policy of epoch 0, with the recoveries that it accepted when the bank was added.
+    pub(crate) fn first_policy(&self) -> Result<Policy> {
+        Ok(stored_policy(&self.first_policy)?)
+    }
+
+    fn to_json(&self, database: &Connection, own: &Self) -> Result<Value> {
+        let mut entry = json!({
             "name": self.name,
             "origin": self.origin,
             "epoch": self.policy.origin().epoch(),
@@ -62,7 +68,12 @@ impl Entry {
             "limits": self.limits,
             "trust": self.trust,
             "usable": self.shortfall(own).is_none(),
-        })
+        });
+        let awaited = recoveries::awaited(database, &self.name)?;
+        if !awaited.is_empty() {
+            entry["awaited"] = awaited.iter().map(ToString::to_string).collect();
+        }
+        Ok(entry)
     }
 }
 
@@ -81,7 +92,7 @@ pub(crate) fn list(database: &Connection, call: &Call<'_>) -> Result<Answer> {
     if let Some(own) = by_name(database, SELF)? {
         let mut select = database.prepare_cached("SELECT * FROM banks ORDER BY name")?;
         for entry in select.query_map([], read)? {
-            banks.push(entry?.to_json(&own));
+            banks.push(entry?.to_json(database, &own)?);
         }
     }
     let list = json!({ "administrator": call.administrator, "banks": banks });
@@ -90,7 +101,9 @@ pub(crate) fn list(database: &Connection, call: &Call<'_>) -> Result<Answer> {
 
 pub(crate) fn show(database: &Connection, name: &str) -> Result<Answer> {
     let own = own(database)?;
-    Ok(Answer::ok(&existing(database, name)?.to_json(&own)))
+    Ok(Answer::ok(
+        &existing(database, name)?.to_json(database, &own)?,
+    ))
 }
 
 /// Adds a bank, or replaces its limits and trust. Not even the administrator can replace a policy.
@@ -101,17 +114,19 @@ pub(crate) fn put(database: &Connection, call: &Call<'_>, name: &str) -> Result<
     let policy = Policy::parse(&settings.policy).map_err(|error| {
         Code::Invalid.error(format!("{error}; send the text of the bank's first policy"))
     })?;
-    let mut entry = match by_name(database, name)? {
-        None => new_entry(database, name, policy)?,
-        Some(entry) if entry.first_policy == policy.to_string() => entry,
-        Some(entry) => {
-            return Code::PolicyFixed.refuse(format!(
-                "{name} is {}; send its policy of epoch 0, and reconfiguration proofs as `epochs`",
-                entry.origin
-            ));
-        }
-    };
-    advance(database, &mut entry, &settings.epochs)?;
+    let mut entry;
+    if let Some(known) = by_name(database, name)? {
+        entry = known;
+        update(database, &mut entry, &policy, &settings.epochs)?;
+    } else {
+        entry = new_entry(database, name, policy.clone())?;
+        let offered = match recoveries::untracked(&policy) {
+            [] => policy.accepted_recoveries(),
+            _ => &[],
+        };
+        advance(database, &mut entry, &settings.epochs, offered)?;
+        recoveries::expect(database, &entry, &policy)?;
+    }
     match (&settings.trust, name) {
         (None, SELF) if settings.limits.is_empty() => {}
         (_, SELF) => return Code::Invalid.refuse("`self` has no trust or limits; omit them"),
@@ -126,25 +141,55 @@ pub(crate) fn put(database: &Connection, call: &Call<'_>, name: &str) -> Result<
     show(database, name)
 }
 
-/// Follows reconfiguration proofs, which anyone may bring.
+/// Follows reconfiguration proofs and the records of accepted recoveries, which anyone may bring.
 pub(crate) fn follow(database: &Connection, call: &Call<'_>, name: &str) -> Result<Answer> {
     let mut entry = existing(database, name)?;
-    advance(database, &mut entry, &call.text()?)?;
+    advance(database, &mut entry, &call.text()?, &[])?;
     store(database, &entry)?;
     show(database, name)
 }
 
+/// `PUT /banks/NAME/recoveries`: accepts recoveries, whose records a courier then brings.
+pub(crate) fn accept(database: &Connection, call: &Call<'_>, name: &str) -> Result<Answer> {
+    call.require_administrator()?;
+    recoveries::accept(database, call, &existing(database, name)?.name)?;
+    show(database, name)
+}
+
+/// Follows the proofs in a repeated `PUT`. Its policy may differ from the first one only in the
+/// recoveries that it accepts, and a new one needs its record or the number of the ended epoch.
+fn update(database: &Connection, entry: &mut Entry, policy: &Policy, proofs: &str) -> Result<()> {
+    let (first, offered) = (entry.first_policy()?, policy.accepted_recoveries());
+    if first.origin() == policy.origin()
+        && first.cosigners() == policy.cosigners()
+        && first.quorum() == policy.quorum()
+    {
+        let advanced = advance(database, entry, proofs, offered);
+        match advanced.and_then(|()| recoveries::expect(database, entry, policy)) {
+            result if offered == first.accepted_recoveries() => return result,
+            Ok(()) if recoveries::cover(database, entry, offered)? => return Ok(()),
+            Ok(()) | Err(Error::Refused(..)) => {}
+            failure @ Err(Error::Database(_)) => return failure,
+        }
+    }
+    Code::PolicyFixed.refuse(format!(
+        "{} is {}; send its policy of epoch 0, and reconfiguration proofs as `epochs`",
+        entry.name, entry.origin
+    ))
+}
+
 /// A new epoch may have other notaries under the same replica numbers, so it voids `shared`.
-fn advance(database: &Connection, entry: &mut Entry, proofs: &str) -> Result<()> {
-    let mut epochs = Epochs::new(entry.policy.clone());
-    epochs.load(proofs).map_err(|error| {
-        let next = "post what that bank serves at /.well-known/byzantine/epoch/NUMBER";
-        Code::BadProof.error(format!("{error}; {next}"))
-    })?;
-    if *epochs.current() == entry.policy {
+fn advance(
+    database: &Connection,
+    entry: &mut Entry,
+    proofs: &str,
+    offered: &[Digest],
+) -> Result<()> {
+    let latest = recoveries::follow(database, entry, proofs, offered)?;
+    if latest == entry.policy {
         return Ok(());
     }
-    entry.policy = epochs.current().clone();
+    entry.policy = latest;
     if let Some(Trust::Shared(pairs)) = &mut entry.trust {
         pairs.clear();
     }
@@ -212,13 +257,16 @@ fn store(database: &Connection, entry: &Entry) -> Result<()> {
 
 fn read(row: &Row<'_>) -> rusqlite::Result<Entry> {
     let (Json(limits), Json(trust)) = (row.get("limits")?, row.get("trust")?);
-    let policy = Policy::parse(&row.get::<_, String>("policy")?);
     Ok(Entry {
         name: row.get("name")?,
         origin: row.get("origin")?,
         first_policy: row.get("first_policy")?,
-        policy: policy.map_err(|error| FromSqlError::Other(error.into()))?,
+        policy: stored_policy(&row.get::<_, String>("policy")?)?,
         limits,
         trust,
     })
+}
+
+fn stored_policy(text: &str) -> rusqlite::Result<Policy> {
+    Ok(Policy::parse(text).map_err(|error| FromSqlError::Other(error.into()))?)
 }

@@ -2,6 +2,7 @@
 //!
 //! The carrier is not trusted, and the request that produced a receipt does not matter. That is
 //! safe because only [`issue`] uses the media type, and a bank never takes an outcome back.
+//! Only a recovery can lose an order or an outcome, and it ends the epoch whose receipts state them.
 
 use bytes::Bytes;
 use byzantine_proof::{Conditions, LeafKind, SavedFile, Verified, VerifyError, verify};
@@ -13,6 +14,7 @@ use serde_json::json;
 use crate::answer::{Answer, Code, Error, Result};
 use crate::order::{Order, State};
 use crate::peers::{self, Entry};
+use crate::recoveries;
 
 /// The media type of receipts, and of no other response.
 pub const RECEIPT_TYPE: &str = "application/vnd.byzantine.bank-receipt+json";
@@ -41,6 +43,14 @@ pub(crate) fn check(database: &Connection, own: &Entry, saved: &[u8]) -> Result<
     let response = response.without_added_line_ends().unwrap_or(response);
     // The unverified body only selects the policy.
     let sender = sender(database, own, &parse(response.body)?)?;
+    // The epoch that this bank knows has ended, and the recovery may have lost this order.
+    if let Some(digest) = recoveries::awaited(database, &sender.name)?.first() {
+        return Code::Epoch.refuse(format!(
+            "this bank awaits the record of the recovery {digest}; POST that bank's proofs from \
+             epoch 0 on to /banks/{name}/epochs, or correct the digest with PUT /banks/{name}/recoveries",
+            name = sender.name
+        ));
+    }
     let verified = verify(&sender.policy, &response.received(), &Conditions::default());
     let verified = verified.map_err(|error| unverified(&sender, &error))?;
     if !is_receipt(&verified) || verified.body != response.body {

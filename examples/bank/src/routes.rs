@@ -53,6 +53,9 @@ fn route<'a>(method: &str, segments: &'a [&'a str]) -> Option<Handler<'a>> {
         ("POST", ["banks", name, "epochs"]) => {
             Box::new(|database, call| peers::follow(database, call, name))
         }
+        ("PUT", ["banks", name, "recoveries"]) => {
+            Box::new(|database, call| peers::accept(database, call, name))
+        }
         ("POST", ["currencies"]) => Box::new(currencies::issue),
         ("GET", ["wallets"]) => Box::new(wallets::search),
         // A key in standard base64 can contain slashes.

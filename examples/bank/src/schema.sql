@@ -23,6 +23,15 @@ CREATE TABLE IF NOT EXISTS banks (
     trust TEXT NOT NULL
 ) STRICT;
 
+-- The recoveries of a bank in `banks` that the administrator has accepted, and whether each one's
+-- record has arrived.
+CREATE TABLE IF NOT EXISTS recoveries (
+    bank TEXT,
+    digest TEXT,
+    followed INTEGER NOT NULL CHECK (followed IN (0, 1)),
+    PRIMARY KEY (bank, digest)
+) STRICT, WITHOUT ROWID;
+
 -- The currencies that were issued here.
 CREATE TABLE IF NOT EXISTS currencies (
     currency TEXT PRIMARY KEY,

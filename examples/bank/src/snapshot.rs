@@ -20,10 +20,11 @@ const FORMAT: &str = "byzantine-bank-snapshot/v1\n";
 const END: &str = "end\n";
 
 /// Every table in `schema.sql`. Each primary key is among the first two columns.
-const TABLES: [&str; 8] = [
+const TABLES: [&str; 9] = [
     "applied",
     "capacity",
     "banks",
+    "recoveries",
     "currencies",
     "balances",
     "nicknames",

@@ -138,6 +138,44 @@ async fn reconfiguration_proofs_are_carried_too() {
 }
 
 #[tokio::test]
+async fn open_orders_settle_once_the_recoveries_of_two_banks_are_accepted() {
+    let mut world = World::new();
+    let (decided, unsent) = (world.arrived(25), world.order(&[A, V, B], 40));
+    let backups = [A, V].map(|bank| world[bank].backup());
+    // Both banks lose the outcome, and V loses the second order.
+    world[B].decide("receiver", &decided, "accept").ok();
+    world.carry(&decided, &[B, V, A]);
+    world.carry(&unsent, &[A, V]);
+    let [a, v] = backups;
+    let (a, v) = (world[A].recover(a), world[V].recover(v));
+    world[A].service.reconfigure();
+
+    let setup = Setup::new(world, [&[Correct]; 3]).await;
+    let output = setup.once().await;
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert!(said.contains("PUT it to /banks/0/recoveries"), "{said}");
+    assert!(!said.contains(&a) && !said.contains(&v), "{said}");
+    assert_eq!(setup.world()[A].state(&decided), "pending");
+
+    for (bank, name, digest) in [
+        (A, "self", &a),
+        (V, "0", &a),
+        (V, "self", &v),
+        (A, "1", &v),
+        (B, "1", &v),
+    ] {
+        setup.world()[bank].accept(name, &[digest]).ok();
+    }
+    setup.carry_all().await;
+    setup.world()[B].decide("receiver", &unsent, "accept").ok();
+    assert_eq!(setup.carry_all().await, 2);
+    assert_eq!(setup.world().money(A, "payer"), (SUPPLY - 65, 0));
+    assert_eq!(setup.world().money(B, "receiver"), (65, 0));
+    assert_eq!(setup.world()[V].get("/banks/0").ok()["epoch"], 2);
+}
+
+#[tokio::test]
 async fn local_orders_do_not_hide_later_ones_on_any_page() {
     let mut world = World::new();
     // As many as a courier reads pages.

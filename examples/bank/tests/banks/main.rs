@@ -10,6 +10,7 @@ mod notaries;
 mod orders;
 mod process;
 mod receipts;
+mod recoveries;
 mod schedules;
 mod service;
 mod world;

@@ -21,6 +21,13 @@ pub(crate) struct Node {
     pub(crate) crashing: bool,
 }
 
+/// A bank and its log at one moment.
+#[derive(Clone)]
+pub(crate) struct Backup {
+    snapshot: String,
+    service: Service,
+}
+
 /// The public key of a role, such as `payer`.
 pub(crate) fn key(role: &str) -> String {
     secret(role).public_key().to_base64()
@@ -138,8 +145,34 @@ impl Node {
         self.get(SNAPSHOT_PATH).body
     }
 
+    /// Changes the database behind the bank's back.
+    pub(crate) fn execute(&self, sql: &str) {
+        let database = rusqlite::Connection::open(self.directory.path().join("bank.db"));
+        database.unwrap().execute_batch(sql).unwrap();
+    }
+
     pub(crate) fn restart(&mut self) {
         self.bank = open(&self.directory);
+    }
+
+    pub(crate) fn backup(&mut self) -> Backup {
+        Backup {
+            snapshot: self.snapshot(),
+            service: self.service.clone(),
+        }
+    }
+
+    /// Loses everything after a backup, and begins a new epoch. Returns the recovery's digest.
+    pub(crate) fn recover(&mut self, backup: Backup) -> String {
+        let put = format!("PUT {SNAPSHOT_PATH}");
+        let applied = self.unordered(&put, backup.snapshot.as_bytes()).ok();
+        (self.ordinal, self.service) = (applied["ordinal"].as_i64().unwrap(), backup.service);
+        self.service.recover()
+    }
+
+    pub(crate) fn accept(&mut self, name: &str, digests: &[&str]) -> Answer {
+        let line = format!("PUT /banks/{name}/recoveries");
+        self.signed("administrator", &line, &json!({ "accept": digests }))
     }
 
     /// Continues on an empty disk, from a snapshot.

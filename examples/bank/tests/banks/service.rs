@@ -1,17 +1,20 @@
-//! What the sidecars of one service do: keep a log, certify responses, and reconfigure.
+//! What the sidecars of one service do: keep a log, certify responses, reconfigure and recover.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bank::Answer;
 use bytes::Bytes;
 use byzantine_proof::tree::{Frontier, inclusion_path, leaf_hash};
 use byzantine_proof::{
     BatchLeaf, Change, Checkpoint, Configuration, Cosignature, Digest, FieldBlock, HttpSettings,
-    LeafKind, Member, Membership, PROOF_HEADER, Policy, Reconfiguration, ReplicaId, RequestFields,
-    ResponseLeaf, SecretKey, ServiceName, SignedCheckpoint, TlogProof, encode_header,
+    LeafKind, Member, Membership, PROOF_HEADER, Policy, Reconfiguration, Recovery, ReplicaId,
+    RequestFields, ResponseLeaf, SecretKey, ServiceName, SignedCheckpoint, TlogProof,
+    encode_header,
 };
 use http::Response;
 
+#[derive(Clone)]
 pub(crate) struct Service {
     /// The keys are derived from it.
     seed: String,
@@ -100,17 +103,44 @@ impl Service {
 
     /// Rotates all keys, and returns the proof that ends the old epoch.
     pub(crate) fn reconfigure(&mut self) -> String {
-        let old = self.members().clone();
-        let faults = old.f().try_into().unwrap();
-        let members = membership(old.service().clone(), &self.seed, old.epoch() + 1, faults);
-        let change = Change::Members(members, self.configuration.seats().to_vec());
+        let seats = self.configuration.seats().to_vec();
+        let change = Change::Members(self.next_members(&self.seed), seats);
         let next = self.configuration.successor(change).unwrap();
-        let (sequence, text) = (self.tree.size() + 1, next.to_text());
+        self.end_epoch(&next.to_text(), |_| next)
+    }
+
+    /// Begins an epoch whose keys no other copy of this service has. Returns the record's digest.
+    pub(crate) fn recover(&mut self) -> String {
+        static RECOVERIES: AtomicU64 = AtomicU64::new(0);
+        let seed = format!("recovery {}", RECOVERIES.fetch_add(1, Ordering::Relaxed));
+        let (old, members) = (self.configuration.clone(), self.next_members(&seed));
+        self.end_epoch("an ordinary batch", |end| {
+            let recovery = Recovery::new(end.clone(), Vec::new());
+            old.recovered(recovery, members, old.seats().to_vec())
+                .unwrap()
+        });
+        self.seed = seed;
+        Digest::of(self.configuration.to_text().as_bytes()).to_string()
+    }
+
+    fn next_members(&self, seed: &str) -> Membership {
+        let old = self.members();
+        let faults = old.f().try_into().unwrap();
+        membership(old.service().clone(), seed, old.epoch() + 1, faults)
+    }
+
+    /// Orders a last batch, and continues with the configuration that `next` makes for that tree.
+    fn end_epoch(
+        &mut self,
+        batch: &str,
+        next: impl FnOnce(&Checkpoint) -> Configuration,
+    ) -> String {
+        let (old, sequence) = (self.members().clone(), self.tree.size() + 1);
         let leaf = BatchLeaf {
             service: old.service().clone(),
             sequence,
             time_ms: 1,
-            batch: Reconfiguration::batch_digest(sequence, &text),
+            batch: Reconfiguration::batch_digest(sequence, batch),
             leaves: 0,
             duplicates: 0,
             calls: 0,
@@ -118,9 +148,10 @@ impl Service {
         };
         let (tree, path) = self.append(&leaf.to_text());
         let cosigned = self.cosign(&tree, &old.ids().map(|id| id.0).collect::<Vec<_>>());
+        self.configuration = next(&tree);
+        let text = self.configuration.to_text();
         let proof =
             Reconfiguration::new(&old, text, (leaf, path), (tree.size, tree.root), &cosigned);
-        self.configuration = next;
         self.ends.push(proof.to_text());
         proof.to_text()
     }
