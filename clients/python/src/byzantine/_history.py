@@ -11,8 +11,8 @@ import httpx
 from ._call import Call
 from ._epochs import Epochs
 from ._errors import CheckpointExpired, Forked
+from ._policy import epoch_of
 from ._race import Race, Refused, Unavailable
-from ._reconfiguration import epoch_of
 from ._refusal import is_enough
 from ._text import digest, lines, require
 from ._tree import Checkpoint
