@@ -7,14 +7,17 @@ export function createClient(options: ClientOptions): Client
  */
 export function parsePolicy(text: string | Uint8Array): Promise<Policy>
 
-/** Checks one response, offline. Rejects with the error of the first step that fails. */
+/**
+ * Checks one response, offline. Rejects with the error of the first step that fails. With
+ * `conditions.request`, that is `E_EPOCH` if the policy says that a recovery has ended its epoch.
+ */
 export function verify(
   policy: Policy,
   response: Received,
   conditions?: Conditions,
 ): Promise<Certified>
 
-/** Like {@link verify}, but also accepts the legacy format. Only for responses that were saved. */
+/** Like {@link verify}, but also accepts the legacy format and ended epochs. Only for saved responses. */
 export function verifySaved(
   policy: Policy,
   response: Received,
@@ -34,6 +37,7 @@ export function verifyRead(
 /**
  * A trusted policy, and the policies that verified reconfiguration proofs derive from it. A recovery
  * record is followed only if the trusted policy has the line `# accept-recovery DIGEST`.
+ * With `# recovery-ended-epoch NUMBER`, no live response verifies up to that epoch.
  */
 export class Epochs {
   constructor(policy: Policy)
@@ -168,6 +172,8 @@ export interface Received {
   body: Uint8Array
   /** Fields may be hidden, as in a browser: absent certified fields are not an error. */
   partial?: boolean
+  /** The runtime has dropped the body, as `fetch` does for a 205: none is compared or returned. */
+  bodyHidden?: boolean
 }
 
 export interface OwnRequest {

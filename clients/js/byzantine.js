@@ -166,6 +166,8 @@ async function readUpTo(stream, limit, raise) {
 const DECIMAL = '(?:0|[1-9]\\d{0,18})'
 const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
 const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
+const LABEL = '(?!-)[a-z0-9-]{1,63}(?<!-)'
+const SERVICE = `(?=.{1,253}\n)${LABEL}(?:\\.${LABEL}){2,}`
 const ORIGIN = '[!-*,-~]{1,400}'
 
 /**
@@ -178,12 +180,23 @@ const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
 const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
 /** @type {(text: string) => string[]} */
 const linesOf = (text) => text.split('\n').slice(0, -1)
+/**
+ * The words of lines that each follow a line feed.
+ * @type {(text: string) => string[][]}
+ */
+const wordsAfter = (text) =>
+  text
+    .split('\n')
+    .slice(1)
+    .map((line) => line.split(' '))
 /** @type {(number: string | bigint) => boolean} */
 const fits63Bits = (number) => BigInt(number) < 2n ** 63n
-/** @type {(items: string[] | number[]) => boolean} */
+/** @type {(items: string[] | number[] | bigint[]) => boolean} */
 const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
 /** @type {(text: string) => boolean} */
 const isPrintable = (text) => /^[ -~]*$/.test(text)
+/** @type {(text: string) => boolean} */
+const isFieldValue = (text) => /^[\t -~\x80-\xff]*$/.test(text)
 
 /**
  * Removes outer spaces and tabs. The usual `[ \t]+$` takes quadratic time on hostile input.
@@ -258,11 +271,16 @@ function demandForm(condition, part) {
 
 /**
  * Returns the text of the proof in the `Byzantine-Proof` field.
- * @param {Fields} headers
+ * @type {(headers: Fields) => string}
+ */
+const proofIn = (headers) => proofOf(valuesOf(headers, 'byzantine-proof'))
+
+/**
+ * The same for the lines of a field.
+ * @param {string[]} lines
  * @returns {string}
  */
-function proofIn(headers) {
-  const [value, ...more] = valuesOf(headers, 'byzantine-proof')
+function proofOf([value, ...more]) {
   demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
   demandForm(more.length === 0 && value.length <= MAX_HEADER_BYTES && isPrintable(value), 'header')
   const text = tryTo(() => decodeURIComponent(value.slice(2, -1))) ?? ''
@@ -343,13 +361,34 @@ async function exchange(settings, url, init, limit, raise) {
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
     const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
-    return { status: response.status, headers, body, partial: settings.partial }
+    const { status } = response
+    // `fetch` drops the body of a 205, which an app may send although HTTP forbids it.
+    return { status, headers, body, partial: settings.partial, bodyHidden: status === 205 }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
     // Node reports the network error as the cause of a generic `TypeError`.
     const error = /** @type {Error & { cause?: Error }} */ (cause)
     throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
   }
+}
+
+/**
+ * Reads one of a gateway's own pages.
+ * @param {Pick<ClientOptions, 'fetch'>} settings
+ * @param {string} gateway
+ * @param {string} name
+ * @param {AbortSignal} signal
+ * @param {number} limit
+ * @returns {Promise<{ status: number, text: string }>}
+ */
+async function page(settings, gateway, name, signal, limit) {
+  const { status, body } = await exchange(
+    settings,
+    `${gateway}${WELL_KNOWN}/${name}`,
+    { signal },
+    limit,
+  )
+  return { status, text: fromUtf8(body) }
 }
 
 /**
@@ -385,6 +424,8 @@ const digest = async (algorithm, bytes) =>
 const sha256 = (data) => digest('SHA-256', typeof data === 'string' ? toBytes(data) : data)
 /** @type {(data: string | Uint8Array) => Promise<string>} */
 const sha256Base64 = async (data) => btoa(await sha256(data))
+/** @type {() => string} */
+const randomKey = () => hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
 /** @type {(point: string) => bigint} */
 const yOf = (point) => littleEndian(point) % 2n ** 255n
 
@@ -455,6 +496,268 @@ async function isSigned(key, signature, message) {
   return strict && subtle().verify('Ed25519', key, toBytes(signature), toBytes(message))
 }
 
+// ---- src/policy-text.js ----
+// Decoding of a policy as editors, Git and Windows save it (§4).
+
+const MAX_POLICY_BYTES = 64 * 1024
+const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
+
+/**
+ * @param {unknown} condition
+ * @param {string} problem
+ * @param {string} [remedy]
+ * @returns {asserts condition}
+ */
+function demandOfPolicy(
+  condition,
+  problem,
+  remedy = 'Get it again from whoever operates the service',
+) {
+  demand(condition, 'E_POLICY', `the policy ${problem}. ${remedy}`)
+}
+
+/**
+ * Returns the lines that are neither blank nor comments, with single spaces between their words,
+ * the digests of the recoveries that the comments accept, and the epochs that they say have ended.
+ * @param {unknown} input
+ * @returns {{ statements: string[], recoveries: string[], endedEpochs: bigint[] }}
+ */
+function readPolicy(input) {
+  demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
+  const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
+  demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
+  demandOfPolicy(toUtf8(text).length <= MAX_POLICY_BYTES, 'is larger than 64 KiB')
+  demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
+  const content = text.replace(/^\ufeff/, '')
+  demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
+  const lines = content.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
+  const statements = lines.flatMap(statementIn)
+  const mayBePath = !/[\r\n]|^(log |#)/.test(content)
+  demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
+  /** @param {string} pattern */
+  const comments = (pattern) => lines.flatMap((line) => line.match(`^# ${pattern}$`)?.[1] ?? [])
+  return {
+    statements,
+    recoveries: comments('accept-recovery ([0-9a-f]{64})'),
+    endedEpochs: comments(`recovery-ended-epoch (${DECIMAL})`).filter(fits63Bits).map(BigInt),
+  }
+}
+
+/**
+ * @param {ArrayBufferView} view
+ * @returns {string}
+ */
+function decodePolicy(view) {
+  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+  const utf16 = { 0xfffe: 'UTF-16LE', 0xfeff: 'UTF-16BE' }[bytes[0] * 256 + bytes[1]]
+  const encoding = utf16 ?? 'UTF-8'
+  // UTF-16 without a byte order mark is decoded leniently, so that its NUL bytes get reported.
+  const options = { fatal: Boolean(utf16) || !bytes.includes(0), ignoreBOM: !utf16 }
+  const text = tryTo(() => new TextDecoder(encoding, options).decode(bytes))
+  demandOfPolicy(text !== undefined, `is not valid ${encoding}`, 'Save it as UTF-8')
+  return text
+}
+
+/**
+ * @param {string} statement
+ * @param {number} index
+ * @returns {string[]} One statement, or none.
+ */
+function statementIn(statement, index) {
+  if (!statement || statement.startsWith('#')) return []
+  const foreign = /\P{ASCII}/u.exec(statement)?.[0].codePointAt(0)
+  const name = `U+${foreign?.toString(16).toUpperCase().padStart(4, '0')}`
+  demandOfPolicy(!foreign, `has the non-ASCII character ${name} on line ${index + 1}`, 'Retype it')
+  return [statement]
+}
+
+// ---- src/policy.js ----
+// The policy: the keys that a proof is checked against (§4).
+
+/**
+ * @typedef {object} VerifierKey
+ * @property {string} name
+ * @property {string} id
+ * @property {string} text The key as a policy writes it.
+ * @property {string} publicKey In base64.
+ * @property {CryptoKey} key
+ */
+
+/**
+ * The public `Policy`, with the keys that verification needs.
+ * @typedef {object} ParsedPolicy
+ * @property {string} origin
+ * @property {string} service
+ * @property {VerifierKey} log
+ * @property {VerifierKey[]} replicas
+ * @property {number} quorum
+ * @property {string[]} [recoveries] The digests that the text of the trusted policy accepts.
+ * @property {bigint[]} [endedEpochs] Those that a recovery ended, by the text of the trusted policy.
+ */
+
+const POLICY = grammar(
+  `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
+  `(?<witnesses>(?:witness(?: [^ \n]+){2,3}\n){1,32})` +
+    `group q (?<threshold>any|all|[1-9]\\d?) (?<group>[^\n]+)`,
+  'quorum q',
+)
+
+/**
+ * @param {string | Uint8Array} text
+ * @returns {Promise<ParsedPolicy>}
+ */
+async function parsePolicy(text) {
+  const { statements, ...comments } = readPolicy(text)
+  const parts = POLICY.exec(textOf(statements))?.groups
+  demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
+  const { origin, witnesses } = parts
+  const log = await logKey(origin)
+  demandOfPolicy(log.text === parts.log, 'has a log key that does not match its origin')
+  const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
+  const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
+  demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
+  const quorum = quorumOf(parts, replicas)
+  return { origin, service: origin.split('/')[0], log, replicas, quorum, ...comments }
+}
+
+/**
+ * The number of faulty replicas that a service with this policy tolerates.
+ * @type {(policy: { replicas: readonly unknown[] }) => number}
+ */
+const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
+
+/**
+ * The epoch that an origin of the policy's service names; by default that of the policy.
+ * @param {{ service: string, origin: string }} policy
+ * @param {string} [origin]
+ * @returns {bigint | undefined}
+ */
+function epochOf(policy, origin = policy.origin) {
+  const [, name, epoch] = origin.match(`^([^/]*)/(${DECIMAL})-`) ?? []
+  return name === policy.service && fits63Bits(epoch) ? BigInt(epoch) : undefined
+}
+
+/** @type {(origin: string) => Promise<VerifierKey>} */
+const logKey = async (origin) =>
+  verifierKey(origin, '\x01', await publicKeyOf(await sha256(textOf(['byzantine-log/v1', origin]))))
+
+/**
+ * @param {string} name
+ * @param {string} type
+ * @param {string} point
+ * @returns {Promise<VerifierKey>}
+ */
+async function verifierKey(name, type, point) {
+  const id = (await sha256(`${name}\n${type}${point}`)).slice(0, 4)
+  const text = `${name}+${hex(id)}+${btoa(type + point)}`
+  return { name, id, text, publicKey: btoa(point), key: await importKey('raw', point, 'verify') }
+}
+
+/**
+ * @param {string} origin
+ * @param {string} line
+ * @param {number} replica
+ * @returns {Promise<VerifierKey>}
+ */
+async function witness(origin, line, replica) {
+  const [, name, text] = line.split(' ')
+  const point = fromBase64(text.slice(-44)).slice(1)
+  const sound = point.length === 32 && isStrong(point) && isOnCurve(point)
+  demandOfPolicy(sound, `has a key for replica ${replica} that is malformed or of small order`)
+  const key = await verifierKey(`${origin}/r${replica}`, '\x04', point)
+  demandOfPolicy(
+    name === `r${replica}` && key.text === text,
+    `has a wrong name or key id for replica ${replica}`,
+  )
+  return key
+}
+
+/**
+ * @param {Record<string, string>} parts
+ * @param {VerifierKey[]} replicas
+ * @returns {number}
+ */
+function quorumOf({ threshold, group }, replicas) {
+  const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
+  const everybody = replicas.map((_, i) => `r${i}`).join(' ')
+  demandOfPolicy(group === everybody, 'has a group that does not list all witnesses in order')
+  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'requires too many signatures')
+  return quorum
+}
+
+// ---- src/leaf.js ----
+// The response leaf (§7; step 6).
+
+/**
+ * The named groups of a leaf's pattern, and its whole `text`.
+ * @typedef {Record<string, string>} Leaf
+ */
+
+const LEAF = grammar(
+  'byzantine-response/v1',
+  `service (?<service>${SERVICE})`,
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|late)',
+  `key (?<key>${DIGEST})`,
+  `id ${DIGEST}`,
+  `until (?<until>${DECIMAL})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
+)
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} text
+ * @returns {Leaf}
+ */
+function parseLeaf(policy, text) {
+  const legacy = text.startsWith('byzantine-response/v1\norigin ')
+  demand(!legacy, 'E_LEAF', 'the legacy format is accepted from saved files only')
+  return readResponseLeaf(LEAF, policy, 'service', text)
+}
+
+/**
+ * Reads a response leaf of either format, which has the policy's service or its origin.
+ * @param {RegExp} pattern
+ * @param {ParsedPolicy} policy
+ * @param {'service' | 'origin'} name
+ * @param {string} text
+ * @returns {Leaf}
+ */
+function readResponseLeaf(pattern, policy, name, text) {
+  const leaf = readLeaf(pattern, text, 'response', ({ index }) => Number(index) < 2 ** 32)
+  demand(leaf[name] === policy[name], 'E_LEAF', `the leaf is for another ${name}, ${leaf[name]}`)
+  return leaf
+}
+
+/**
+ * Reads a leaf of any kind. All numbers in it must fit into 63 bits.
+ * @param {RegExp} pattern
+ * @param {string} text
+ * @param {string} kind
+ * @param {(leaf: Leaf) => boolean} isValid What the pattern cannot express.
+ * @returns {Leaf}
+ */
+function readLeaf(pattern, text, kind, isValid) {
+  const leaf = pattern.exec(text)?.groups
+  const fits = leaf && text.match(/(?<= )\d+(?=\s)/g)?.every(fits63Bits)
+  demand(fits && isValid(leaf), 'E_LEAF', `the leaf is not a ${kind} leaf`)
+  return { ...leaf, text }
+}
+
+/**
+ * Returns the `Link` value that a gateway may send in place of the proof.
+ * @param {Leaf} leaf
+ * @returns {Promise<string>}
+ */
+async function proofLink({ key, text }) {
+  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
+}
+
 // ---- src/merkle.js ----
 // Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
 
@@ -464,9 +767,6 @@ async function isSigned(key, signature, message) {
  * Two trees, the smaller one first.
  * @typedef {[Checkpoint, Checkpoint]} Trees
  */
-
-/** @type {(left: string, right: string) => Promise<string>} */
-const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
 
 /**
  * Returns the side of each sibling on the path from a node to the root.
@@ -485,19 +785,6 @@ function sidesAbove(node, last) {
 }
 
 /**
- * @param {string} hash
- * @param {string[]} siblings
- * @param {Side[]} sides
- * @returns {Promise<string>}
- */
-async function climb(hash, siblings, sides) {
-  for (const [i, sibling] of siblings.entries()) {
-    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
-  }
-  return hash
-}
-
-/**
  * @param {string} root
  * @param {string} hash
  * @param {string[]} siblings
@@ -505,7 +792,11 @@ async function climb(hash, siblings, sides) {
  * @returns {Promise<boolean>}
  */
 async function leadsTo(root, hash, siblings, sides) {
-  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+  if (siblings.length !== sides.length) return false
+  for (const [i, sibling] of siblings.entries()) {
+    hash = await sha256(`\x01${sides[i] === 'right' ? hash + sibling : sibling + hash}`)
+  }
+  return hash === root
 }
 
 /** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
@@ -527,7 +818,12 @@ async function isConsistent([first, second], path) {
   const sides = sidesAbove(node, last)
   if (!(await leadsTo(second.root, start, siblings, sides))) return false
   const older = siblings.filter((_, i) => sides[i] === 'left')
-  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+  return leadsTo(
+    first.root,
+    start,
+    older,
+    older.map(() => 'left'),
+  )
 }
 
 /**
@@ -606,6 +902,15 @@ function checkOrigin(policy, origin) {
 }
 
 /**
+ * The lost members of an epoch can run again, and certify writes that the service never sees.
+ * @param {ParsedPolicy} policy
+ */
+function checkLive(policy) {
+  const ended = policy.endedEpochs?.some((it) => it >= (epochOf(policy) ?? Infinity))
+  demand(!ended, 'E_EPOCH', `the policy says that a recovery ended ${policy.origin}`)
+}
+
+/**
  * @param {ParsedPolicy} policy
  * @param {number[]} signers -1 stands for an unknown one.
  * @returns {number[]}
@@ -632,178 +937,12 @@ async function isCosigned(key, bytes, checkpoint) {
   return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
 }
 
-// ---- src/policy-text.js ----
-// Decoding of a policy as editors, Git and Windows save it (§4).
-
-const MAX_POLICY_BYTES = 64 * 1024
-const ACCEPTANCE = /^# accept-recovery ([0-9a-f]{64})$/
-const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
-
-/**
- * @param {unknown} condition
- * @param {string} problem
- * @param {string} [remedy]
- * @returns {asserts condition}
- */
-function demandOfPolicy(
-  condition,
-  problem,
-  remedy = 'Get it again from whoever operates the service',
-) {
-  demand(condition, 'E_POLICY', `the policy ${problem}. ${remedy}`)
-}
-
-/**
- * Returns the lines that are neither blank nor comments, with single spaces between their words,
- * and the digests of the recoveries that the comments accept.
- * @param {unknown} input
- * @returns {{ statements: string[], recoveries: string[] }}
- */
-function readPolicy(input) {
-  demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
-  const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
-  demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
-  demandOfPolicy(toUtf8(text).length <= MAX_POLICY_BYTES, 'is larger than 64 KiB')
-  demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
-  const content = text.replace(/^\ufeff/, '')
-  demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
-  const lines = content.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
-  const statements = lines.flatMap(statementIn)
-  const mayBePath = !/[\r\n]|^(log |#)/.test(content)
-  demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
-  return { statements, recoveries: lines.flatMap((line) => ACCEPTANCE.exec(line)?.[1] ?? []) }
-}
-
-/**
- * @param {ArrayBufferView} view
- * @returns {string}
- */
-function decodePolicy(view) {
-  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
-  const utf16 = { 0xfffe: 'UTF-16LE', 0xfeff: 'UTF-16BE' }[bytes[0] * 256 + bytes[1]]
-  const encoding = utf16 ?? 'UTF-8'
-  // UTF-16 without a byte order mark is decoded leniently, so that its NUL bytes get reported.
-  const options = { fatal: Boolean(utf16) || !bytes.includes(0), ignoreBOM: !utf16 }
-  const text = tryTo(() => new TextDecoder(encoding, options).decode(bytes))
-  demandOfPolicy(text !== undefined, `is not valid ${encoding}`, 'Save it as UTF-8')
-  return text
-}
-
-/**
- * @param {string} statement
- * @param {number} index
- * @returns {string[]} One statement, or none.
- */
-function statementIn(statement, index) {
-  if (!statement || statement.startsWith('#')) return []
-  const foreign = /\P{ASCII}/u.exec(statement)?.[0].codePointAt(0)
-  const name = `U+${foreign?.toString(16).toUpperCase().padStart(4, '0')}`
-  demandOfPolicy(!foreign, `has the non-ASCII character ${name} on line ${index + 1}`, 'Retype it')
-  return [statement]
-}
-
-// ---- src/policy.js ----
-// The policy: the keys that a proof is checked against (§4).
-
-/**
- * @typedef {object} VerifierKey
- * @property {string} name
- * @property {string} id
- * @property {string} text The key as a policy writes it.
- * @property {string} publicKey In base64.
- * @property {CryptoKey} key
- */
-
-/**
- * The public `Policy`, with the keys that verification needs.
- * @typedef {object} ParsedPolicy
- * @property {string} origin
- * @property {string} service
- * @property {VerifierKey} log
- * @property {VerifierKey[]} replicas
- * @property {number} quorum
- * @property {string[]} [recoveries] The digests that its text accepts. A derived policy has none.
- */
-
-const POLICY = grammar(
-  `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
-  `(?<witnesses>(?:witness(?: [^ \n]+){2,3}\n){1,32})` +
-    `group q (?<threshold>any|all|[1-9]\\d?) (?<group>[^\n]+)`,
-  'quorum q',
-)
-
-/**
- * @param {string | Uint8Array} text
- * @returns {Promise<ParsedPolicy>}
- */
-async function parsePolicy(text) {
-  const { statements, recoveries } = readPolicy(text)
-  const parts = POLICY.exec(textOf(statements))?.groups
-  demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
-  const { origin, witnesses } = parts
-  const log = await logKey(origin)
-  demandOfPolicy(log.text === parts.log, 'has a log key that does not match its origin')
-  const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
-  const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
-  demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
-  const quorum = quorumOf(parts, replicas)
-  return { origin, service: origin.split('/')[0], log, replicas, quorum, recoveries }
-}
-
-/** @type {(origin: string) => Promise<VerifierKey>} */
-const logKey = async (origin) =>
-  verifierKey(origin, '\x01', await publicKeyOf(await sha256(textOf(['byzantine-log/v1', origin]))))
-
-/**
- * @param {string} name
- * @param {string} type
- * @param {string} point
- * @returns {Promise<VerifierKey>}
- */
-async function verifierKey(name, type, point) {
-  const id = (await sha256(`${name}\n${type}${point}`)).slice(0, 4)
-  const text = `${name}+${hex(id)}+${btoa(type + point)}`
-  return { name, id, text, publicKey: btoa(point), key: await importKey('raw', point, 'verify') }
-}
-
-/**
- * @param {string} origin
- * @param {string} line
- * @param {number} replica
- * @returns {Promise<VerifierKey>}
- */
-async function witness(origin, line, replica) {
-  const [, name, text] = line.split(' ')
-  const point = fromBase64(text.slice(-44)).slice(1)
-  const sound = point.length === 32 && isStrong(point) && isOnCurve(point)
-  demandOfPolicy(sound, `has a key for replica ${replica} that is malformed or of small order`)
-  const key = await verifierKey(`${origin}/r${replica}`, '\x04', point)
-  demandOfPolicy(
-    name === `r${replica}` && key.text === text,
-    `has a wrong name or key id for replica ${replica}`,
-  )
-  return key
-}
-
-/**
- * @param {Record<string, string>} parts
- * @param {VerifierKey[]} replicas
- * @returns {number}
- */
-function quorumOf({ threshold, group }, replicas) {
-  const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
-  const everybody = replicas.map((_, i) => `r${i}`).join(' ')
-  demandOfPolicy(group === everybody, 'has a group that does not list all witnesses in order')
-  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'requires too many signatures')
-  return quorum
-}
-
 // ---- src/epochs/membership.js ----
 // The policy of a membership (§3, §4).
 
 const MEMBERSHIP = grammar(
   'byzantine-membership/v1',
-  'service (?<service>[a-z0-9.-]{1,253})',
+  `service (?<service>${SERVICE})`,
   `epoch (?<epoch>${DECIMAL})`,
   `faults (?<faults>${DECIMAL})`,
   `quorum (?<quorum>${DECIMAL})(?<members>(?:\nreplica ${DECIMAL}(?: ${DIGEST}){3}){1,32})`,
@@ -820,7 +959,7 @@ const demandOfMembership = (condition, problem) =>
 async function policyOfMembership(text) {
   const parts = MEMBERSHIP.exec(text)?.groups
   demandOfMembership(parts && fits63Bits(parts.epoch), 'is missing or malformed')
-  const members = linesOf(`${parts.members.slice(1)}\n`).map((line) => line.split(' '))
+  const members = wordsAfter(parts.members)
   const [n, f, quorum] = [members.length, Number(parts.faults), Number(parts.quorum)]
   const numbered = members.every(([, number], i) => number === `${i}`)
   demandOfMembership(numbered, 'does not list its replicas in order')
@@ -838,7 +977,7 @@ async function policyOfMembership(text) {
 // ---- src/epochs/recovery.js ----
 // The recovery record, which a policy must accept (§15).
 
-const RECOVERED = new RegExp(`^recovered (${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){1,32}$`)
+const RECOVERED = new RegExp(`^(${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){1,32}$`)
 
 /**
  * The origin of the epoch that lost its quorum, if the proof is a recovery record.
@@ -846,7 +985,7 @@ const RECOVERED = new RegExp(`^recovered (${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){
  * @returns {string | undefined}
  */
 function recoveredOrigin({ block }) {
-  const line = block.split('\n').find((it, i) => i > 0 && it.startsWith('recovered '))
+  const line = /\nrecovered ([^\n]*)/.exec(block)?.[1]
   if (line === undefined) return undefined
   const [, origin, size] = RECOVERED.exec(line) ?? []
   demandForm(origin && fits63Bits(size), 'line `recovered`')
@@ -856,15 +995,14 @@ function recoveredOrigin({ block }) {
 /**
  * Anybody can make a record, so the message does not have its digest.
  * @param {Proof} record
- * @param {string} origin
- * @param {string[]} accepted
+ * @param {ParsedPolicy} policy
  */
-async function demandAccepted({ block }, origin, accepted) {
+async function demandAccepted({ block }, { origin, recoveries }) {
   const message =
-    `a record says that ${origin} lost its quorum and was recovered, and the policy does not ` +
-    'accept that. Anybody can claim this. Ask the operator, not a gateway, for the digest of the ' +
-    'recovery, and add the line `# accept-recovery DIGEST` to the policy'
-  demand(accepted.includes(hex(await sha256(toUtf8(block)))), 'E_RECOVERED', message)
+    `a record says that ${origin} lost its quorum and was recovered, which anybody can claim. Ask ` +
+    'the operator, not a gateway, for the lines `# accept-recovery DIGEST` and ' +
+    '`# recovery-ended-epoch NUMBER`, and add them to the policy'
+  demand(recoveries?.includes(hex(await sha256(toUtf8(block)))), 'E_RECOVERED', message)
 }
 
 // ---- src/epochs/reconfiguration.js ----
@@ -874,24 +1012,32 @@ const MAX_RECONFIGURATION_BYTES = 64 * 1024
 
 const BATCH_LEAF = grammar(
   'byzantine-batch/v1',
-  'service [a-z0-9.-]{1,253}',
+  `service ${SERVICE}`,
   `seq (?<sequence>${DECIMAL})`,
   `time ${DECIMAL}`,
   `batch (?<batch>${DIGEST})`,
-  `count ${DECIMAL} ${DECIMAL}`,
+  `count (?<leaves>${DECIMAL}) (?<duplicates>${DECIMAL})`,
   `calls ${DECIMAL}`,
-  `resolved(?: -|(?: ${DECIMAL}){1,1024})`,
+  `resolved(?: -|(?<resolved>(?: ${DECIMAL}){1,1024}))`,
 )
 
 /**
- * The epoch that an origin of `service` names.
- * @param {string} service
- * @param {string} origin
- * @returns {bigint | undefined}
+ * Checks all of the form: nothing else protects the leaf of a record, or a skipped proof.
+ * @param {string} text
+ * @returns {{ proof: Proof, leaf: Record<string, string>, recovered?: string }}
  */
-function epochOf(service, origin) {
-  const [, name, epoch] = new RegExp(`^([^/]*)/(${DECIMAL})-`).exec(origin) ?? []
-  return name === service && fits63Bits(epoch) ? BigInt(epoch) : undefined
+function parseEnd(text) {
+  demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
+  const proof = parseProof(text)
+  const leaf = readLeaf(
+    BATCH_LEAF,
+    proof.leaf,
+    'batch',
+    ({ leaves, duplicates, resolved = '' }) =>
+      [leaves, duplicates].every((it) => Number(it) < 2 ** 32) &&
+      ascends(resolved.split(' ').slice(1).map(BigInt)),
+  )
+  return { proof, leaf, recovered: recoveredOrigin(proof) }
 }
 
 /**
@@ -900,32 +1046,29 @@ function epochOf(service, origin) {
  * @returns {string}
  */
 function endedOrigin(text) {
-  const proof = parseProof(text)
-  return recoveredOrigin(proof) ?? proof.checkpoint.origin
+  const { proof, recovered } = parseEnd(text)
+  return recovered ?? proof.checkpoint.origin
 }
 
 /**
  * Returns the policy of the next epoch, if the proof ends that of `policy`.
  * @param {ParsedPolicy} policy
  * @param {string} text
- * @param {string[]} accepted The digests of the recovery records that may be followed.
  * @returns {Promise<ParsedPolicy>}
  */
-async function nextPolicy(policy, text, accepted) {
-  demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
-  const proof = parseProof(text)
-  const leaf = BATCH_LEAF.exec(proof.leaf)?.groups
-  demand(leaf && fits63Bits(leaf.sequence), 'E_LEAF', 'its leaf is not a batch leaf')
-  const recovered = recoveredOrigin(proof)
-  if (recovered === undefined) {
+async function nextPolicy(policy, text) {
+  const { proof, leaf, recovered } = parseEnd(text)
+  if (!recovered) {
+    // Lost members that run again can order a reconfiguration, too.
+    if (policy.endedEpochs?.some((it) => it === epochOf(policy))) checkLive(policy)
     await checkOrdered(policy, proof, leaf)
     return listedPolicy(policy, proof)
   }
   // The digest does not cover the note, whose origin could be the line that splits an epochs file.
-  const isOwn = epochOf(policy.service, proof.checkpoint.origin) !== undefined
+  const isOwn = epochOf(policy, proof.checkpoint.origin) !== undefined
   demand(isOwn && recovered === policy.origin, 'E_ORIGIN', 'it is the record of another epoch')
   const next = await listedPolicy(policy, proof)
-  await demandAccepted(proof, recovered, accepted)
+  await demandAccepted(proof, policy)
   return next
 }
 
@@ -953,10 +1096,11 @@ async function checkOrdered(policy, proof, leaf) {
 async function listedPolicy(policy, proof) {
   const membership = /\n(byzantine-membership\/v1\n.*)/s.exec(proof.block)?.[1] ?? ''
   const next = await policyOfMembership(membership)
-  const [before, after] = [policy, next].map(({ origin }) => epochOf(policy.service, origin))
+  const [before, after] = [epochOf(policy), epochOf(policy, next.origin)]
   const follows = before !== undefined && after === before + 1n
   demand(follows, 'E_ORIGIN', 'its membership is not the next epoch of the same service')
-  return next
+  // What the comments of the trusted policy say holds in all later epochs.
+  return { ...policy, ...next }
 }
 
 /**
@@ -966,20 +1110,19 @@ async function listedPolicy(policy, proof) {
  */
 function batchDigest(sequence, configuration) {
   const [tag, text] = ['byzantine-ordered/v2', fromBytes(toUtf8(configuration))]
-  const little = (/** @type {string} */ bytes) => [...bytes].reverse().join('')
-  const batch = `${little(encoded(sequence, 8))}\x03${little(encoded(text.length, 4))}${text}`
-  return sha256Base64(encoded(tag.length, 8) + tag + encoded(batch.length, 8) + batch)
+  const batch = `${encoded(sequence, true)}\x03${encoded(text.length, true).slice(0, 4)}${text}`
+  return sha256Base64(encoded(tag.length) + tag + encoded(batch.length) + batch)
 }
 
 /**
  * @param {bigint | number} number
- * @param {number} length
- * @returns {string} That many bytes, big-endian.
+ * @param {boolean} [littleEndian]
+ * @returns {string} Eight bytes.
  */
-function encoded(number, length) {
+function encoded(number, littleEndian) {
   const view = new DataView(new ArrayBuffer(8))
-  view.setBigUint64(0, BigInt(number))
-  return fromBytes(view.buffer).slice(-length)
+  view.setBigUint64(0, BigInt(number), littleEndian)
+  return fromBytes(view.buffer)
 }
 
 // ---- src/epochs/epochs.js ----
@@ -1020,8 +1163,8 @@ class Epochs {
   }
 
   /** @param {string} proof */
-  async extend(proof) {
-    await this.#extend(this.current, proof)
+  extend(proof) {
+    return this.#extend(this.current, proof)
   }
 
   /** @param {string} file */
@@ -1050,8 +1193,7 @@ class Epochs {
     const remedy = "Load the sender's epochs file, or name a `gateway` to fetch the proofs from"
     const message = `the proof is for ${origin}, and nothing proves the end of epoch ${missing}`
     demand(missing === undefined, 'E_ORIGIN', `${message}. ${remedy}`)
-    const [first] = this.#policies
-    const [own, claimed] = [first.origin, origin].map((it) => epochOf(first.service, it))
+    const [own, claimed] = [epochOf(this.#policies[0]), epochOf(this.current, origin)]
     const older = `the proof is for epoch ${claimed}, which is older than the policy`
     const reachable = own === undefined || claimed === undefined || claimed >= own
     demand(reachable, 'E_ORIGIN', `${older}. Get that epoch's policy from the service's operator`)
@@ -1064,13 +1206,13 @@ class Epochs {
    */
   async follow(origin, { gateway, fetch, signal = AbortSignal.timeout(FETCH_TIMEOUT_MS) }) {
     for (let epoch; gateway && (epoch = this.#missingBefore(origin)) !== undefined;) {
-      const [policy, url] = [this.current, new URL(`${WELL_KNOWN}/epoch/${epoch}`, gateway).href]
+      const [policy, address] = [this.current, new URL(gateway).origin]
       const limit = MAX_RECONFIGURATION_BYTES
-      const { status, body } = await exchange({ fetch }, url, { signal }, limit)
+      const { status, text } = await page({ fetch }, address, `epoch/${epoch}`, signal, limit)
       const unproven = `the proof is for ${origin}, but the gateway has no proof that epoch ${epoch} has ended`
       demand(status !== 404, 'E_ORIGIN', unproven)
       demand(status === 200, 'E_BUSY', `the proof of the end of epoch ${epoch} returned ${status}`)
-      await this.#extend(policy, fromUtf8(body))
+      await this.#extend(policy, text)
     }
   }
 
@@ -1080,8 +1222,7 @@ class Epochs {
    * @returns {bigint | undefined}
    */
   #missingBefore(origin) {
-    const { service, origin: own } = this.current
-    const [known, claimed] = [epochOf(service, own), epochOf(service, origin)]
+    const [known, claimed] = [epochOf(this.current), epochOf(this.current, origin)]
     return known !== undefined && claimed !== undefined && claimed > known ? known : undefined
   }
 
@@ -1090,8 +1231,7 @@ class Epochs {
    * @param {string} proof
    */
   async #extend(policy, proof) {
-    const [{ recoveries = [] }] = this.#policies
-    const next = await checked(policy, () => nextPolicy(policy, proof, recoveries))
+    const next = await checked(policy, () => nextPolicy(policy, proof))
     // Another call may have been faster.
     if (policy !== this.current) return
     const bytes = this.#bytes + toUtf8(proof).length
@@ -1144,7 +1284,7 @@ function epochsOf(client) {
  */
 async function restore(client) {
   const epochs = epochsOf(client)
-  await epochs.load(client.settings.epochs ?? '')
+  await epochs.load(client.settings.epochs || '')
   client.policy = epochs.current
 }
 
@@ -1170,7 +1310,7 @@ async function policyFor(client, gateway, proof, signal) {
  * @returns {Promise<Policy>}
  */
 async function livePolicy(client, gateway, proof, signal) {
-  const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
+  const text = tryTo(() => proofOf([trim(proof)])) ?? proof
   const origin =
     tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
   return policyAt(client, gateway, origin, signal)
@@ -1272,17 +1412,34 @@ function baseFields(headers) {
  */
 async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
   const { path, query } = targetOf(url)
-  const components = [
-    ['@method', method],
-    ['@path', path],
-    ['@query', query],
-    ['idempotency-key', quoteKey(key)],
-    ['content-digest', `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`],
-    ...fields,
-  ].map(([name, value]) => component(name, value))
-  const names = components.map(([name]) => name).join(' ')
-  components.push(['"@signature-params"', `(${names});tag="byzantine-request"`])
-  return components.map(([name, value]) => `${name}: ${value}`).join('\n')
+  const digest = `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`
+  const components = [...fixedComponents(method, path, query, key, digest), ...fields]
+  const encoded = components.map(([name, value]) => component(name, value))
+  return baseOf(encoded, 'tag="byzantine-request"').base
+}
+
+/**
+ * The components with which every signature base begins.
+ * @type {(method: string, path: string, query: string, key: string, digest: string) => Fields}
+ */
+const fixedComponents = (method, path, query, key, digest) => [
+  ['@method', method],
+  ['@path', path],
+  ['@query', query],
+  ['idempotency-key', quoteKey(key)],
+  ['content-digest', digest],
+]
+
+/**
+ * A signature base (RFC 9421 §2.5), and the value of its last line.
+ * @param {Fields} components Their names are quoted.
+ * @param {string} rest The parameters after the list of names.
+ * @returns {{ base: string, parameters: string }}
+ */
+function baseOf(components, rest) {
+  const parameters = `(${components.map(([name]) => name).join(' ')});${rest}`
+  const lines = components.map(([name, value]) => `${name}: ${value}`)
+  return { base: `${textOf(lines)}"@signature-params": ${parameters}`, parameters }
 }
 
 /**
@@ -1316,7 +1473,7 @@ function targetOf(url) {
 function requestValue(headers, field) {
   const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
   const invalid = `the field \`${field}\` has a character that HTTP does not allow`
-  demand(/^[\t -~\x80-\xff]*$/.test(value), 'E_REQUEST', invalid, { field })
+  demand(isFieldValue(value), 'E_REQUEST', invalid, { field })
   return value
 }
 
@@ -1446,14 +1603,13 @@ async function serviceTime(client, signal) {
  */
 function askAll(client, known, signal) {
   const { settings, policy } = client
-  let missing = Math.floor((policy.replicas.length - 1) / 3) + 1
+  let missing = faultsOf(policy) + 1
   return new Promise((resolve) => {
     const asked = settings.servers.map(async (gateway) => {
-      const url = `${gateway}${WELL_KNOWN}/checkpoint`
-      const { status, body } = await exchange(settings, url, { signal }, MAX_NOTE_BYTES)
+      const { status, text } = await page(settings, gateway, 'checkpoint', signal, MAX_NOTE_BYTES)
       // Before the first request there is no checkpoint. Any other error says nothing.
       if (status !== 404) {
-        const time = await certifiedTime(client, gateway, fromUtf8(body), signal)
+        const time = await certifiedTime(client, gateway, text, signal)
         known.latest = Math.max(known.latest, time)
       }
       if (--missing === 0) resolve()
@@ -1522,10 +1678,10 @@ async function sign(settings, request, context, signal) {
   const now = context && !request.key ? await serviceTime(context, signal) : Date.now()
   const key = expiringKey(request, now)
   const covered = components({ ...request, headers }, key, digest)
-  const names = covered.map(([name]) => `"${name}"`).join(' ')
-  const parameters = `(${names});keyid="${client}";tag="${origin}"`
-  const lines = [...covered, ['@signature-params', parameters]]
-  const base = lines.map(([name, value]) => `"${name}": ${value}`).join('\n')
+  const { base, parameters } = baseOf(
+    covered.map(([name, value]) => [`"${name}"`, value]),
+    `keyid="${client}";tag="${origin}"`,
+  )
   const signature = btoa(fromBytes(await crypto.subtle.sign('Ed25519', privateKey, toBytes(base))))
   headers.push(
     ['content-digest', digest],
@@ -1562,9 +1718,8 @@ async function signerOf(settings) {
 function expiringKey(request, now) {
   const { key, expiry } = request
   if (!key) {
-    const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
     request.expiry = `until-${now + LIFETIME_MS}-`
-    return request.expiry + random
+    return request.expiry + randomKey()
   }
   if (expiry) return expiry + key
   request.expiry = EXPIRY.exec(key)?.[0]
@@ -1585,11 +1740,7 @@ function components({ method, url, headers }, key, digest) {
   /** @type {Fields} */
   const others = forwardedNames(headers, []).map((name) => [name, valuesOf(headers, name)[0]])
   return [
-    ['@method', method],
-    ['@path', path],
-    ['@query', url.slice(path.length) || '?'],
-    ['idempotency-key', quoteKey(key)],
-    ['content-digest', digest],
+    ...fixedComponents(method, path, url.slice(path.length) || '?', key, digest),
     ...[...baseFields(headers), ...others].sort(([one], [other]) => (one < other ? -1 : 1)),
   ]
 }
@@ -1666,61 +1817,9 @@ function parseFields(text) {
 function parseField(line) {
   const [, name, binary, text] = FIELD.exec(line) ?? []
   const value = binary ? fromBase64(text) : text
-  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
+  demandOfBlock(name && value === trim(value) && isFieldValue(value))
   demandOfBlock(!binary || !isPrintable(value))
   return [name, value]
-}
-
-// ---- src/leaf.js ----
-// The response leaf (§7; step 6).
-
-/**
- * The named groups of a leaf's pattern, and its whole `text`.
- * @typedef {Record<string, string>} Leaf
- */
-
-const LEAF = grammar(
-  'byzantine-response/v1',
-  'service (?<service>[a-z0-9.-]{1,253})',
-  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
-  `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|late)',
-  `key (?<key>${DIGEST})`,
-  `id ${DIGEST}`,
-  `until (?<until>${DECIMAL})`,
-  `request (?<request>${DIGEST})`,
-  'status (?<status>[2-9]\\d\\d)',
-  `fields (?<fields>${DIGEST})`,
-  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
-  `state (?:${DIGEST}|-)`,
-)
-
-/**
- * @param {ParsedPolicy} policy
- * @param {string} text
- * @returns {Leaf}
- */
-function parseLeaf(policy, text) {
-  const leaf = LEAF.exec(text)?.groups
-  const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
-  const legacy = text.startsWith('byzantine-response/v1\norigin ')
-  demand(!legacy, 'E_LEAF', 'the legacy format is accepted from saved files only')
-  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-  demand(
-    leaf.service === policy.service,
-    'E_LEAF',
-    `the leaf is for another service, ${leaf.service}`,
-  )
-  return { ...leaf, text }
-}
-
-/**
- * Returns the `Link` value that a gateway may send in place of the proof.
- * @param {Leaf} leaf
- * @returns {Promise<string>}
- */
-async function proofLink({ key, text }) {
-  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
 }
 
 // ---- src/response.js ----
@@ -1768,7 +1867,8 @@ function isSameField(name, certified, received) {
   if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
     return JSON.stringify(certified) === JSON.stringify(received)
   }
-  const [expected, found] = [certified.join(', '), received.join(', ')]
+  // An empty last line leaves a space at the end, which HTTP removes from a joined line.
+  const [expected, found] = [certified, received].map((lines) => trim(lines.join(', ')))
   return found === expected || (name === 'etag' && found === `W/${expected}`)
 }
 
@@ -1778,32 +1878,24 @@ function isSameField(name, certified, received) {
  * @param {Received} response
  * @returns {Promise<Uint8Array>}
  */
-async function checkBody(leaf, { headers, body }) {
+async function checkBody(leaf, { headers, body, bodyHidden }) {
+  if (bodyHidden) return EMPTY
   const length = Number(leaf.length)
   /** @param {Uint8Array} bytes */
   const isCertified = async (bytes) =>
     bytes.length === length && (await sha256Base64(bytes)) === leaf.content
   if (await isCertified(body)) return body
-  const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
+  const codings = membersOf(headers, 'content-encoding')
+  /** @type {Uint8Array | undefined} */
+  let decoded = codings.length > 3 ? undefined : body
+  for (const coding of codings.toReversed()) decoded &&= await undo(coding, decoded, length)
   const altered = 'the body was altered after the replicas certified it'
   demand(decoded && (await isCertified(decoded)), 'E_BODY', altered)
   return decoded
 }
 
 /**
- * Removes the content codings. Returns `undefined` if that fails or exceeds `limit` bytes.
- * @param {Uint8Array | undefined} body
- * @param {string[]} codings
- * @param {number} limit
- * @returns {Promise<Uint8Array | undefined>}
- */
-async function decode(body, codings, limit) {
-  if (codings.length > 3) return undefined
-  for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
-  return body
-}
-
-/**
+ * Removes a content coding. Returns `undefined` if that fails or exceeds `limit` bytes.
  * @param {string} coding
  * @param {Uint8Array} body
  * @param {number} limit
@@ -1882,47 +1974,56 @@ async function certifiedLength(policy, text) {
  * @returns {Promise<Omit<Certified, keyof CurrentFacts> & Facts>}
  */
 async function verifyIn(formatOf, policy, response, conditions) {
-  const { request, redirected, seen, onSignature } = conditions
+  const { request, seen, onSignature } = conditions
   const proof = parseProof(conditions.proof ?? proofIn(response.headers))
   const signers = await checkSignatures(policy, proof, onSignature)
+  if (request) checkLive(policy)
   const format = formatOf(proof.leaf)
   const leaf = format.parseLeaf(policy, proof.leaf)
   const path = await checkInclusion(proof)
-  const block = await checkBlock(leaf, proof.block, format)
+  const exchanged = await checkExchange(format, leaf, proof.block, response, conditions)
+  if (seen) await checkContinuity(proof.checkpoint, seen)
+  return {
+    proof: proof.text,
+    checkpoint: proof.checkpoint.text,
+    position: Number(proof.index),
+    path,
+    signers,
+    ...exchanged,
+  }
+}
+
+/**
+ * Steps 8 to 15, which compare request and response with a leaf that a quorum has signed.
+ * @template {object} Facts
+ * @param {Format<any, Facts>} format
+ * @param {Leaf} leaf
+ * @param {string} text The field block.
+ * @param {Received} response
+ * @param {Conditions} conditions
+ */
+async function checkExchange(format, leaf, text, response, conditions) {
+  const { request, redirected } = conditions
+  const block = await checkBlock(leaf, text, format)
   demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
   const unchecked = request ? await checkRequest(request, response, leaf, block, format) : []
   checkStatus(leaf, response)
   await checkFields(leaf, block, response, format)
   const body = await checkBody(leaf, response)
   checkAge(leaf, conditions)
-  if (seen) await checkContinuity(proof.checkpoint, seen)
+  /** @type {Certified['freshness']} */
   const freshness = request ? (request.key ? 'own-key' : 'gateway-key') : 'unbound'
   return {
-    ...factsOf(proof, leaf),
-    ...format.facts(leaf, block),
-    fields: block.fields,
-    body,
-    path,
-    signers,
-    freshness,
-    unchecked,
-  }
-}
-
-/**
- * @param {Proof} proof
- * @param {Leaf} leaf
- */
-function factsOf(proof, leaf) {
-  return {
-    proof: proof.text,
-    checkpoint: proof.checkpoint.text,
-    position: Number(proof.index),
     leaf: leaf.text,
     status: Number(leaf.status),
     sequence: Number(leaf.sequence),
     index: Number(leaf.index),
     timeMs: Number(leaf.time),
+    ...format.facts(leaf, block),
+    fields: block.fields,
+    body,
+    freshness,
+    unchecked,
   }
 }
 
@@ -1944,8 +2045,7 @@ const READ_PROOF = grammar(
 function parseReadProof(text) {
   const parts = text.length <= MAX_PROOF_BYTES && READ_PROOF.exec(text)
   demandForm(parts, 'text')
-  const lines = linesOf(`${parts[3].slice(1)}\n`).map((line) => line.split(' '))
-  return { origin: parts[1], ...parseExtra(parts[2]), lines }
+  return { origin: parts[1], ...parseExtra(parts[2]), lines: wordsAfter(parts[3]) }
 }
 
 /**
@@ -1987,40 +2087,22 @@ const readProofs = ({ headers }) => valuesOf(headers, 'byzantine-read-proof')
  * @returns {Promise<Certified>}
  */
 async function verifyRead(policy, response, conditions) {
-  const { request, redirected, onSignature } = conditions
+  const { request, onSignature } = conditions
   const asked = request?.key && valuesOf(request.headers ?? [], ASKING).join() === '1'
   demand(asked && SAFE.includes(request.method), 'E_NO_PROOF', 'no unordered read was asked for')
-  /** @type {Fields} */
-  const renamed = readProofs(response).map((value) => ['byzantine-proof', value])
-  const text = conditions.proof ?? proofIn(renamed)
+  const text = conditions.proof ?? proofOf(readProofs(response))
   const [trusted, proof] = [/** @type {ParsedPolicy} */ (policy), parseReadProof(text)]
   const signers = await checkReadSignatures(trusted, proof, onSignature)
+  checkLive(trusted)
   const leaf = parseLeaf(trusted, proof.leaf)
-  const block = await checkBlock(leaf, proof.block, CURRENT)
-  demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
-  const unchecked = await checkRequest(request, response, leaf, block, CURRENT)
-  checkStatus(leaf, response)
-  await checkFields(leaf, block, response, CURRENT)
-  const body = await checkBody(leaf, response)
-  checkAge(leaf, conditions)
   return {
     unordered: true,
     proof: text,
     checkpoint: '',
     position: -1,
     path: [],
-    leaf: leaf.text,
-    status: Number(leaf.status),
-    sequence: Number(leaf.sequence),
-    index: Number(leaf.index),
-    timeMs: Number(leaf.time),
-    untilMs: Number(leaf.until),
-    kind: /** @type {Certified['kind']} */ (leaf.kind),
-    fields: block.fields,
-    body,
     signers,
-    freshness: 'own-key',
-    unchecked,
+    ...(await checkExchange(CURRENT, leaf, proof.block, response, conditions)),
   }
 }
 
@@ -2104,10 +2186,10 @@ async function ask(client, gateway, request, signal) {
 async function linkedProof(settings, gateway, headers, signal) {
   const link = valuesOf(headers, 'link').findLast((line) => PROOF_LINK.test(line))
   if (!link || valuesOf(headers, 'byzantine-proof').length > 0) return undefined
-  const path = link.slice(1, link.indexOf('>'))
-  const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
-  demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
-  return fromUtf8(linked.body)
+  const name = link.slice(link.indexOf('proof/'), link.indexOf('>'))
+  const { status, text } = await page(settings, gateway, name, signal, MAX_PROOF_BYTES)
+  demand(status === 200, 'E_BUSY', `the proof link returned ${status}`)
+  return text
 }
 
 /**
@@ -2120,9 +2202,9 @@ async function linkedProof(settings, gateway, headers, signal) {
  * @returns {Promise<ByzantineError | undefined>}
  */
 async function sizeRefusal(settings, gateway, length, signal) {
-  const url = `${gateway}${WELL_KNOWN}/service`
-  const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
-  const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
+  const limit = await page(settings, gateway, 'service', signal, MAX_SERVICE_BYTES)
+    .then(({ text }) => JSON.parse(text).maxBodyBytes)
+    .catch(() => undefined)
   if (!Number.isInteger(limit) || length <= limit) return undefined
   const message = `the gateway accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
@@ -2158,12 +2240,6 @@ const FIRST_PAUSE_MS = 200
 const LONGEST_PAUSE_MS = 2000
 const TRANSIENT = ['E_BUSY', 'E_TIMEOUT', 'E_UNREACHABLE']
 
-/**
- * The number of faulty replicas that a service with this policy tolerates.
- * @type {(policy: Policy) => number}
- */
-const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
-
 class Call {
   #client
   /** @type {Outgoing & SentRequest & { key: string }} */
@@ -2189,7 +2265,7 @@ class Call {
    * @param {Outgoing} request
    */
   constructor(client, request) {
-    const key = request.key ?? hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    const key = request.key ?? randomKey()
     /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
     this.#client = client
@@ -2390,7 +2466,7 @@ async function callWithOwnKey(client, request, signal) {
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
-    const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
+    const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
     lap.push(...lap.splice(0, 1))
   }
@@ -2553,15 +2629,13 @@ function adorn(response, properties) {
 const SHUNNED_MS = 10_000
 
 class Gateways {
-  /** @type {Map<string, Noticed>} */
+  /** @type {Noticed[]} */
   #records
   #turn = Math.floor(Math.random() * 2 ** 30)
 
   /** @param {string[]} servers */
   constructor(servers) {
-    /** @type {(gateway: string) => [string, Noticed]} */
-    const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
-    this.#records = new Map(servers.map(blank))
+    this.#records = servers.map((gateway) => ({ gateway, lies: 0, failures: 0, failedAtMs: 0 }))
   }
 
   /**
@@ -2571,7 +2645,7 @@ class Gateways {
   nextLap() {
     /** @type {string[][]} */
     const ranks = [[], [], []]
-    for (const { gateway, lies, failedAtMs } of this.#records.values()) {
+    for (const { gateway, lies, failedAtMs } of this.#records) {
       ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
     }
     const turn = this.#turn++
@@ -2605,12 +2679,12 @@ class Gateways {
 
   /** @returns {Noticed[]} */
   noticed() {
-    return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+    return this.#records.filter(({ failures }) => failures).map((it) => ({ ...it }))
   }
 
   /** @param {string} gateway One of the client's servers. */
   #record(gateway) {
-    return /** @type {Noticed} */ (this.#records.get(gateway))
+    return /** @type {Noticed} */ (this.#records.find((it) => it.gateway === gateway))
   }
 }
 
@@ -2747,9 +2821,9 @@ class Log {
    * @returns {Promise<void>}
    */
   async #askPath(gateway, trees, failures, signal) {
-    const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
-    const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
-    const path = linesOf(fromUtf8(body)).map(fromBase64)
+    const name = `consistency/${trees[0].size}/${trees[1].size}`
+    const { status, text } = await page(this.#settings, gateway, name, signal, MAX_PATH_BYTES)
+    const path = linesOf(text).map(fromBase64)
     if (path.every((hash) => hash.length === 32) && (await isConsistent(trees, path))) return
     if ([200, 404, 410].includes(status)) failures.set(gateway, status)
     throw rollback(trees)
@@ -2808,7 +2882,7 @@ function createClient(options) {
   const log = new Log(settings, gateways)
   const start = async () => {
     const client = { settings, gateways, log, policy: await parsePolicy(settings.policy) }
-    if (settings.epochs) await restore(client)
+    await restore(client)
     return client
   }
   /** @type {Promise<Context> | undefined} */
@@ -2852,17 +2926,7 @@ const LEGACY_BLOCK = grammar(
 
 /** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
 const LEGACY = {
-  parseLeaf(policy, text) {
-    const leaf = LEGACY_LEAF.exec(text)?.groups
-    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
-    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-    demand(
-      leaf.origin === policy.origin,
-      'E_LEAF',
-      `the leaf is for another origin, ${leaf.origin}`,
-    )
-    return { ...leaf, text }
-  },
+  parseLeaf: (policy, text) => readResponseLeaf(LEGACY_LEAF, policy, 'origin', text),
   parseBlock(text) {
     const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
     demandOfBlock(parts)
@@ -2904,12 +2968,9 @@ const LEGACY = {
 async function verifySaved(policy, response, conditions = {}) {
   /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
   const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  const certified = await verifyIn(
-    formatOf,
-    /** @type {ParsedPolicy} */ (policy),
-    response,
-    conditions,
-  )
+  // A saved response may be of an epoch that has ended.
+  const timeless = /** @type {ParsedPolicy} */ ({ ...policy, endedEpochs: undefined })
+  const certified = await verifyIn(formatOf, timeless, response, conditions)
   return 'legacy' in certified ? certified : { legacy: false, ...certified }
 }
 

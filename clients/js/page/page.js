@@ -295,6 +295,14 @@ function drawProof({ sequence, index, path, checkpoint, signers, proof }) {
 
 // ---- A saved response ----
 
+/** @typedef {import('./byzantine.js').Received} Received */
+/** @typedef {Received & { redirected: boolean }} SavedResponse */
+
+/** Without control characters, after which a reader could find other fields and another body. */
+const TEXT = '[\\t -~\\x80-\\xff]*'
+const FIELD_LINE = `[\\w!#$%&'*+.^\`|~-]+:${TEXT}\\r?\\n`
+const HEAD = `HTTP/(?:1\\.[01]|2|2\\.0|3) (\\d{3})( ${TEXT})?\\r?\\n((?:${FIELD_LINE})*)\\r?\\n`
+
 /** @type {(file: File) => Promise<Uint8Array>} */
 const bytesOf = async (file) => new Uint8Array(await file.arrayBuffer())
 
@@ -305,11 +313,11 @@ async function verifyFiles() {
   try {
     const [response, proof, policy] = ['response', 'proof', 'policy'].map(chosenFile)
     const trusted = await parsePolicy(policy ? await bytesOf(policy) : settings.policy.value)
-    const received = parseSaved(await bytesOf(response))
-    const conditions = { proof: await proof?.text(), redirected: received.redirected }
-    const source = { proof: conditions.proof, gateway: location.origin }
-    const signing = await new Epochs(trusted).policyOf(received, source)
-    const certified = await verifySaved(signing, received, conditions)
+    const [epochs, text] = [new Epochs(trusted), await proof?.text()]
+    const certified = await verifyFile(await bytesOf(response), async (saved) => {
+      const signing = await epochs.policyOf(saved, { proof: text, gateway: location.origin })
+      return verifySaved(signing, saved, { proof: text, redirected: saved.redirected })
+    })
     showAnswer(certified)
     write('unchecked', savedCaveat(certified))
     if (certified.legacy) byId('verdict').append(' The proof has the legacy format.')
@@ -330,43 +338,93 @@ function chosenFile(name) {
 }
 
 /**
- * The last response in a file of `curl -si`. Interim responses, a proxy's tunnel and redirects
- * may precede it.
+ * Verifies a file of `curl -si` as `byz verify` does.
  * @param {Uint8Array} bytes
- * @returns {import('./byzantine.js').Received & { redirected: boolean }}
+ * @param {(response: SavedResponse) => Promise<object>} check
+ * @returns {Promise<object>}
  */
-function parseSaved(bytes) {
-  const start = bytes.subarray(0, MAX_HEAD_BYTES)
-  const text = Array.from(start, (byte) => String.fromCharCode(byte)).join('')
-  const head = /HTTP\/[\d.]+ (\d{3})( .*)?\r?\n((?:[^\s:]+:.*\r?\n)*)\r?\n/y
-  if (/^(\xff\xfe|\xfe\xff)/.test(text)) throw new Error(`The file is UTF-16. ${SAVE_AGAIN}`)
-  // Editors may add a byte order mark or blank lines.
-  head.lastIndex = /^(?:\xef\xbb\xbf)?[\r\n]*/.exec(text)[0].length
-  for (let redirected = false; ;) {
-    const [, code, reason = '', fields] = head.exec(text) ?? []
-    if (!code) throw new Error(`The file is not an HTTP response. ${SAVE_AGAIN}`)
-    const follows = text.startsWith('HTTP/', head.lastIndex)
-    const redirects = follows && code.startsWith('3')
-    redirected ||= redirects
-    if (redirects || code.startsWith('1') || (follows && reason.endsWith('established'))) continue
-    const headers = fields.split(/\r?\n/).slice(0, -1).map(parseField)
-    const body = withoutAddedLineEnds(bytes.subarray(head.lastIndex), fields)
-    return { status: Number(code), headers, body, redirected }
+export async function verifyFile(bytes, check) {
+  const saved = parseSaved(bytes)
+  try {
+    return await check(saved)
+  } catch (error) {
+    const body = error.code === 'E_BODY' && withoutAddedLineEnds(saved)
+    if (!body) throw error
+    return check({ ...saved, body })
   }
 }
 
 /**
- * Drops the line ends that an editor appended after the declared length of the body.
- * @param {Uint8Array} body
- * @param {string} fields
- * @returns {Uint8Array}
+ * The first response that cannot be skipped. One is skipped only if a reader can take no other
+ * content from it, or if it is a redirect, which is noted.
+ * @param {Uint8Array} bytes
+ * @returns {SavedResponse}
  */
-function withoutAddedLineEnds(body, fields) {
+function parseSaved(bytes) {
+  const start = bytes.subarray(0, MAX_HEAD_BYTES)
+  const text = Array.from(start, (byte) => String.fromCharCode(byte)).join('')
+  if (/^(\xff\xfe|\xfe\xff)/.test(text)) throw new Error(`The file is UTF-16. ${SAVE_AGAIN}`)
+  const [head, interims] = [new RegExp(HEAD, 'y'), []]
+  // Editors may add a byte order mark or blank lines.
+  head.lastIndex = /^(?:\xef\xbb\xbf)?[\r\n]*/.exec(text)[0].length
+  for (let redirected = false, mayTunnel = true; ;) {
+    const [, code, reason = '', fields] = head.exec(text) ?? []
+    if (!code) throw new Error(`The file is not an HTTP response. ${SAVE_AGAIN}`)
+    const headers = fields.split(/\r?\n/).slice(0, -1).map(parseField)
+    const read = { status: Number(code), headers, body: bytes.subarray(head.lastIndex) }
+    const follows = text.startsWith('HTTP/', head.lastIndex)
+    const interim = code.startsWith('1') && code !== '101'
+    const tunnel = follows && mayTunnel && isEmptyPreamble(read, reason)
+    const hop = follows && code.startsWith('3')
+    if (!interim && !tunnel && !hop) {
+      return { ...(interims.find((it) => contradicts(it, read)) ?? read), redirected }
+    }
+    redirected ||= hop
+    // Only a new request can open another tunnel.
+    mayTunnel = hop
+    if (interim) interims.push(read)
+  }
+}
+
+/** @type {(response: Received, name: string) => string[]} */
+const valuesIn = ({ headers }, name) =>
+  headers
+    .filter(([other]) => other.toLowerCase() === name.toLowerCase())
+    .map(([, value]) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? '')
+
+/**
+ * Whether this is a proxy's response to `CONNECT` that says nothing but the proxy's name.
+ * @type {(response: Received, reason: string) => boolean}
+ */
+const isEmptyPreamble = (response, reason) =>
+  response.status === 200 &&
+  reason.toLowerCase() === ' connection established' &&
+  valuesIn(response, 'proxy-agent').length === response.headers.length
+
+/**
+ * Whether an interim response gives a field of the last one another value. A reader may take the
+ * first that it finds. Each message has its own `Connection` and `Date`.
+ * @type {(interim: Received, last: Received) => boolean}
+ */
+const contradicts = (interim, last) =>
+  interim.headers.some(([name]) => {
+    const later = /^(connection|date)$/i.test(name) ? [] : valuesIn(last, name)
+    return later.length > 0 && valuesIn(interim, name).some((value) => !later.includes(value))
+  })
+
+/**
+ * The body without the line ends that an editor appended after its declared length, if one did.
+ * @param {Received} response
+ * @returns {Uint8Array | undefined}
+ */
+function withoutAddedLineEnds(response) {
   // `curl --compressed` saves a decoded body with the length of the encoded one.
-  if (/^content-encoding:/im.test(fields)) return body
-  const length = Number(/^content-length: *(\d+)/im.exec(fields)?.[1] ?? body.length)
-  const onlyLineEnds = body.subarray(length).every((byte) => byte === 0x0a || byte === 0x0d)
-  return onlyLineEnds ? body.subarray(0, length) : body
+  const codings = ['content-encoding', 'transfer-encoding'].flatMap((it) => valuesIn(response, it))
+  const [length] = valuesIn(response, 'content-length')
+  if (codings.length > 0 || !/^\+?\d+$/.test(length)) return undefined
+  const added = response.body.subarray(Number(length))
+  const onlyLineEnds = added.length > 0 && added.every((byte) => byte === 0x0a || byte === 0x0d)
+  return onlyLineEnds ? response.body.subarray(0, Number(length)) : undefined
 }
 
 /**

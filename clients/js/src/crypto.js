@@ -1,6 +1,6 @@
 // SHA-256 and strict Ed25519, on top of Web Crypto (§2).
 
-import { fromBytes, littleEndian, toBytes } from './bytes.js'
+import { fromBytes, hex, littleEndian, toBytes } from './bytes.js'
 import { ByzantineError, demand } from './errors.js'
 
 const FIELD_PRIME = 2n ** 255n - 19n
@@ -23,6 +23,8 @@ export const digest = async (algorithm, bytes) =>
 export const sha256 = (data) => digest('SHA-256', typeof data === 'string' ? toBytes(data) : data)
 /** @type {(data: string | Uint8Array) => Promise<string>} */
 export const sha256Base64 = async (data) => btoa(await sha256(data))
+/** @type {() => string} */
+export const randomKey = () => hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
 /** @type {(point: string) => bigint} */
 const yOf = (point) => littleEndian(point) % 2n ** 255n
 

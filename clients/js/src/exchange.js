@@ -1,6 +1,6 @@
 // One HTTP exchange with one gateway.
 
-import { readUpTo } from './bytes.js'
+import { fromUtf8, readUpTo } from './bytes.js'
 import { ByzantineError, demand } from './errors.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 
@@ -27,13 +27,34 @@ export async function exchange(settings, url, init, limit, raise) {
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
     const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
-    return { status: response.status, headers, body, partial: settings.partial }
+    const { status } = response
+    // `fetch` drops the body of a 205, which an app may send although HTTP forbids it.
+    return { status, headers, body, partial: settings.partial, bodyHidden: status === 205 }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
     // Node reports the network error as the cause of a generic `TypeError`.
     const error = /** @type {Error & { cause?: Error }} */ (cause)
     throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
   }
+}
+
+/**
+ * Reads one of a gateway's own pages.
+ * @param {Pick<ClientOptions, 'fetch'>} settings
+ * @param {string} gateway
+ * @param {string} name
+ * @param {AbortSignal} signal
+ * @param {number} limit
+ * @returns {Promise<{ status: number, text: string }>}
+ */
+export async function page(settings, gateway, name, signal, limit) {
+  const { status, body } = await exchange(
+    settings,
+    `${gateway}${WELL_KNOWN}/${name}`,
+    { signal },
+    limit,
+  )
+  return { status, text: fromUtf8(body) }
 }
 
 /**

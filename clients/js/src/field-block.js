@@ -3,7 +3,7 @@
 import { fromBase64, toUtf8 } from './bytes.js'
 import { sha256Base64 } from './crypto.js'
 import { demand } from './errors.js'
-import { ascends, DIGEST, grammar, isPrintable, TOKEN, trim } from './grammar.js'
+import { ascends, DIGEST, grammar, isFieldValue, isPrintable, TOKEN, trim } from './grammar.js'
 
 /** @import { Fields } from '../byzantine.js' */
 /** @import { Format } from './format.js' */
@@ -78,7 +78,7 @@ export function parseFields(text) {
 function parseField(line) {
   const [, name, binary, text] = FIELD.exec(line) ?? []
   const value = binary ? fromBase64(text) : text
-  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
+  demandOfBlock(name && value === trim(value) && isFieldValue(value))
   demandOfBlock(!binary || !isPrintable(value))
   return [name, value]
 }

@@ -3,7 +3,7 @@
 import { hex } from './bytes.js'
 import { sha256 } from './crypto.js'
 import { demand } from './errors.js'
-import { DECIMAL, DIGEST, fits63Bits, grammar } from './grammar.js'
+import { DECIMAL, DIGEST, fits63Bits, grammar, SERVICE } from './grammar.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 
 /** @import { ParsedPolicy } from './policy.js' */
@@ -15,7 +15,7 @@ import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 
 const LEAF = grammar(
   'byzantine-response/v1',
-  'service (?<service>[a-z0-9.-]{1,253})',
+  `service (?<service>${SERVICE})`,
   `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
   `time (?<time>${DECIMAL})`,
   'kind (?<kind>app|verdict|reused|late)',
@@ -35,16 +35,37 @@ const LEAF = grammar(
  * @returns {Leaf}
  */
 export function parseLeaf(policy, text) {
-  const leaf = LEAF.exec(text)?.groups
-  const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
   const legacy = text.startsWith('byzantine-response/v1\norigin ')
   demand(!legacy, 'E_LEAF', 'the legacy format is accepted from saved files only')
-  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-  demand(
-    leaf.service === policy.service,
-    'E_LEAF',
-    `the leaf is for another service, ${leaf.service}`,
-  )
+  return readResponseLeaf(LEAF, policy, 'service', text)
+}
+
+/**
+ * Reads a response leaf of either format, which has the policy's service or its origin.
+ * @param {RegExp} pattern
+ * @param {ParsedPolicy} policy
+ * @param {'service' | 'origin'} name
+ * @param {string} text
+ * @returns {Leaf}
+ */
+export function readResponseLeaf(pattern, policy, name, text) {
+  const leaf = readLeaf(pattern, text, 'response', ({ index }) => Number(index) < 2 ** 32)
+  demand(leaf[name] === policy[name], 'E_LEAF', `the leaf is for another ${name}, ${leaf[name]}`)
+  return leaf
+}
+
+/**
+ * Reads a leaf of any kind. All numbers in it must fit into 63 bits.
+ * @param {RegExp} pattern
+ * @param {string} text
+ * @param {string} kind
+ * @param {(leaf: Leaf) => boolean} isValid What the pattern cannot express.
+ * @returns {Leaf}
+ */
+export function readLeaf(pattern, text, kind, isValid) {
+  const leaf = pattern.exec(text)?.groups
+  const fits = leaf && text.match(/(?<= )\d+(?=\s)/g)?.every(fits63Bits)
+  demand(fits && isValid(leaf), 'E_LEAF', `the leaf is not a ${kind} leaf`)
   return { ...leaf, text }
 }
 

@@ -3,8 +3,9 @@
 import { hex } from './bytes.js'
 import { demand } from './errors.js'
 import { demandOfBlock, parseFields } from './field-block.js'
-import { ascends, DECIMAL, DIGEST, fits63Bits, grammar, ORIGIN, TOKEN } from './grammar.js'
+import { ascends, DECIMAL, DIGEST, grammar, ORIGIN, TOKEN } from './grammar.js'
 import { valuesOf } from './headers.js'
+import { readResponseLeaf } from './leaf.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 import { baseFields, forwardedNames } from './request.js'
 
@@ -34,17 +35,7 @@ const LEGACY_BLOCK = grammar(
 
 /** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
 export const LEGACY = {
-  parseLeaf(policy, text) {
-    const leaf = LEGACY_LEAF.exec(text)?.groups
-    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
-    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-    demand(
-      leaf.origin === policy.origin,
-      'E_LEAF',
-      `the leaf is for another origin, ${leaf.origin}`,
-    )
-    return { ...leaf, text }
-  },
+  parseLeaf: (policy, text) => readResponseLeaf(LEGACY_LEAF, policy, 'origin', text),
   parseBlock(text) {
     const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
     demandOfBlock(parts)

@@ -16,9 +16,6 @@ import { parseCheckpoint } from './proof.js'
  * @typedef {[Checkpoint, Checkpoint]} Trees
  */
 
-/** @type {(left: string, right: string) => Promise<string>} */
-const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
-
 /**
  * Returns the side of each sibling on the path from a node to the root.
  * @param {bigint} node
@@ -36,19 +33,6 @@ function sidesAbove(node, last) {
 }
 
 /**
- * @param {string} hash
- * @param {string[]} siblings
- * @param {Side[]} sides
- * @returns {Promise<string>}
- */
-async function climb(hash, siblings, sides) {
-  for (const [i, sibling] of siblings.entries()) {
-    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
-  }
-  return hash
-}
-
-/**
  * @param {string} root
  * @param {string} hash
  * @param {string[]} siblings
@@ -56,7 +40,11 @@ async function climb(hash, siblings, sides) {
  * @returns {Promise<boolean>}
  */
 async function leadsTo(root, hash, siblings, sides) {
-  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+  if (siblings.length !== sides.length) return false
+  for (const [i, sibling] of siblings.entries()) {
+    hash = await sha256(`\x01${sides[i] === 'right' ? hash + sibling : sibling + hash}`)
+  }
+  return hash === root
 }
 
 /** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
@@ -78,7 +66,12 @@ export async function isConsistent([first, second], path) {
   const sides = sidesAbove(node, last)
   if (!(await leadsTo(second.root, start, siblings, sides))) return false
   const older = siblings.filter((_, i) => sides[i] === 'left')
-  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+  return leadsTo(
+    first.root,
+    start,
+    older,
+    older.map(() => 'left'),
+  )
 }
 
 /**

@@ -2,10 +2,9 @@
 
 import { toUtf8, tryTo } from './bytes.js'
 import { demand } from './errors.js'
-import { trim } from './grammar.js'
+import { DECIMAL, fits63Bits, trim } from './grammar.js'
 
 const MAX_POLICY_BYTES = 64 * 1024
-const ACCEPTANCE = /^# accept-recovery ([0-9a-f]{64})$/
 const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
 
 /**
@@ -24,9 +23,9 @@ export function demandOfPolicy(
 
 /**
  * Returns the lines that are neither blank nor comments, with single spaces between their words,
- * and the digests of the recoveries that the comments accept.
+ * the digests of the recoveries that the comments accept, and the epochs that they say have ended.
  * @param {unknown} input
- * @returns {{ statements: string[], recoveries: string[] }}
+ * @returns {{ statements: string[], recoveries: string[], endedEpochs: bigint[] }}
  */
 export function readPolicy(input) {
   demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
@@ -40,7 +39,13 @@ export function readPolicy(input) {
   const statements = lines.flatMap(statementIn)
   const mayBePath = !/[\r\n]|^(log |#)/.test(content)
   demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
-  return { statements, recoveries: lines.flatMap((line) => ACCEPTANCE.exec(line)?.[1] ?? []) }
+  /** @param {string} pattern */
+  const comments = (pattern) => lines.flatMap((line) => line.match(`^# ${pattern}$`)?.[1] ?? [])
+  return {
+    statements,
+    recoveries: comments('accept-recovery ([0-9a-f]{64})'),
+    endedEpochs: comments(`recovery-ended-epoch (${DECIMAL})`).filter(fits63Bits).map(BigInt),
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { fromBase64, hex } from './bytes.js'
 import { importKey, isOnCurve, isStrong, publicKeyOf, sha256 } from './crypto.js'
-import { grammar, linesOf, ORIGIN, textOf } from './grammar.js'
+import { DECIMAL, fits63Bits, grammar, linesOf, ORIGIN, textOf } from './grammar.js'
 import { demandOfPolicy, readPolicy } from './policy-text.js'
 
 /**
@@ -22,7 +22,8 @@ import { demandOfPolicy, readPolicy } from './policy-text.js'
  * @property {VerifierKey} log
  * @property {VerifierKey[]} replicas
  * @property {number} quorum
- * @property {string[]} [recoveries] The digests that its text accepts. A derived policy has none.
+ * @property {string[]} [recoveries] The digests that the text of the trusted policy accepts.
+ * @property {bigint[]} [endedEpochs] Those that a recovery ended, by the text of the trusted policy.
  */
 
 const POLICY = grammar(
@@ -37,7 +38,7 @@ const POLICY = grammar(
  * @returns {Promise<ParsedPolicy>}
  */
 export async function parsePolicy(text) {
-  const { statements, recoveries } = readPolicy(text)
+  const { statements, ...comments } = readPolicy(text)
   const parts = POLICY.exec(textOf(statements))?.groups
   demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
   const { origin, witnesses } = parts
@@ -47,7 +48,24 @@ export async function parsePolicy(text) {
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
   demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
   const quorum = quorumOf(parts, replicas)
-  return { origin, service: origin.split('/')[0], log, replicas, quorum, recoveries }
+  return { origin, service: origin.split('/')[0], log, replicas, quorum, ...comments }
+}
+
+/**
+ * The number of faulty replicas that a service with this policy tolerates.
+ * @type {(policy: { replicas: readonly unknown[] }) => number}
+ */
+export const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
+
+/**
+ * The epoch that an origin of the policy's service names; by default that of the policy.
+ * @param {{ service: string, origin: string }} policy
+ * @param {string} [origin]
+ * @returns {bigint | undefined}
+ */
+export function epochOf(policy, origin = policy.origin) {
+  const [, name, epoch] = origin.match(`^([^/]*)/(${DECIMAL})-`) ?? []
+  return name === policy.service && fits63Bits(epoch) ? BigInt(epoch) : undefined
 }
 
 /** @type {(origin: string) => Promise<VerifierKey>} */

@@ -49,11 +49,16 @@ export function demandForm(condition, part) {
 
 /**
  * Returns the text of the proof in the `Byzantine-Proof` field.
- * @param {Fields} headers
+ * @type {(headers: Fields) => string}
+ */
+export const proofIn = (headers) => proofOf(valuesOf(headers, 'byzantine-proof'))
+
+/**
+ * The same for the lines of a field.
+ * @param {string[]} lines
  * @returns {string}
  */
-export function proofIn(headers) {
-  const [value, ...more] = valuesOf(headers, 'byzantine-proof')
+export function proofOf([value, ...more]) {
   demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
   demandForm(more.length === 0 && value.length <= MAX_HEADER_BYTES && isPrintable(value), 'header')
   const text = tryTo(() => decodeURIComponent(value.slice(2, -1))) ?? ''

@@ -3,7 +3,7 @@
 import { EMPTY } from './bytes.js'
 import { sha256, sha256Base64 } from './crypto.js'
 import { demand } from './errors.js'
-import { textOf } from './grammar.js'
+import { isFieldValue, textOf } from './grammar.js'
 import { membersOf, valuesOf } from './headers.js'
 
 /** @import { Fields, OwnRequest, Received } from '../byzantine.js' */
@@ -82,17 +82,34 @@ export function baseFields(headers) {
  */
 async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
   const { path, query } = targetOf(url)
-  const components = [
-    ['@method', method],
-    ['@path', path],
-    ['@query', query],
-    ['idempotency-key', quoteKey(key)],
-    ['content-digest', `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`],
-    ...fields,
-  ].map(([name, value]) => component(name, value))
-  const names = components.map(([name]) => name).join(' ')
-  components.push(['"@signature-params"', `(${names});tag="byzantine-request"`])
-  return components.map(([name, value]) => `${name}: ${value}`).join('\n')
+  const digest = `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`
+  const components = [...fixedComponents(method, path, query, key, digest), ...fields]
+  const encoded = components.map(([name, value]) => component(name, value))
+  return baseOf(encoded, 'tag="byzantine-request"').base
+}
+
+/**
+ * The components with which every signature base begins.
+ * @type {(method: string, path: string, query: string, key: string, digest: string) => Fields}
+ */
+export const fixedComponents = (method, path, query, key, digest) => [
+  ['@method', method],
+  ['@path', path],
+  ['@query', query],
+  ['idempotency-key', quoteKey(key)],
+  ['content-digest', digest],
+]
+
+/**
+ * A signature base (RFC 9421 §2.5), and the value of its last line.
+ * @param {Fields} components Their names are quoted.
+ * @param {string} rest The parameters after the list of names.
+ * @returns {{ base: string, parameters: string }}
+ */
+export function baseOf(components, rest) {
+  const parameters = `(${components.map(([name]) => name).join(' ')});${rest}`
+  const lines = components.map(([name, value]) => `${name}: ${value}`)
+  return { base: `${textOf(lines)}"@signature-params": ${parameters}`, parameters }
 }
 
 /**
@@ -126,7 +143,7 @@ function targetOf(url) {
 function requestValue(headers, field) {
   const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
   const invalid = `the field \`${field}\` has a character that HTTP does not allow`
-  demand(/^[\t -~\x80-\xff]*$/.test(value), 'E_REQUEST', invalid, { field })
+  demand(isFieldValue(value), 'E_REQUEST', invalid, { field })
   return value
 }
 

@@ -1,8 +1,9 @@
 // Comparison of the response with the certified one (steps 12 to 15).
 
-import { readUpTo } from './bytes.js'
+import { EMPTY, readUpTo } from './bytes.js'
 import { sha256Base64 } from './crypto.js'
 import { demand } from './errors.js'
+import { trim } from './grammar.js'
 import { membersOf, valuesOf } from './headers.js'
 
 /** @import { Conditions, Fields, Received } from '../byzantine.js' */
@@ -51,7 +52,8 @@ function isSameField(name, certified, received) {
   if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
     return JSON.stringify(certified) === JSON.stringify(received)
   }
-  const [expected, found] = [certified.join(', '), received.join(', ')]
+  // An empty last line leaves a space at the end, which HTTP removes from a joined line.
+  const [expected, found] = [certified, received].map((lines) => trim(lines.join(', ')))
   return found === expected || (name === 'etag' && found === `W/${expected}`)
 }
 
@@ -61,32 +63,24 @@ function isSameField(name, certified, received) {
  * @param {Received} response
  * @returns {Promise<Uint8Array>}
  */
-export async function checkBody(leaf, { headers, body }) {
+export async function checkBody(leaf, { headers, body, bodyHidden }) {
+  if (bodyHidden) return EMPTY
   const length = Number(leaf.length)
   /** @param {Uint8Array} bytes */
   const isCertified = async (bytes) =>
     bytes.length === length && (await sha256Base64(bytes)) === leaf.content
   if (await isCertified(body)) return body
-  const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
+  const codings = membersOf(headers, 'content-encoding')
+  /** @type {Uint8Array | undefined} */
+  let decoded = codings.length > 3 ? undefined : body
+  for (const coding of codings.toReversed()) decoded &&= await undo(coding, decoded, length)
   const altered = 'the body was altered after the replicas certified it'
   demand(decoded && (await isCertified(decoded)), 'E_BODY', altered)
   return decoded
 }
 
 /**
- * Removes the content codings. Returns `undefined` if that fails or exceeds `limit` bytes.
- * @param {Uint8Array | undefined} body
- * @param {string[]} codings
- * @param {number} limit
- * @returns {Promise<Uint8Array | undefined>}
- */
-async function decode(body, codings, limit) {
-  if (codings.length > 3) return undefined
-  for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
-  return body
-}
-
-/**
+ * Removes a content coding. Returns `undefined` if that fails or exceeds `limit` bytes.
  * @param {string} coding
  * @param {Uint8Array} body
  * @param {number} limit

@@ -18,11 +18,8 @@ import { CURRENT, verifyIn } from './verify.js'
 export async function verifySaved(policy, response, conditions = {}) {
   /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
   const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  const certified = await verifyIn(
-    formatOf,
-    /** @type {ParsedPolicy} */ (policy),
-    response,
-    conditions,
-  )
+  // A saved response may be of an epoch that has ended.
+  const timeless = /** @type {ParsedPolicy} */ ({ ...policy, endedEpochs: undefined })
+  const certified = await verifyIn(formatOf, timeless, response, conditions)
   return 'legacy' in certified ? certified : { legacy: false, ...certified }
 }

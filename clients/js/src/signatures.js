@@ -4,6 +4,7 @@ import { bigEndian } from './bytes.js'
 import { isSigned } from './crypto.js'
 import { demand } from './errors.js'
 import { ascends, fits63Bits } from './grammar.js'
+import { epochOf } from './policy.js'
 
 /** @import { Conditions } from '../byzantine.js' */
 /** @import { ParsedPolicy, VerifierKey } from './policy.js' */
@@ -47,6 +48,15 @@ export async function checkSignatures(
 export function checkOrigin(policy, origin) {
   const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
   demand(origin === policy.origin, 'E_ORIGIN', foreign)
+}
+
+/**
+ * The lost members of an epoch can run again, and certify writes that the service never sees.
+ * @param {ParsedPolicy} policy
+ */
+export function checkLive(policy) {
+  const ended = policy.endedEpochs?.some((it) => it >= (epochOf(policy) ?? Infinity))
+  demand(!ended, 'E_EPOCH', `the policy says that a recovery ended ${policy.origin}`)
 }
 
 /**

@@ -7,14 +7,13 @@ import { checkContinuity, checkInclusion } from './merkle.js'
 import { parseProof, proofIn } from './proof.js'
 import { baseFields, checkRequest, checkRequestFields } from './request.js'
 import { checkAge, checkBody, checkFields, checkStatus } from './response.js'
-import { checkSignatures } from './signatures.js'
+import { checkLive, checkSignatures } from './signatures.js'
 
 /** @import { Certified, Conditions, Policy, Received } from '../byzantine.js' */
 /** @import { FieldBlock } from './field-block.js' */
 /** @import { Format } from './format.js' */
 /** @import { Leaf } from './leaf.js' */
 /** @import { ParsedPolicy } from './policy.js' */
-/** @import { Proof } from './proof.js' */
 
 /** @typedef {Pick<Certified, 'kind' | 'untilMs'>} CurrentFacts */
 
@@ -64,46 +63,55 @@ export async function certifiedLength(policy, text) {
  * @returns {Promise<Omit<Certified, keyof CurrentFacts> & Facts>}
  */
 export async function verifyIn(formatOf, policy, response, conditions) {
-  const { request, redirected, seen, onSignature } = conditions
+  const { request, seen, onSignature } = conditions
   const proof = parseProof(conditions.proof ?? proofIn(response.headers))
   const signers = await checkSignatures(policy, proof, onSignature)
+  if (request) checkLive(policy)
   const format = formatOf(proof.leaf)
   const leaf = format.parseLeaf(policy, proof.leaf)
   const path = await checkInclusion(proof)
-  const block = await checkBlock(leaf, proof.block, format)
+  const exchanged = await checkExchange(format, leaf, proof.block, response, conditions)
+  if (seen) await checkContinuity(proof.checkpoint, seen)
+  return {
+    proof: proof.text,
+    checkpoint: proof.checkpoint.text,
+    position: Number(proof.index),
+    path,
+    signers,
+    ...exchanged,
+  }
+}
+
+/**
+ * Steps 8 to 15, which compare request and response with a leaf that a quorum has signed.
+ * @template {object} Facts
+ * @param {Format<any, Facts>} format
+ * @param {Leaf} leaf
+ * @param {string} text The field block.
+ * @param {Received} response
+ * @param {Conditions} conditions
+ */
+export async function checkExchange(format, leaf, text, response, conditions) {
+  const { request, redirected } = conditions
+  const block = await checkBlock(leaf, text, format)
   demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
   const unchecked = request ? await checkRequest(request, response, leaf, block, format) : []
   checkStatus(leaf, response)
   await checkFields(leaf, block, response, format)
   const body = await checkBody(leaf, response)
   checkAge(leaf, conditions)
-  if (seen) await checkContinuity(proof.checkpoint, seen)
+  /** @type {Certified['freshness']} */
   const freshness = request ? (request.key ? 'own-key' : 'gateway-key') : 'unbound'
   return {
-    ...factsOf(proof, leaf),
-    ...format.facts(leaf, block),
-    fields: block.fields,
-    body,
-    path,
-    signers,
-    freshness,
-    unchecked,
-  }
-}
-
-/**
- * @param {Proof} proof
- * @param {Leaf} leaf
- */
-function factsOf(proof, leaf) {
-  return {
-    proof: proof.text,
-    checkpoint: proof.checkpoint.text,
-    position: Number(proof.index),
     leaf: leaf.text,
     status: Number(leaf.status),
     sequence: Number(leaf.sequence),
     index: Number(leaf.index),
     timeMs: Number(leaf.time),
+    ...format.facts(leaf, block),
+    fields: block.fields,
+    body,
+    freshness,
+    unchecked,
   }
 }

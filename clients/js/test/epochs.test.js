@@ -35,7 +35,7 @@ function directory(t) {
 for (const [name, least, method, member] of [
   ['proofs.json', 30, 'extend', 'proof'],
   ['files.json', 10, 'load', 'epochs'],
-  ['recoveries.json', 19, 'load', 'epochs'],
+  ['recoveries.json', 22, 'load', 'epochs'],
 ]) {
   test(`the vectors in ${name} lead to their policy, or are refused`, async () => {
     const vectors = JSON.parse(read(`epochs/${name}`))

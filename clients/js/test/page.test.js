@@ -6,7 +6,14 @@ import { after, test } from 'node:test'
 import { checkLooks, INSECURE_HOST, launch } from './support/browser.js'
 import { FULL, PACKAGE, range } from './support/environment.js'
 import { Puppets } from './support/puppets.js'
-import { allVectors, expected, handMade, legacyVectors, outcome } from './support/vectors.js'
+import {
+  allVectors,
+  expected,
+  handMade,
+  legacyVectors,
+  mutations,
+  outcome,
+} from './support/vectors.js'
 import { startWallet } from './support/wallet.js'
 
 const HOME = '/.well-known/byzantine/'
@@ -181,6 +188,40 @@ test('saved responses are verified, and legacy ones marked', PATIENT, async (t) 
   })
   assert.equal((await verifyFiles(page, edited('\r\n'), '\xef\xbb\xbf\n'))[0], verdict)
   assert.match((await verifyFiles(page, edited('x\n')))[0], /E_BODY/)
+})
+
+/**
+ * Runs in the page: the certified body of each saved response, or `refused`.
+ * @param {{ policy: string, file: string }[]} cases
+ * @returns {Promise<string[]>}
+ */
+async function runSaved(cases) {
+  const { parsePolicy, verifySaved } = await import('/.well-known/byzantine/byzantine.js')
+  const { verifyFile } = await import('/.well-known/byzantine/page.js')
+  const [policies, results] = [{}, []]
+  for (const { policy, file } of cases) {
+    const trusted = await (policies[policy] ??= parsePolicy(policy))
+    const bytes = Uint8Array.from(file, (byte) => byte.charCodeAt(0))
+    const check = (saved) => verifySaved(trusted, saved, { redirected: saved.redirected })
+    const ending = verifyFile(bytes, check).then(({ body }) => String.fromCharCode(...body))
+    results.push(await ending.catch(() => 'refused'))
+  }
+  return results
+}
+
+test('the page accepts the same edited files as the Rust verifier', PATIENT, async (t) => {
+  const page = await open(t, (await puppetsWithPage(t)).servers[0])
+  const cases = mutations().filter(({ original }) => original.certified)
+  const given = cases.map(({ original: { policy }, file }) => ({ policy, file }))
+  const found = await page.evaluate(runSaved, given)
+  const differing = cases.filter(({ original, expect }, i) => {
+    return found[i] !== (expect === 'verified' ? original.certified.body : 'refused')
+  })
+  assert.deepEqual(
+    differing.map(({ name }) => name),
+    [],
+  )
+  assert.ok(cases.filter(({ plain }) => !plain).length >= 100)
 })
 
 test('the page follows epochs, for live and saved responses', PATIENT, async (t) => {

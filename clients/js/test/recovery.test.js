@@ -6,11 +6,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { policyFile } from '../byzantine-node.js'
-import { Epochs, parsePolicy, verifySaved } from '../byzantine.js'
+import { Epochs, parsePolicy, verify, verifySaved } from '../byzantine.js'
 import { range, REPOSITORY } from './support/environment.js'
 import { certify, recover, rotateKeys } from './support/notary.js'
 import { isAboutEpoch, Puppets } from './support/puppets.js'
-import { expected, outcome } from './support/vectors.js'
+import { expected, linesIn, outcome } from './support/vectors.js'
 
 const VECTOR = JSON.parse(readFileSync(`${REPOSITORY}/crates/proof/vectors/epochs/recovered.json`))
 const EXTRA = /(?<=\nextra ).+/
@@ -50,6 +50,29 @@ test('the responses before and after a recovery verify once it is accepted', asy
     assert.deepEqual(await outcome(verifySaved, policy, vector), expected(vector))
   }
 })
+
+test('a live response of an ended epoch is refused, and a saved one verifies', async () => {
+  const vectors = linesIn('epochs/ended.jsonl')
+  assert.equal(new Set(vectors.map(({ expect }) => expect)).size, 2)
+  for (const vector of vectors) {
+    const epochs = new Epochs(await parsePolicy(vector.policy))
+    await epochs.load(vector.epochs)
+    assert.deepEqual(await outcome(verify, epochs.current, vector), expected(vector), vector.about)
+    assert.deepEqual(await outcome(verifySaved, epochs.current, vector), vector.certified)
+  }
+})
+
+for (const rotations of [0, 1]) {
+  scene(`lost members are refused after ${rotations} key rotations`, async (lost, t) => {
+    const recovered = await Puppets.start(t)
+    await recovered.client().fetch('/')
+    const policy = `${lost.policy}${recovered.recover()}# recovery-ended-epoch 0`
+    range(rotations).forEach(() => lost.reconfigure())
+    const refusal = { code: 'E_EPOCH', message: /a recovery ended/ }
+    await assert.rejects(lost.client({ policy }).fetch('/'), refusal)
+    assert.equal(epochOf(await recovered.client({ policy }).fetch('/')), 1)
+  })
+}
 
 test('a record that would split the epochs file is refused', async () => {
   const record = VECTOR.record.replace(/\n\n.+/, '\n\nc2sp.org/tlog-proof@v1')

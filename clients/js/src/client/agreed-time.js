@@ -5,9 +5,10 @@
 // after a refusal could run a request twice. It is taken from cosignatures, so that no gateway can
 // prolong a signature.
 
-import { bigEndian, fromUtf8 } from '../bytes.js'
-import { exchange } from '../exchange.js'
-import { parseCheckpoint, parseSignature, WELL_KNOWN } from '../proof.js'
+import { bigEndian } from '../bytes.js'
+import { page } from '../exchange.js'
+import { faultsOf } from '../policy.js'
+import { parseCheckpoint, parseSignature } from '../proof.js'
 import { belongsTo, isCosigned } from '../signatures.js'
 import { policyAt } from './following.js'
 import { within } from './timeout.js'
@@ -59,14 +60,13 @@ export async function serviceTime(client, signal) {
  */
 function askAll(client, known, signal) {
   const { settings, policy } = client
-  let missing = Math.floor((policy.replicas.length - 1) / 3) + 1
+  let missing = faultsOf(policy) + 1
   return new Promise((resolve) => {
     const asked = settings.servers.map(async (gateway) => {
-      const url = `${gateway}${WELL_KNOWN}/checkpoint`
-      const { status, body } = await exchange(settings, url, { signal }, MAX_NOTE_BYTES)
+      const { status, text } = await page(settings, gateway, 'checkpoint', signal, MAX_NOTE_BYTES)
       // Before the first request there is no checkpoint. Any other error says nothing.
       if (status !== 404) {
-        const time = await certifiedTime(client, gateway, fromUtf8(body), signal)
+        const time = await certifiedTime(client, gateway, text, signal)
         known.latest = Math.max(known.latest, time)
       }
       if (--missing === 0) resolve()

@@ -1,9 +1,10 @@
 // Failover: one request under one idempotency key, sent until a response verifies.
 
-import { fromBytes, hex } from '../bytes.js'
-import { sha256 } from '../crypto.js'
+import { randomKey, sha256 } from '../crypto.js'
 import { amended, ByzantineError, demand } from '../errors.js'
+import { faultsOf } from '../policy.js'
 import { parseCheckpoint } from '../proof.js'
+import { SAFE } from '../reads/verify.js'
 import { quoteKey } from '../request.js'
 import { verify } from '../verify.js'
 import { ask } from './delivery.js'
@@ -11,7 +12,7 @@ import { sign } from './signing.js'
 import { pause, within } from './timeout.js'
 import { asUnorderedRead } from './unordered.js'
 
-/** @import { Answer, CallEvent, Conditions, Fields, Policy } from '../../byzantine.js' */
+/** @import { Answer, CallEvent, Conditions, Fields } from '../../byzantine.js' */
 /** @import { SentRequest } from '../request.js' */
 /** @import { Context, Outgoing } from './context.js' */
 /** @import { Delivery } from './delivery.js' */
@@ -21,12 +22,6 @@ import { asUnorderedRead } from './unordered.js'
 const FIRST_PAUSE_MS = 200
 const LONGEST_PAUSE_MS = 2000
 const TRANSIENT = ['E_BUSY', 'E_TIMEOUT', 'E_UNREACHABLE']
-
-/**
- * The number of faulty replicas that a service with this policy tolerates.
- * @type {(policy: Policy) => number}
- */
-const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
 
 class Call {
   #client
@@ -53,7 +48,7 @@ class Call {
    * @param {Outgoing} request
    */
   constructor(client, request) {
-    const key = request.key ?? hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    const key = request.key ?? randomKey()
     /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
     this.#client = client
@@ -254,7 +249,7 @@ export async function callWithOwnKey(client, request, signal) {
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
-    const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
+    const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
     lap.push(...lap.splice(0, 1))
   }

@@ -20,7 +20,7 @@ export function createClient(options) {
   const log = new Log(settings, gateways)
   const start = async () => {
     const client = { settings, gateways, log, policy: await parsePolicy(settings.policy) }
-    if (settings.epochs) await restore(client)
+    await restore(client)
     return client
   }
   /** @type {Promise<Context> | undefined} */

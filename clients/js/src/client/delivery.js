@@ -2,9 +2,9 @@
 
 import { fromUtf8, tryTo } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
-import { exchange, PROOF_LINK } from '../exchange.js'
+import { exchange, page, PROOF_LINK } from '../exchange.js'
 import { valuesOf } from '../headers.js'
-import { MAX_PROOF_BYTES, proofIn, WELL_KNOWN } from '../proof.js'
+import { MAX_PROOF_BYTES, proofIn } from '../proof.js'
 import { certifiedLength } from '../verify.js'
 import { policyFor } from './following.js'
 
@@ -69,10 +69,10 @@ export async function ask(client, gateway, request, signal) {
 async function linkedProof(settings, gateway, headers, signal) {
   const link = valuesOf(headers, 'link').findLast((line) => PROOF_LINK.test(line))
   if (!link || valuesOf(headers, 'byzantine-proof').length > 0) return undefined
-  const path = link.slice(1, link.indexOf('>'))
-  const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
-  demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
-  return fromUtf8(linked.body)
+  const name = link.slice(link.indexOf('proof/'), link.indexOf('>'))
+  const { status, text } = await page(settings, gateway, name, signal, MAX_PROOF_BYTES)
+  demand(status === 200, 'E_BUSY', `the proof link returned ${status}`)
+  return text
 }
 
 /**
@@ -85,9 +85,9 @@ async function linkedProof(settings, gateway, headers, signal) {
  * @returns {Promise<ByzantineError | undefined>}
  */
 async function sizeRefusal(settings, gateway, length, signal) {
-  const url = `${gateway}${WELL_KNOWN}/service`
-  const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
-  const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
+  const limit = await page(settings, gateway, 'service', signal, MAX_SERVICE_BYTES)
+    .then(({ text }) => JSON.parse(text).maxBodyBytes)
+    .catch(() => undefined)
   if (!Number.isInteger(limit) || length <= limit) return undefined
   const message = `the gateway accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })

@@ -3,7 +3,8 @@
 import { tryTo } from '../bytes.js'
 import { Epochs } from '../epochs/epochs.js'
 import { demand } from '../errors.js'
-import { parseProof, proofIn } from '../proof.js'
+import { trim } from '../grammar.js'
+import { parseProof, proofOf } from '../proof.js'
 
 /** @import { Policy } from '../../byzantine.js' */
 /** @import { Context } from './context.js' */
@@ -30,7 +31,7 @@ function epochsOf(client) {
  */
 export async function restore(client) {
   const epochs = epochsOf(client)
-  await epochs.load(client.settings.epochs ?? '')
+  await epochs.load(client.settings.epochs || '')
   client.policy = epochs.current
 }
 
@@ -56,7 +57,7 @@ export async function policyFor(client, gateway, proof, signal) {
  * @returns {Promise<Policy>}
  */
 export async function livePolicy(client, gateway, proof, signal) {
-  const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
+  const text = tryTo(() => proofOf([trim(proof)])) ?? proof
   const origin =
     tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
   return policyAt(client, gateway, origin, signal)

@@ -6,15 +6,13 @@
 const SHUNNED_MS = 10_000
 
 export class Gateways {
-  /** @type {Map<string, Noticed>} */
+  /** @type {Noticed[]} */
   #records
   #turn = Math.floor(Math.random() * 2 ** 30)
 
   /** @param {string[]} servers */
   constructor(servers) {
-    /** @type {(gateway: string) => [string, Noticed]} */
-    const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
-    this.#records = new Map(servers.map(blank))
+    this.#records = servers.map((gateway) => ({ gateway, lies: 0, failures: 0, failedAtMs: 0 }))
   }
 
   /**
@@ -24,7 +22,7 @@ export class Gateways {
   nextLap() {
     /** @type {string[][]} */
     const ranks = [[], [], []]
-    for (const { gateway, lies, failedAtMs } of this.#records.values()) {
+    for (const { gateway, lies, failedAtMs } of this.#records) {
       ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
     }
     const turn = this.#turn++
@@ -58,11 +56,11 @@ export class Gateways {
 
   /** @returns {Noticed[]} */
   noticed() {
-    return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+    return this.#records.filter(({ failures }) => failures).map((it) => ({ ...it }))
   }
 
   /** @param {string} gateway One of the client's servers. */
   #record(gateway) {
-    return /** @type {Noticed} */ (this.#records.get(gateway))
+    return /** @type {Noticed} */ (this.#records.find((it) => it.gateway === gateway))
   }
 }

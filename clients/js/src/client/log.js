@@ -1,11 +1,11 @@
 // Fork detection: all responses must belong to one log (step 16).
 
-import { fromBase64, fromUtf8 } from '../bytes.js'
+import { fromBase64 } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
-import { exchange } from '../exchange.js'
+import { page } from '../exchange.js'
 import { linesOf } from '../grammar.js'
 import { bySize, isConsistent, rollback } from '../merkle.js'
-import { parseCheckpoint, WELL_KNOWN } from '../proof.js'
+import { parseCheckpoint } from '../proof.js'
 import { within } from './timeout.js'
 
 /** @import { Trees } from '../merkle.js' */
@@ -143,9 +143,9 @@ export class Log {
    * @returns {Promise<void>}
    */
   async #askPath(gateway, trees, failures, signal) {
-    const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
-    const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
-    const path = linesOf(fromUtf8(body)).map(fromBase64)
+    const name = `consistency/${trees[0].size}/${trees[1].size}`
+    const { status, text } = await page(this.#settings, gateway, name, signal, MAX_PATH_BYTES)
+    const path = linesOf(text).map(fromBase64)
     if (path.every((hash) => hash.length === 32) && (await isConsistent(trees, path))) return
     if ([200, 404, 410].includes(status)) failures.set(gateway, status)
     throw rollback(trees)

@@ -1,10 +1,10 @@
 // Signs requests (§16).
 
-import { fromBytes, hex, toBytes } from '../bytes.js'
-import { sha256Base64 } from '../crypto.js'
+import { fromBytes, toBytes } from '../bytes.js'
+import { randomKey, sha256Base64 } from '../crypto.js'
 import { valuesOf } from '../headers.js'
 import { parsePolicy } from '../policy.js'
-import { baseFields, forwardedNames, quoteKey } from '../request.js'
+import { baseFields, baseOf, fixedComponents, forwardedNames } from '../request.js'
 import { serviceTime } from './agreed-time.js'
 
 /** @import { Fields } from '../../byzantine.js' */
@@ -43,10 +43,10 @@ export async function sign(settings, request, context, signal) {
   const now = context && !request.key ? await serviceTime(context, signal) : Date.now()
   const key = expiringKey(request, now)
   const covered = components({ ...request, headers }, key, digest)
-  const names = covered.map(([name]) => `"${name}"`).join(' ')
-  const parameters = `(${names});keyid="${client}";tag="${origin}"`
-  const lines = [...covered, ['@signature-params', parameters]]
-  const base = lines.map(([name, value]) => `"${name}": ${value}`).join('\n')
+  const { base, parameters } = baseOf(
+    covered.map(([name, value]) => [`"${name}"`, value]),
+    `keyid="${client}";tag="${origin}"`,
+  )
   const signature = btoa(fromBytes(await crypto.subtle.sign('Ed25519', privateKey, toBytes(base))))
   headers.push(
     ['content-digest', digest],
@@ -83,9 +83,8 @@ async function signerOf(settings) {
 function expiringKey(request, now) {
   const { key, expiry } = request
   if (!key) {
-    const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
     request.expiry = `until-${now + LIFETIME_MS}-`
-    return request.expiry + random
+    return request.expiry + randomKey()
   }
   if (expiry) return expiry + key
   request.expiry = EXPIRY.exec(key)?.[0]
@@ -106,11 +105,7 @@ function components({ method, url, headers }, key, digest) {
   /** @type {Fields} */
   const others = forwardedNames(headers, []).map((name) => [name, valuesOf(headers, name)[0]])
   return [
-    ['@method', method],
-    ['@path', path],
-    ['@query', url.slice(path.length) || '?'],
-    ['idempotency-key', quoteKey(key)],
-    ['content-digest', digest],
+    ...fixedComponents(method, path, url.slice(path.length) || '?', key, digest),
     ...[...baseFields(headers), ...others].sort(([one], [other]) => (one < other ? -1 : 1)),
   ]
 }

@@ -1,10 +1,11 @@
 // A trusted policy and its successors, and the epochs file (§15).
 
-import { fromUtf8, toUtf8 } from '../bytes.js'
+import { toUtf8 } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
-import { exchange } from '../exchange.js'
-import { parseProof, proofIn, WELL_KNOWN } from '../proof.js'
-import { endedOrigin, epochOf, MAX_RECONFIGURATION_BYTES, nextPolicy } from './reconfiguration.js'
+import { page } from '../exchange.js'
+import { epochOf } from '../policy.js'
+import { parseProof, proofIn } from '../proof.js'
+import { endedOrigin, MAX_RECONFIGURATION_BYTES, nextPolicy } from './reconfiguration.js'
 
 /** @import { EpochSource, Policy, Received } from '../../byzantine.js' */
 /** @import { ParsedPolicy } from '../policy.js' */
@@ -44,8 +45,8 @@ export class Epochs {
   }
 
   /** @param {string} proof */
-  async extend(proof) {
-    await this.#extend(this.current, proof)
+  extend(proof) {
+    return this.#extend(this.current, proof)
   }
 
   /** @param {string} file */
@@ -74,8 +75,7 @@ export class Epochs {
     const remedy = "Load the sender's epochs file, or name a `gateway` to fetch the proofs from"
     const message = `the proof is for ${origin}, and nothing proves the end of epoch ${missing}`
     demand(missing === undefined, 'E_ORIGIN', `${message}. ${remedy}`)
-    const [first] = this.#policies
-    const [own, claimed] = [first.origin, origin].map((it) => epochOf(first.service, it))
+    const [own, claimed] = [epochOf(this.#policies[0]), epochOf(this.current, origin)]
     const older = `the proof is for epoch ${claimed}, which is older than the policy`
     const reachable = own === undefined || claimed === undefined || claimed >= own
     demand(reachable, 'E_ORIGIN', `${older}. Get that epoch's policy from the service's operator`)
@@ -88,13 +88,13 @@ export class Epochs {
    */
   async follow(origin, { gateway, fetch, signal = AbortSignal.timeout(FETCH_TIMEOUT_MS) }) {
     for (let epoch; gateway && (epoch = this.#missingBefore(origin)) !== undefined;) {
-      const [policy, url] = [this.current, new URL(`${WELL_KNOWN}/epoch/${epoch}`, gateway).href]
+      const [policy, address] = [this.current, new URL(gateway).origin]
       const limit = MAX_RECONFIGURATION_BYTES
-      const { status, body } = await exchange({ fetch }, url, { signal }, limit)
+      const { status, text } = await page({ fetch }, address, `epoch/${epoch}`, signal, limit)
       const unproven = `the proof is for ${origin}, but the gateway has no proof that epoch ${epoch} has ended`
       demand(status !== 404, 'E_ORIGIN', unproven)
       demand(status === 200, 'E_BUSY', `the proof of the end of epoch ${epoch} returned ${status}`)
-      await this.#extend(policy, fromUtf8(body))
+      await this.#extend(policy, text)
     }
   }
 
@@ -104,8 +104,7 @@ export class Epochs {
    * @returns {bigint | undefined}
    */
   #missingBefore(origin) {
-    const { service, origin: own } = this.current
-    const [known, claimed] = [epochOf(service, own), epochOf(service, origin)]
+    const [known, claimed] = [epochOf(this.current), epochOf(this.current, origin)]
     return known !== undefined && claimed !== undefined && claimed > known ? known : undefined
   }
 
@@ -114,8 +113,7 @@ export class Epochs {
    * @param {string} proof
    */
   async #extend(policy, proof) {
-    const [{ recoveries = [] }] = this.#policies
-    const next = await checked(policy, () => nextPolicy(policy, proof, recoveries))
+    const next = await checked(policy, () => nextPolicy(policy, proof))
     // Another call may have been faster.
     if (policy !== this.current) return
     const bytes = this.#bytes + toUtf8(proof).length

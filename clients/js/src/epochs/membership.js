@@ -3,14 +3,14 @@
 import { fromBase64, hex } from '../bytes.js'
 import { isOnCurve, isStrong, sha256 } from '../crypto.js'
 import { demand } from '../errors.js'
-import { DECIMAL, DIGEST, fits63Bits, grammar, linesOf } from '../grammar.js'
+import { DECIMAL, DIGEST, fits63Bits, grammar, SERVICE, wordsAfter } from '../grammar.js'
 import { logKey, verifierKey } from '../policy.js'
 
 /** @import { ParsedPolicy } from '../policy.js' */
 
 const MEMBERSHIP = grammar(
   'byzantine-membership/v1',
-  'service (?<service>[a-z0-9.-]{1,253})',
+  `service (?<service>${SERVICE})`,
   `epoch (?<epoch>${DECIMAL})`,
   `faults (?<faults>${DECIMAL})`,
   `quorum (?<quorum>${DECIMAL})(?<members>(?:\nreplica ${DECIMAL}(?: ${DIGEST}){3}){1,32})`,
@@ -27,7 +27,7 @@ const demandOfMembership = (condition, problem) =>
 export async function policyOfMembership(text) {
   const parts = MEMBERSHIP.exec(text)?.groups
   demandOfMembership(parts && fits63Bits(parts.epoch), 'is missing or malformed')
-  const members = linesOf(`${parts.members.slice(1)}\n`).map((line) => line.split(' '))
+  const members = wordsAfter(parts.members)
   const [n, f, quorum] = [members.length, Number(parts.faults), Number(parts.quorum)]
   const numbered = members.every(([, number], i) => number === `${i}`)
   demandOfMembership(numbered, 'does not list its replicas in order')

@@ -3,10 +3,12 @@
 import { fromBytes, toUtf8 } from '../bytes.js'
 import { sha256Base64 } from '../crypto.js'
 import { demand } from '../errors.js'
-import { DECIMAL, DIGEST, fits63Bits, grammar } from '../grammar.js'
+import { ascends, DECIMAL, DIGEST, grammar, SERVICE } from '../grammar.js'
+import { readLeaf } from '../leaf.js'
 import { checkInclusion } from '../merkle.js'
+import { epochOf } from '../policy.js'
 import { parseProof } from '../proof.js'
-import { checkSignatures } from '../signatures.js'
+import { checkLive, checkSignatures } from '../signatures.js'
 import { policyOfMembership } from './membership.js'
 import { demandAccepted, recoveredOrigin } from './recovery.js'
 
@@ -17,24 +19,32 @@ export const MAX_RECONFIGURATION_BYTES = 64 * 1024
 
 const BATCH_LEAF = grammar(
   'byzantine-batch/v1',
-  'service [a-z0-9.-]{1,253}',
+  `service ${SERVICE}`,
   `seq (?<sequence>${DECIMAL})`,
   `time ${DECIMAL}`,
   `batch (?<batch>${DIGEST})`,
-  `count ${DECIMAL} ${DECIMAL}`,
+  `count (?<leaves>${DECIMAL}) (?<duplicates>${DECIMAL})`,
   `calls ${DECIMAL}`,
-  `resolved(?: -|(?: ${DECIMAL}){1,1024})`,
+  `resolved(?: -|(?<resolved>(?: ${DECIMAL}){1,1024}))`,
 )
 
 /**
- * The epoch that an origin of `service` names.
- * @param {string} service
- * @param {string} origin
- * @returns {bigint | undefined}
+ * Checks all of the form: nothing else protects the leaf of a record, or a skipped proof.
+ * @param {string} text
+ * @returns {{ proof: Proof, leaf: Record<string, string>, recovered?: string }}
  */
-export function epochOf(service, origin) {
-  const [, name, epoch] = new RegExp(`^([^/]*)/(${DECIMAL})-`).exec(origin) ?? []
-  return name === service && fits63Bits(epoch) ? BigInt(epoch) : undefined
+function parseEnd(text) {
+  demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
+  const proof = parseProof(text)
+  const leaf = readLeaf(
+    BATCH_LEAF,
+    proof.leaf,
+    'batch',
+    ({ leaves, duplicates, resolved = '' }) =>
+      [leaves, duplicates].every((it) => Number(it) < 2 ** 32) &&
+      ascends(resolved.split(' ').slice(1).map(BigInt)),
+  )
+  return { proof, leaf, recovered: recoveredOrigin(proof) }
 }
 
 /**
@@ -43,32 +53,29 @@ export function epochOf(service, origin) {
  * @returns {string}
  */
 export function endedOrigin(text) {
-  const proof = parseProof(text)
-  return recoveredOrigin(proof) ?? proof.checkpoint.origin
+  const { proof, recovered } = parseEnd(text)
+  return recovered ?? proof.checkpoint.origin
 }
 
 /**
  * Returns the policy of the next epoch, if the proof ends that of `policy`.
  * @param {ParsedPolicy} policy
  * @param {string} text
- * @param {string[]} accepted The digests of the recovery records that may be followed.
  * @returns {Promise<ParsedPolicy>}
  */
-export async function nextPolicy(policy, text, accepted) {
-  demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
-  const proof = parseProof(text)
-  const leaf = BATCH_LEAF.exec(proof.leaf)?.groups
-  demand(leaf && fits63Bits(leaf.sequence), 'E_LEAF', 'its leaf is not a batch leaf')
-  const recovered = recoveredOrigin(proof)
-  if (recovered === undefined) {
+export async function nextPolicy(policy, text) {
+  const { proof, leaf, recovered } = parseEnd(text)
+  if (!recovered) {
+    // Lost members that run again can order a reconfiguration, too.
+    if (policy.endedEpochs?.some((it) => it === epochOf(policy))) checkLive(policy)
     await checkOrdered(policy, proof, leaf)
     return listedPolicy(policy, proof)
   }
   // The digest does not cover the note, whose origin could be the line that splits an epochs file.
-  const isOwn = epochOf(policy.service, proof.checkpoint.origin) !== undefined
+  const isOwn = epochOf(policy, proof.checkpoint.origin) !== undefined
   demand(isOwn && recovered === policy.origin, 'E_ORIGIN', 'it is the record of another epoch')
   const next = await listedPolicy(policy, proof)
-  await demandAccepted(proof, recovered, accepted)
+  await demandAccepted(proof, policy)
   return next
 }
 
@@ -96,10 +103,11 @@ async function checkOrdered(policy, proof, leaf) {
 async function listedPolicy(policy, proof) {
   const membership = /\n(byzantine-membership\/v1\n.*)/s.exec(proof.block)?.[1] ?? ''
   const next = await policyOfMembership(membership)
-  const [before, after] = [policy, next].map(({ origin }) => epochOf(policy.service, origin))
+  const [before, after] = [epochOf(policy), epochOf(policy, next.origin)]
   const follows = before !== undefined && after === before + 1n
   demand(follows, 'E_ORIGIN', 'its membership is not the next epoch of the same service')
-  return next
+  // What the comments of the trusted policy say holds in all later epochs.
+  return { ...policy, ...next }
 }
 
 /**
@@ -109,18 +117,17 @@ async function listedPolicy(policy, proof) {
  */
 function batchDigest(sequence, configuration) {
   const [tag, text] = ['byzantine-ordered/v2', fromBytes(toUtf8(configuration))]
-  const little = (/** @type {string} */ bytes) => [...bytes].reverse().join('')
-  const batch = `${little(encoded(sequence, 8))}\x03${little(encoded(text.length, 4))}${text}`
-  return sha256Base64(encoded(tag.length, 8) + tag + encoded(batch.length, 8) + batch)
+  const batch = `${encoded(sequence, true)}\x03${encoded(text.length, true).slice(0, 4)}${text}`
+  return sha256Base64(encoded(tag.length) + tag + encoded(batch.length) + batch)
 }
 
 /**
  * @param {bigint | number} number
- * @param {number} length
- * @returns {string} That many bytes, big-endian.
+ * @param {boolean} [littleEndian]
+ * @returns {string} Eight bytes.
  */
-function encoded(number, length) {
+function encoded(number, littleEndian) {
   const view = new DataView(new ArrayBuffer(8))
-  view.setBigUint64(0, BigInt(number))
-  return fromBytes(view.buffer).slice(-length)
+  view.setBigUint64(0, BigInt(number), littleEndian)
+  return fromBytes(view.buffer)
 }

@@ -6,9 +6,10 @@ import { demand } from '../errors.js'
 import { DECIMAL, DIGEST, fits63Bits, ORIGIN } from '../grammar.js'
 import { demandForm } from '../proof.js'
 
+/** @import { ParsedPolicy } from '../policy.js' */
 /** @import { Proof } from '../proof.js' */
 
-const RECOVERED = new RegExp(`^recovered (${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){1,32}$`)
+const RECOVERED = new RegExp(`^(${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){1,32}$`)
 
 /**
  * The origin of the epoch that lost its quorum, if the proof is a recovery record.
@@ -16,7 +17,7 @@ const RECOVERED = new RegExp(`^recovered (${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){
  * @returns {string | undefined}
  */
 export function recoveredOrigin({ block }) {
-  const line = block.split('\n').find((it, i) => i > 0 && it.startsWith('recovered '))
+  const line = /\nrecovered ([^\n]*)/.exec(block)?.[1]
   if (line === undefined) return undefined
   const [, origin, size] = RECOVERED.exec(line) ?? []
   demandForm(origin && fits63Bits(size), 'line `recovered`')
@@ -26,13 +27,12 @@ export function recoveredOrigin({ block }) {
 /**
  * Anybody can make a record, so the message does not have its digest.
  * @param {Proof} record
- * @param {string} origin
- * @param {string[]} accepted
+ * @param {ParsedPolicy} policy
  */
-export async function demandAccepted({ block }, origin, accepted) {
+export async function demandAccepted({ block }, { origin, recoveries }) {
   const message =
-    `a record says that ${origin} lost its quorum and was recovered, and the policy does not ` +
-    'accept that. Anybody can claim this. Ask the operator, not a gateway, for the digest of the ' +
-    'recovery, and add the line `# accept-recovery DIGEST` to the policy'
-  demand(accepted.includes(hex(await sha256(toUtf8(block)))), 'E_RECOVERED', message)
+    `a record says that ${origin} lost its quorum and was recovered, which anybody can claim. Ask ` +
+    'the operator, not a gateway, for the lines `# accept-recovery DIGEST` and ' +
+    '`# recovery-ended-epoch NUMBER`, and add them to the policy'
+  demand(recoveries?.includes(hex(await sha256(toUtf8(block)))), 'E_RECOVERED', message)
 }

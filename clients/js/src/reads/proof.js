@@ -3,7 +3,7 @@
 import { fromBase64, toUtf8 } from '../bytes.js'
 import { isSigned, sha256Base64 } from '../crypto.js'
 import { demand } from '../errors.js'
-import { grammar, linesOf, ORIGIN } from '../grammar.js'
+import { grammar, ORIGIN, wordsAfter } from '../grammar.js'
 import { demandForm, MAX_PROOF_BYTES, parseExtra } from '../proof.js'
 import { checkOrigin, checkQuorum } from '../signatures.js'
 
@@ -25,8 +25,7 @@ const READ_PROOF = grammar(
 export function parseReadProof(text) {
   const parts = text.length <= MAX_PROOF_BYTES && READ_PROOF.exec(text)
   demandForm(parts, 'text')
-  const lines = linesOf(`${parts[3].slice(1)}\n`).map((line) => line.split(' '))
-  return { origin: parts[1], ...parseExtra(parts[2]), lines }
+  return { origin: parts[1], ...parseExtra(parts[2]), lines: wordsAfter(parts[3]) }
 }
 
 /**

@@ -6,6 +6,13 @@ import { REPOSITORY } from './environment.js'
 const DIRECTORY = `${REPOSITORY}/crates/proof/vectors`
 const read = (name) => readFileSync(`${DIRECTORY}/${name}`, 'utf8')
 
+/** @type {(name: string) => any[]} */
+export const linesIn = (name) =>
+  read(name)
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+
 export const handMade = readdirSync(DIRECTORY)
   .filter((name) => name.endsWith('.json'))
   .map((name) => ({ ...JSON.parse(read(name)), name }))
@@ -23,11 +30,41 @@ export function legacyVectors() {
 }
 
 /** The vectors of unordered reads (§17). */
-export const readVectors = () =>
-  read('reads.jsonl')
-    .trimEnd()
-    .split('\n')
-    .map((line) => JSON.parse(line))
+export const readVectors = () => linesIn('reads.jsonl')
+
+/**
+ * @typedef {object} Mutation
+ * @property {any} original With its `policy`; a saved response also has what is `certified`.
+ * @property {string} file The edited bytes.
+ * @property {string} expect
+ * @property {boolean} plain Whether a saved response is still framed as those of curl are.
+ * @property {string} name
+ */
+
+/** @type {(file: string, extra: number, start: number, end: number, inserted: string) => string} */
+function edited(file, extra, start, end, inserted) {
+  if (extra === 0) return file.slice(0, start) + inserted + file.slice(end)
+  const { 0: encoded, index } = [...file.matchAll(/(?<=extra )[A-Za-z0-9+/=]+/g)][extra - 1]
+  const text = edited(atob(encoded), 0, start, end, inserted)
+  return edited(file, 0, index, index + encoded.length, btoa(text))
+}
+
+/**
+ * Edited saved responses, epochs files and recovery records, with the Rust verifier's verdicts.
+ * @returns {Mutation[]}
+ */
+export function mutations() {
+  let original
+  return linesIn('mutations.jsonl').flatMap((entry) => {
+    if (!Array.isArray(entry)) {
+      original = entry
+      return []
+    }
+    const [extra, start, end, inserted, expect, plain] = entry
+    const file = edited(original.file, extra, start, end, inserted)
+    return { original, file, expect, plain, name: `${original.about}: ${JSON.stringify(entry)}` }
+  })
+}
 
 export const expected = ({ expect, certified }) => (expect === 'verified' ? certified : expect)
 
