@@ -94,11 +94,14 @@ impl State {
             return runs.then_some(Judgement::Call(ordinal));
         }
         let horizon = time.after(cx.config.key_retention + KEY_GRACE);
-        match (request.end, found.call) {
+        let call = found.call.filter(|it| it.until >= time);
+        // Earlier versions say that a request never ran even if its key has a call.
+        let can_be_late = call.is_none() || cx.members.behavior < 4;
+        match (request.end, call) {
             (Some(end), _) if end.after(KEY_GRACE) < time || end > horizon => None,
             _ if found.answer(request.identity, time).is_some() => None,
-            (Some(end), _) if end < time => Some(Judgement::Late),
-            (_, Some(it)) if it.until >= time => Some(Judgement::Reused(it.sequence, it.index)),
+            (Some(end), _) if end < time && can_be_late => Some(Judgement::Late),
+            (_, Some(it)) => Some(Judgement::Reused(it.sequence, it.index)),
             _ => Some(Judgement::Call(ordinal)),
         }
     }

@@ -70,6 +70,8 @@ pub struct Members {
     pub(crate) paused: bool,
     /// Whether the configuration verifies client signatures.
     pub(crate) client_signatures: bool,
+    /// The version of the configuration's HTTP rules.
+    pub(crate) behavior: u32,
     pub(crate) schedules: Schedules,
     /// The digests of the batches that the configuration's recovery carries.
     carried: Vec<Digest>,
@@ -93,6 +95,7 @@ impl Members {
             cosigners: quorum.max(membership.reply_quorum()),
             paused: false,
             client_signatures: false,
+            behavior: 1,
             schedules: Schedules::default(),
             carried: Vec::new(),
             origin: membership.origin().clone(),
@@ -106,6 +109,7 @@ impl Members {
     pub fn initial(first: &Configuration, authority: Arc<dyn Authority>) -> Self {
         Self {
             client_signatures: first.http().client_signatures,
+            behavior: first.http().behavior,
             ..Self::new(first.membership(), authority)
         }
     }
@@ -134,6 +138,7 @@ impl Members {
         Self {
             paused: next.switch().is_some(),
             client_signatures: next.http().client_signatures,
+            behavior: next.http().behavior,
             schedules: next.schedules().clone(),
             carried: next
                 .recovery()
