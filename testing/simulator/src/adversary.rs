@@ -12,6 +12,7 @@ mod forge_client;
 mod forged_views;
 mod heard;
 mod hoard_certificates;
+mod late_copies;
 mod near_valid;
 mod noise;
 mod prepare_at_one;

@@ -31,7 +31,7 @@ pub use agreement::{rebuild, stands_at};
 pub use configurations::Group;
 pub use history::{Runs, witness};
 pub use horizons::{expires_in_time, is_a_state_of, judges_with_all_keys};
-pub use judgements::judged_rightly;
+pub use judgements::{AROUND_EXPIRY, EXPIRED_KEY_REUSED, judged_rightly};
 pub use linearizability::linearizable;
 pub use reads::{bank_after, place_reads};
 pub use recovery::Holdings;

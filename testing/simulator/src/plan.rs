@@ -12,6 +12,7 @@ use crate::adversary::AttackKind;
 use crate::executor::Verdicts;
 use crate::fault::{Fault, Faults};
 use crate::random::Random;
+use crate::roster::LATEST_BEHAVIOR;
 
 /// One millisecond of virtual time, in its unit.
 pub const MILLISECOND: u64 = 1000;
@@ -38,6 +39,11 @@ const ATTACKED_PER_MILLE: u32 = 500;
 /// How many runs in a thousand have schedules, and how many of those with liars attack them.
 const TICKS_PER_MILLE: u32 = 100;
 const FALSE_TICKS_PER_MILLE: u32 = 500;
+
+/// How many runs in a thousand begin with an earlier behavior version, and how many of those adopt
+/// the latest one if liars copy late requests.
+const EARLIER_PER_MILLE: u32 = 300;
+const ADOPTING_PER_MILLE: u32 = 700;
 
 /// What a run is asked to be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -204,6 +210,10 @@ pub struct Plan {
     /// Whether the first change sets schedules, and later ones may edit them.
     pub has_ticks: bool,
     pub key_retention: Duration,
+    /// The behavior version of configuration 0.
+    pub behavior: u32,
+    /// Whether one more change is made, to adopt the latest version.
+    pub adopts: bool,
 }
 
 /// How often frames suffer, per mille.
@@ -225,6 +235,8 @@ impl Plan {
         let attack = attack(options, faults, &mut random);
         let needs_changes = attack.is_some_and(|it| AttackKind::ON_CHANGES.contains(&it));
         let has_ticks = options.ticks || attack == Some(AttackKind::FalseTicks);
+        let (behavior, adopts) = behavior(options.seed, attack);
+        let added = usize::from(has_ticks) + usize::from(adopts);
         let low = 2 * tolerated + 1;
         let reply_quorum = random.between(low as u64, (options.members - tolerated) as u64);
         let chaos = random.between(500, 6000) + 2000 * u64::from(has_ticks);
@@ -238,7 +250,7 @@ impl Plan {
             faults,
             liars,
             attack,
-            changes: options.changes.max(usize::from(needs_changes)) + usize::from(has_ticks),
+            changes: options.changes.max(usize::from(needs_changes)) + added,
             chaos: options.chaos.unwrap_or(chaos) * MILLISECOND,
             latency: (random.between(50, 500), latency),
             sync: random.pick(&[50, 500, 5000]),
@@ -260,6 +272,8 @@ impl Plan {
             is_bounded: false,
             has_ticks,
             key_retention: KEY_RETENTION,
+            behavior,
+            adopts,
         };
         if faults.has(Fault::Snapshots) {
             plan.with_snapshots()
@@ -430,6 +444,9 @@ fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
 
 fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<AttackKind> {
     let mut drawn = AttackKind::draw(random);
+    if faults.has(Fault::Context) && Random::new(options.seed, "late attack").chance(60) {
+        drawn = AttackKind::LateCopies;
+    }
     if faults.has(Fault::Context) && Random::new(options.seed, "context attack").chance(100) {
         drawn = AttackKind::VaryContext;
     }
@@ -458,6 +475,16 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
         None if faults.has(Fault::Mutation) => Some(AttackKind::NearValid),
         None => None,
     }
+}
+
+/// The first behavior version, and whether a change is added for it, from a stream of their own.
+fn behavior(seed: u64, attack: Option<AttackKind>) -> (u32, bool) {
+    let mut random = Random::new(seed, "behavior");
+    if !random.chance(EARLIER_PER_MILLE) {
+        return (LATEST_BEHAVIOR, false);
+    }
+    let (earlier, adopts) = (random.pick(&[2, 3]), random.chance(ADOPTING_PER_MILLE));
+    (earlier, adopts && attack == Some(AttackKind::LateCopies))
 }
 
 fn liars(faults: Faults, tolerated: usize, members: usize, random: &mut Random) -> Vec<usize> {

@@ -20,6 +20,9 @@ const GROWTH: usize = 3;
 /// The most machines that one change adds.
 pub const MOST_JOINING: usize = GROWTH;
 
+/// The behavior version that every change of settings adopts.
+pub const LATEST_BEHAVIOR: u32 = 4;
+
 /// A configuration, and who its members are.
 #[derive(Debug, Clone)]
 pub struct Roster {
@@ -38,7 +41,7 @@ pub enum Edit {
     RotateKeys,
     Grow,
     Shrink,
-    /// Other settings, with this retention.
+    /// Other settings, with this retention and the latest behavior version.
     Http(Duration),
     Pause(Handover),
     Schedules,
@@ -93,7 +96,8 @@ impl Roster {
         match edit {
             Edit::Http(retention) => {
                 let signs = self.configuration.http().client_signatures;
-                return self.changed(Change::Http(http(2 + unused.key(), signs, retention)));
+                let settings = http(2 + unused.key(), LATEST_BEHAVIOR, signs, retention);
+                return self.changed(Change::Http(settings));
             }
             Edit::Pause(handover) => {
                 return self.changed(Change::Pause(switch(unused.key(), handover, random)));
@@ -155,9 +159,14 @@ fn switch(number: usize, handover: Handover, random: &mut Random) -> Switch {
 }
 
 /// HTTP settings that differ for each number.
-pub fn http(number: usize, client_signatures: bool, retention: Duration) -> HttpSettings {
+pub fn http(
+    number: usize,
+    behavior: u32,
+    client_signatures: bool,
+    retention: Duration,
+) -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior,
         max_body_bytes: number as u64,
         key_retention_ms: u64::try_from(retention.as_millis()).expect("a day at most"),
         drop_request_headers: Vec::new(),

@@ -6,10 +6,11 @@ use byzantine_consensus::Rejection;
 use serde::Serialize;
 use strum::VariantArray;
 
+use crate::check::EXPIRED_KEY_REUSED;
 use crate::executor::{DISCARDED, USED};
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
-use crate::world::{AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, CUTS, Report, TICKS};
+use crate::world::{ADOPTED, AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, CUTS, Report, TICKS};
 
 /// Every kind of message.
 pub const MESSAGES: [&str; 16] = [
@@ -35,7 +36,13 @@ pub const MESSAGES: [&str; 16] = [
 const ANSWERS: [&str; 5] = ["app", "verdict", "reused", "late", "gone"];
 
 /// What must occur in runs that reconfigure, besides each change and each cut.
-const AROUND_CHANGES: [&str; 4] = ["APPROVE", "approval withdrawn", "proof fetched", "sleeper"];
+const AROUND_CHANGES: [&str; 5] = [
+    "APPROVE",
+    "approval withdrawn",
+    "proof fetched",
+    "sleeper",
+    ADOPTED,
+];
 
 /// What must occur in runs with unordered reads.
 const AROUND_READS: [&str; 5] = [
@@ -131,7 +138,7 @@ impl Tally {
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
         let all = all
-            .chain(["reconfigured", BOUNDED, TICKS])
+            .chain(["reconfigured", BOUNDED, TICKS, EXPIRED_KEY_REUSED])
             .filter(|it| rare(it, self.runs));
         let held = [USED, DISCARDED].into_iter();
         let forgeries = ["forgery ordered"].into_iter();

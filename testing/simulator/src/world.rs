@@ -56,7 +56,7 @@ use switching::{Attempt, Switches};
 use transition::Stage;
 use voting::Voting;
 
-pub use administer::CHANGES;
+pub use administer::{ADOPTED, CHANGES};
 pub use aging::{AROUND_HORIZONS, BOUNDED};
 pub use recovering::COPIED;
 pub use scheduling::{AROUND_TICKS, TICKS};
@@ -199,7 +199,8 @@ impl World {
     fn new(plan: Plan, verbose: bool) -> Self {
         let (members, seed) = (plan.options.members, plan.options.seed);
         let (notary, membership) = (Arc::default(), plan.membership());
-        let http = http(1, plan.faults.has(Fault::Signatures), plan.key_retention);
+        let signs = plan.faults.has(Fault::Signatures);
+        let http = http(1, plan.behavior, signs, plan.key_retention);
         let chain = Chain::new(membership.clone(), http.clone());
         let first = Stage::new(
             chain,

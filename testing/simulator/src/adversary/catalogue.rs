@@ -5,6 +5,7 @@ use super::false_ticks::false_ticks;
 use super::forge_client::forge_client;
 use super::forged_views::forged_views;
 use super::hoard_certificates::hoard_certificates;
+use super::late_copies::late_copies;
 use super::near_valid::near_valid;
 use super::prepare_at_one::prepare_at_one;
 use super::spoiled_requests::spoiled_requests;
@@ -116,6 +117,7 @@ catalogue! {
     StaleReads "stale-reads" stale_reads();
     EmptyBatches "empty-batches" proposals::empty_batches();
     FalseTicks "false-ticks" false_ticks();
+    LateCopies "late-copies" late_copies();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

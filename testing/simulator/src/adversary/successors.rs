@@ -37,6 +37,7 @@ fn any_successor(scene: &mut Scene<'_>) -> String {
     let Some(offered) = scene.offered.get(place) else {
         let own = scene.configuration.successor(Change::Http(http(
             1 << 20,
+            scene.configuration.http().behavior,
             false,
             scene.plan.key_retention,
         )));

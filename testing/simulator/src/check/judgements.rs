@@ -1,5 +1,6 @@
 //! Exactly once: each request of the log came to what rule 11 says, by a table of this checker's
 //! own. And whatever that table says: a change with an end runs once, and nothing after its 408.
+//! From behavior version 4 on, its key gets no 408 once it has run.
 //! It verifies no signature: a signed request is genuine if a client sent exactly that.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,23 +19,38 @@ use crate::client::Call;
 use crate::executor::LATE;
 use crate::signers::looks_signed;
 
-/// Judges the whole log once more, each sequence with the retention of its configuration.
+/// What can become of a request under the expired key of a write that ran.
+pub const AROUND_EXPIRY: [&str; 4] = [EXPIRED_KEY_REUSED, COPY, COPY_AFTER_ADOPTION, EARLIER_408];
+
+/// It got a 422, whoever sent it.
+pub const EXPIRED_KEY_REUSED: &str = "expired key reused";
+const COPY: &str = "late copy refused";
+const COPY_AFTER_ADOPTION: &str = "late copy of a call before the adoption";
+const EARLIER_408: &str = "408 after a call in an earlier version";
+
+/// The first behavior version in which a key with a call gets no 408.
+const TRUE_408: u32 = 4;
+
+/// Judges the whole log once more, each sequence with the settings of its configuration. It also
+/// tells what occurred of [`AROUND_EXPIRY`].
 pub fn judged_rightly(
     log: &[Rc<Settled>],
     chain: &Chain,
     calls: &[Call],
-) -> Result<(Signed, Ticks), Violation> {
+) -> Result<(Signed, Ticks, BTreeSet<&'static str>), Violation> {
     let signed = calls.iter().filter(|call| looks_signed(&call.request));
     let mut table = Table {
         signed_keys: signed.map(|call| (call.id, call.key)).collect(),
+        sent: calls.iter().map(|call| call.id).collect(),
         ..Table::default()
     };
     for settled in log {
         let configuration = chain.at(settled.sequence.0);
         table.retention = Duration::from_millis(configuration.http().key_retention_ms);
+        table.behavior = configuration.http().behavior;
         table.follow(settled, configuration.schedules())?;
     }
-    Ok((table.signed, table.ticks))
+    Ok((table.signed, table.ticks, table.expired))
 }
 
 /// How many requests with a signature were ordered.
@@ -50,11 +66,17 @@ type Judged = (LeafKind, UnixMillis);
 #[derive(Default)]
 struct Table {
     retention: Duration,
+    behavior: u32,
     /// Until when each key and each request is remembered.
     keys: BTreeMap<Digest, UnixMillis>,
     ids: BTreeMap<RequestId, UnixMillis>,
     /// Requests that must never run from now on.
     barred: BTreeSet<RequestId>,
+    /// The keys with an end under which a write was called, and the version then. None is forgotten.
+    written: BTreeMap<Digest, u32>,
+    /// The requests of clients.
+    sent: BTreeSet<RequestId>,
+    expired: BTreeSet<&'static str>,
     /// The key hash of each request that a client signed.
     signed_keys: BTreeMap<RequestId, Digest>,
     signed: Signed,
@@ -84,7 +106,10 @@ impl Table {
                 }
                 None => self.judge(&request, settled.time).filter(|_| !forged),
             };
-            found.map_or(Ok(()), |found| self.remember(&request, found))?;
+            if let Some(found) = found {
+                self.check_expired(&request, found.0, settled.time)?;
+                self.remember(&request, found)?;
+            }
             Violation::unless(found == due, "judgement", || {
                 format!(
                     "sequence {sequence}, {:?}: {found:?} where {due:?} is due",
@@ -116,17 +141,46 @@ impl Table {
             time.after(self.retention + KEY_GRACE),
         );
         let remembered = |until: Option<&UnixMillis>| until.is_some_and(|until| *until >= time);
+        let is_used = remembered(self.keys.get(&request.key_hash));
         match request.end {
             Some(end) if end.after(KEY_GRACE) < time || end > latest => None,
             _ if remembered(self.ids.get(&request.identity)) => None,
+            _ if is_used && self.behavior >= TRUE_408 => Some((LeafKind::Reused, soon)),
             Some(end) if end < time => Some((LeafKind::Late, soon)),
-            _ if remembered(self.keys.get(&request.key_hash)) => Some((LeafKind::Reused, soon)),
+            _ if is_used => Some((LeafKind::Reused, soon)),
             _ if request.safe => Some((LeafKind::App, soon)),
             end => Some((
                 LeafKind::App,
                 end.map_or(latest, |end| end.after(KEY_GRACE)),
             )),
         }
+    }
+
+    /// No 408 denies a write that ran. A key names its end, so no retention enters into this.
+    fn check_expired(
+        &mut self,
+        request: &KnownRequest,
+        kind: LeafKind,
+        time: UnixMillis,
+    ) -> Result<(), Violation> {
+        let Some(called_in) = self.written.get(&request.key_hash).copied() else {
+            return Ok(());
+        };
+        if kind == LeafKind::Late {
+            self.expired.insert(EARLIER_408);
+            return Violation::unless(self.behavior < TRUE_408, "true-408", || {
+                format!("{:?} gets a 408, but a write ran under its key", request.id)
+            });
+        }
+        if kind == LeafKind::Reused && request.end.is_some_and(|end| end < time) {
+            let is_copy = !self.sent.contains(&request.identity);
+            let is_earlier = is_copy && called_in < TRUE_408;
+            self.expired.insert(EXPIRED_KEY_REUSED);
+            self.expired.extend(is_copy.then_some(COPY));
+            self.expired
+                .extend(is_earlier.then_some(COPY_AFTER_ADOPTION));
+        }
+        Ok(())
     }
 
     fn remember(&mut self, request: &KnownRequest, (kind, until): Judged) -> Result<(), Violation> {
@@ -136,8 +190,12 @@ impl Table {
             "exactly-once",
             || format!("{id:?} has an end, and runs after its call or its 408"),
         )?;
-        if kind == LeafKind::Late || (called && request.end.is_some() && !request.safe) {
+        let writes = called && request.end.is_some() && !request.safe;
+        if kind == LeafKind::Late || writes {
             self.barred.insert(id);
+        }
+        if writes {
+            self.written.insert(request.key_hash, self.behavior);
         }
         if called {
             self.keys.insert(request.key_hash, until);

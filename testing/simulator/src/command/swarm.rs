@@ -9,12 +9,13 @@ use serde_json::json;
 use super::workers::{Until, run_all};
 use super::{Output, Verdict, reproduction};
 use crate::adversary::AttackKind;
+use crate::check::AROUND_EXPIRY;
 use crate::fault::Faults;
 use crate::plan::Options;
 use crate::say::say;
 use crate::selection::allowed;
 use crate::tally::{AROUND_SNAPSHOTS, Tally};
-use crate::world::{AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, COPIED, CUTS, TICKS};
+use crate::world::{ADOPTED, AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, COPIED, CUTS, TICKS};
 
 /// Arguments of `sim swarm`.
 #[derive(Debug, Args)]
@@ -167,7 +168,9 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain([COPIED, "voids", "call voided", BOUNDED])
         .chain(AROUND_HORIZONS)
         .chain([TICKS])
-        .chain(AROUND_TICKS);
+        .chain(AROUND_TICKS)
+        .chain([ADOPTED])
+        .chain(AROUND_EXPIRY);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));
     say!("runs with: {}", told.collect::<Vec<_>>().join(", "));
     tell_failures(tally);

@@ -11,7 +11,7 @@ use crate::adversary::AttackKind;
 use crate::check::Violation;
 use crate::plan::{MILLISECOND, Plan, SECOND, SnapshotBytes};
 use crate::random::Random;
-use crate::roster::{Edit, Roster, Unused};
+use crate::roster::{Edit, LATEST_BEHAVIOR, Roster, Unused};
 
 /// The longest time until sidecars read their approvals again.
 const POLL: u64 = 250 * MILLISECOND;
@@ -75,6 +75,9 @@ pub const CHANGES: [&str; 9] = [
 ];
 
 const SCHEDULES_CHANGED: &str = "schedules changed";
+
+/// What is also counted for a change of settings that raises the behavior version.
+pub const ADOPTED: &str = "behavior version adopted";
 
 impl Administration {
     pub(super) fn new(plan: &Plan, places: usize) -> Self {
@@ -219,6 +222,7 @@ impl World {
             return (Edit::Schedules, SCHEDULES_CHANGED);
         }
         let (slots, whole) = (self.newest().roster.slots.clone(), self.whole());
+        let is_outdated = self.newest().chain.current().http().behavior < LATEST_BEHAVIOR;
         let random = &mut self.admin.random;
         let broken = slots.iter().position(|slot| !whole.contains(slot));
         let replaced = broken.filter(|_| random.chance(400));
@@ -226,6 +230,7 @@ impl World {
         let grown = slots.len() > self.plan.options.members;
         let pauses = self.plan.attack == Some(AttackKind::OrderInPause);
         let kind = match random.pick(&[0, 0, 1, 1, 2, 4, 5, 5, 5]) {
+            _ if self.plan.adopts && is_outdated => 4,
             _ if pauses && random.chance(700) => 5,
             _ if self.plan.is_bounded && random.chance(300) => 4,
             kind if grown && (kind == 2 || random.chance(700)) => 3,

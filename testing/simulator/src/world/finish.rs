@@ -212,10 +212,12 @@ impl World {
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
-        let (signed, ticks) = judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
+        let (signed, ticks, expired) =
+            judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
         for event in ticks
             .fates
             .into_iter()
+            .chain(expired)
             .chain(self.plan.has_ticks.then_some(TICKS))
         {
             self.trace.count(event);

@@ -7,7 +7,7 @@ use byzantine_consensus::{Ending, Members, Membership, ReplicaId};
 use byzantine_proof::Chain;
 
 use super::links::Link;
-use super::{NEVER, World, replica_id};
+use super::{ADOPTED, NEVER, World, replica_id};
 use crate::authority::{Notary, Signer};
 use crate::check::{Group, Violation};
 use crate::fault::Fault;
@@ -183,6 +183,9 @@ impl World {
         extended.map_err(|error| Violation::new("proof", error.to_string()))?;
         let name = successor.name;
         let next = Stage::new(chain, successor.roster.clone(), &self.plan, &self.notary);
+        if next.chain.current().http().behavior > old.chain.current().http().behavior {
+            self.trace.count(ADOPTED);
+        }
         self.trace.count(name);
         self.trace.count("reconfigured");
         self.trace

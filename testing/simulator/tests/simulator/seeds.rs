@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use byzantine_simulator::AttackKind;
+use byzantine_simulator::check::AROUND_EXPIRY;
 use byzantine_simulator::fault::Faults;
 use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
@@ -156,6 +157,24 @@ fn each_due_tick_runs_once_under_attack() {
     for seed in 0..30 {
         let options = Options {
             attack: AttackKind::parse("false-ticks"),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("no run had: {unseen:?}");
+}
+
+#[test]
+fn a_late_copy_of_a_write_that_ran_gets_a_408_only_before_version_4() {
+    let mut unseen = AROUND_EXPIRY.to_vec();
+    for seed in 0..100 {
+        let options = Options {
+            attack: Some(AttackKind::LateCopies),
             ..Options::swarm(seed, 4)
         };
         let report = run(&options, false);
