@@ -11,6 +11,7 @@ mod attacks;
 mod auditing;
 mod contexts;
 mod cost;
+mod expiry;
 mod following;
 mod group;
 mod ordering;

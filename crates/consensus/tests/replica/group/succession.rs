@@ -77,10 +77,26 @@ impl Group {
         }))
     }
 
+    /// One with this behavior version.
+    pub fn with_behavior(&self, behavior: u32) -> Configuration {
+        self.successor(Change::Http(HttpSettings {
+            behavior,
+            ..self.configuration().http().clone()
+        }))
+    }
+
     /// Four members that verify client signatures in configuration 0.
     pub fn signing_from_the_start() -> Self {
+        Self::starting_with(|http| HttpSettings {
+            client_signatures: true,
+            ..http
+        })
+    }
+
+    /// Four members with other settings in configuration 0.
+    pub fn starting_with(edit: impl FnOnce(HttpSettings) -> HttpSettings) -> Self {
         let mut group = Self::of_four();
-        let http = group.with_signatures(true).http().clone();
+        let http = edit(group.configuration().http().clone());
         let membership = group.configuration().membership().clone();
         group.history.configurations[0] = Configuration::initial(membership, http);
         group.reboot(super::ALL);
