@@ -27,6 +27,8 @@ pub(super) struct Identity {
     pub(super) pod: String,
     /// Whether its ledger claim was made for an earlier incarnation than the spec has.
     pub(super) is_outdated: bool,
+    /// The incarnation that its keys belong to: that of the spec, unless it is outdated.
+    pub(super) incarnation: u64,
 }
 
 /// The pod to which a token is bound.
@@ -65,8 +67,11 @@ pub(super) async fn identify(
         return Err(Refusal::new(Reason::UnknownReplica, detail));
     }
     let made_for = incarnation_of(client, &holder, &pod).await?;
+    let wanted = service.spec.incarnation_of(replica);
+    let incarnation = made_for.map_or(wanted, |it| it.min(wanted));
     Ok(Identity {
-        is_outdated: made_for.is_some_and(|it| it < service.spec.incarnation_of(replica)),
+        is_outdated: incarnation < wanted,
+        incarnation,
         service,
         pod: holder.uid,
     })

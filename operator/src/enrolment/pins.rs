@@ -40,6 +40,16 @@ impl Candidate {
     }
 }
 
+/// A replica's claim that its volume has a first membership.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Voucher<'a> {
+    pub(super) id: ReplicaId,
+    /// The membership's digest.
+    pub(super) digest: &'a str,
+    /// The incarnation that the spec had for the replica when it last made the claim.
+    pub(super) incarnation: u64,
+}
+
 /// All pins of a service.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Pins(BTreeMap<String, String>);
@@ -136,21 +146,34 @@ impl Pins {
         recoveries.map(|(_, digest)| digest.clone()).collect()
     }
 
-    /// Whether a replica has a first membership on its volume.
+    /// Whether a replica claims to have a first membership on its volume.
     pub(crate) fn has_vouchers(&self) -> bool {
-        self.0.keys().any(|key| key.starts_with("genesis-"))
+        self.vouchers().next().is_some()
     }
 
-    /// Records that a replica has this first membership on its volume.
-    pub(super) fn vouch(&mut self, id: ReplicaId, genesis: &Membership) {
-        let digest = genesis.digest().to_string();
-        self.0.insert(format!("genesis-{id}"), digest);
+    /// Records that a replica claims to have this first membership on its volume.
+    pub(super) fn vouch(&mut self, id: ReplicaId, incarnation: u64, genesis: &Membership) {
+        let values = [genesis.digest().to_string(), incarnation.to_string()];
+        self.0.extend(voucher_keys(id).into_iter().zip(values));
     }
 
-    /// How many replicas have this first membership on their volumes.
-    pub(super) fn vouchers(&self, genesis: &Membership) -> usize {
-        let digest = genesis.digest().to_string();
-        self.0.values().filter(|it| **it == digest).count()
+    /// Forgets what a replica has claimed.
+    pub(super) fn forget_voucher(&mut self, id: ReplicaId) {
+        for key in voucher_keys(id) {
+            self.0.remove(&key);
+        }
+    }
+
+    /// All vouchers, by ordinal. One that was stored without an incarnation is of the first.
+    pub(super) fn vouchers(&self) -> impl Iterator<Item = Voucher<'_>> {
+        (0..=u8::MAX).map(ReplicaId).filter_map(|id| {
+            let [digest, incarnation] = voucher_keys(id).map(|key| self.0.get(&key));
+            Some(Voucher {
+                id,
+                digest: digest?,
+                incarnation: incarnation.and_then(|it| it.parse().ok()).unwrap_or(1),
+            })
+        })
     }
 
     /// Forgets the keys of empty volumes that enrolled before the first membership was restored.
@@ -266,6 +289,11 @@ pub(super) fn key_changed(id: ReplicaId) -> Refusal {
 
 fn key(id: ReplicaId) -> String {
     format!("replica-{id}")
+}
+
+/// The entries of a voucher's digest and incarnation. Earlier releases know only the first.
+fn voucher_keys(id: ReplicaId) -> [String; 2] {
+    [format!("genesis-{id}"), format!("voucher-incarnation-{id}")]
 }
 
 #[cfg(test)]

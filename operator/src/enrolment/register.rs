@@ -92,6 +92,7 @@ impl Register {
             service,
             pod,
             is_outdated,
+            incarnation,
         } = identify(&self.context.client, token, application).await?;
         let name = membership::service_name(&service)?;
         if name != application.service {
@@ -104,15 +105,13 @@ impl Register {
             return Ok(receipt);
         }
         if let Some(genesis) = &application.genesis {
-            return self.restore(&service, genesis, application).await;
+            let restored = self.restore(&service, genesis, application, incarnation);
+            return restored.await;
         }
         let member = &application.member;
-        let incarnation = service.spec.incarnation_of(member.id.0.into());
-        let pin = |pins: &mut Pins| {
-            returning::check_new(&service, pins)?;
-            pins.pin(member, incarnation).map(drop)
-        };
+        let pin = |pins: &mut Pins| returning::pin_empty(&service, pins, member, incarnation);
         let pins = self.update(&service, pin).await?;
+        returning::check_new(&pins)?;
         match pins.members(service.spec.replica_count())? {
             Err(missing) => Ok(Receipt::Pinned { missing }),
             Ok(members) => {
@@ -123,13 +122,14 @@ impl Register {
         }
     }
 
-    /// Writes the first membership again once f+1 replicas have it on their volumes. Their keys and
-    /// the spec may have changed since it was made.
+    /// Writes the first membership again once enough replicas have it on their volumes. Their keys
+    /// and the spec may have changed since it was made.
     async fn restore(
         &self,
         service: &ByzantineService,
         genesis: &Membership,
         application: &Application,
+        incarnation: u64,
     ) -> Result<Receipt, Refusal> {
         if *genesis.service() != application.service || genesis.epoch() != GENESIS {
             let detail = "the membership is not the first one of this service";
@@ -137,21 +137,9 @@ impl Register {
         }
         returning::check_genesis(service, genesis)?;
         let member = &application.member;
-        let incarnation = service.spec.incarnation_of(member.id.0.into());
-        let vouch = |pins: &mut Pins| {
-            if genesis.member(member.id) == Some(member) {
-                pins.pin(member, incarnation)?;
-            }
-            pins.vouch(member.id, genesis);
-            Ok(())
-        };
-        let vouchers = self.update(service, vouch).await?.vouchers(genesis);
-        // The replicas choose the f of the membership, so it cannot be the threshold.
-        let faults = usize::try_from(service.spec.fault_tolerance).unwrap_or(usize::MAX);
-        // Where f or fewer replicas run here, all of them must vouch.
-        let local = service.spec.local(service.spec.replica_count()).count();
-        let faults = faults.min(local.saturating_sub(1));
-        if vouchers <= faults {
+        let vouch = |pins: &mut Pins| returning::vouch(service, pins, member, incarnation, genesis);
+        let pins = self.update(service, vouch).await?;
+        if !returning::is_confirmed(service, &pins, genesis)? {
             let missing = Vec::new();
             return Ok(Receipt::Pinned { missing });
         }

@@ -14,3 +14,4 @@ mod replica;
 mod returning;
 mod service;
 mod story;
+mod vouchers;

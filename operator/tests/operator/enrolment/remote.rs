@@ -1,8 +1,9 @@
 //! Enrolment with a service that has remote members, under a name from another namespace.
 
+use byzantine_proof::Member;
 use byzantine_sidecar::telemetry::status::EnrolmentState;
 use byzantine_test_support::PATIENCE;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::replica::{Replica, enrol_all};
 use super::service::Service;
@@ -10,6 +11,15 @@ use super::service::Service;
 fn replicas(service: &Service) -> Vec<Replica> {
     let replica = |it| Replica::new(service, it).of("wallet.consortium.cluster.local");
     (0..4).map(replica).collect()
+}
+
+/// The entry of `spec.members` for a member that runs elsewhere.
+pub(super) fn entry(member: &Member) -> Value {
+    json!({"ordinal": member.id.0, "address": "elsewhere:1", "keys": {
+        "vote": member.vote.to_base64(),
+        "cosigner": member.cosigner.to_base64(),
+        "link": member.link.to_base64(),
+    }})
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -33,8 +43,7 @@ async fn the_only_local_replica_restores_the_first_membership() {
     let replicas = replicas(&service);
     let [first, ..] = enrol_all(&replicas).await;
 
-    let remote = |it| json!({"ordinal": it, "address": "elsewhere:1"});
-    spec["members"] = (1..4).map(remote).collect();
+    spec["members"] = first.membership.members()[1..].iter().map(entry).collect();
     service.edit("spec", spec);
     for map in ["epoch-0", "enrolment"] {
         service.api.delete(&service.map_path(map));

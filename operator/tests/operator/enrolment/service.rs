@@ -68,6 +68,13 @@ impl Service {
         self.api.edit(&path, |object| object[part] = value);
     }
 
+    /// Sets an annotation of the resource.
+    pub(crate) fn annotate(&self, name: &str, value: &str) {
+        let path = Self::path("apis/byzantine.dev/v1alpha1", "byzantineservices", NAME);
+        let set = |it: &mut serde_json::Value| it["metadata"]["annotations"][name] = json!(value);
+        self.api.edit(&path, set);
+    }
+
     fn start_pod(&self, replica: u8, set_uid: &str) {
         let owner = owner("StatefulSet", &format!("{NAME}-{replica}"), set_uid);
         let pod = json!({"metadata": {"namespace": NAMESPACE, "ownerReferences": [owner]}});
