@@ -11,6 +11,7 @@ mod app_state;
 mod batch;
 mod caller;
 mod client;
+mod closing;
 mod data_marks;
 pub mod determinism;
 mod failed_writes;
@@ -177,7 +178,7 @@ impl Executor {
         let behavior = parts.responder.rules().behavior();
         let mode = match behavior {
             Behavior::V1 => ReplayCheck::Report,
-            Behavior::V2 | Behavior::V3 => ReplayCheck::Strict,
+            _ => ReplayCheck::Strict,
         };
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));

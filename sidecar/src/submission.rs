@@ -16,7 +16,7 @@ use bytes::Bytes;
 use byzantine_consensus::{
     Answer, Blob, Body, Execution, KnownRequest, Outcome, Request, RequestId, Sequence, UnixMillis,
 };
-use byzantine_proof::{Digest, Membership};
+use byzantine_proof::{Digest, Membership, ResponseLeaf};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::config::limits::DISPATCH_WAIT;
@@ -190,6 +190,13 @@ impl Driver {
             tokio::time::sleep(START_POLL).await;
         }
         true
+    }
+
+    /// Whether the key of a leaf had a remembered call at the leaf's time.
+    pub(crate) fn had_call(&self, leaf: &ResponseLeaf) -> bool {
+        let found = self.ledger.find(&leaf.key, &RequestId(leaf.id));
+        let call = found.ok().and_then(|it| it.call);
+        call.is_some_and(|it| it.until.0 >= leaf.time_ms)
     }
 
     /// The answer that an earlier configuration gave to a request; `None` if it did not run there.

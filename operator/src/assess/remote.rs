@@ -204,7 +204,9 @@ fn awaited(situation: &Situation<'_>) -> Option<Verdict> {
             named(&missing)
         )),
         GenesisBlocker::Returning => waits(
-            "waiting for the local replicas to confirm the membership on their volumes".to_owned(),
+            "waiting for the local replicas to confirm the membership on their volumes. Next: if \
+             this persists, see the resource's Events"
+                .to_owned(),
         ),
         GenesisBlocker::Invalid(error) => {
             let message =

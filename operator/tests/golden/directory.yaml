@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    3
+    4
   restart-at-most: |
     50000
   start: |

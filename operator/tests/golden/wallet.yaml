@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    3
+    4
   start: |
     0
 type: Opaque

@@ -9,7 +9,7 @@ use std::fmt;
 use byzantine_config::{Config, ConfigError, Http, StateKind};
 use byzantine_proof::HttpSettings;
 
-/// A behavior version. `docs/reference/http-api.md` lists the differences.
+/// A behavior version. `docs/earlier-releases/README.md` lists the differences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Behavior {
@@ -21,14 +21,16 @@ pub enum Behavior {
     /// Deadlines and more attempt counters are kept from the app, so a retry may change them. In a
     /// new service, the app also sees one host name and port, and more generators are agreed.
     V3,
+    /// Each call gets its own connection, and no 408 or 422 verifies for a request that ran.
+    V4,
 }
 
 impl Behavior {
     /// The version of new services.
-    pub const LATEST: Self = Self::V3;
+    pub const LATEST: Self = Self::V4;
 
     /// Oldest first.
-    pub(crate) const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
+    pub(crate) const ALL: [Self; 4] = [Self::V1, Self::V2, Self::V3, Self::V4];
 
     /// The version with this number, if this release knows it.
     pub fn from_number(number: u32) -> Option<Self> {
@@ -41,6 +43,7 @@ impl Behavior {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V4 => 4,
         }
     }
 
@@ -66,7 +69,7 @@ impl Behavior {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 3 to the \
+                rule: "it needs behavior version 2 or later; for a new service, write 4 to the \
                        file `behavior` beside app.secret",
             });
         }

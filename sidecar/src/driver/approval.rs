@@ -9,6 +9,7 @@ use byzantine_proof::{Configuration, Member, ReplicaId};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Driver;
+use crate::config::Behavior;
 use crate::peers::{PeerEvent, guest_id, is_guest};
 use crate::telemetry::status::SuccessorStatus;
 
@@ -164,16 +165,22 @@ impl Driver {
         }
         let releases = peers.releases();
         let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
-        if successor.configuration.http().behavior >= 3
-            && let Some(old) = releases.outdated().find(remains)
-        {
+        let behavior = successor.configuration.http().behavior;
+        let lacking = match behavior {
+            ..3 => None,
+            3 => releases.outdated().find(remains),
+            // No such release can be linked under this version, so no member can pose as one.
+            _ if self.world.parts.behavior >= Behavior::V4 => None,
+            _ => releases.without_behavior_4().find(remains),
+        };
+        if let Some(old) = lacking {
             let who = if is_guest(old) {
                 "a new replica".to_owned()
             } else {
                 format!("replica {old}")
             };
             return Some(format!(
-                "{who} runs a release without behavior version 3; upgrade its sidecar"
+                "{who} runs a release without behavior version {behavior}; upgrade its sidecar"
             ));
         }
         // Once there are schedules, no such release can be linked, and no member can pose as one.

@@ -198,11 +198,10 @@ impl DriverIo {
         let (Some(data), Some(Content::Reconfigure(text))) = (&self.data, content) else {
             return Ok(());
         };
-        directory::allow_reconfiguration(data)?;
-        if Configuration::parse(&text).is_ok_and(|it| !it.schedules().is_empty()) {
-            directory::allow_schedules(data)?;
+        match Configuration::parse(&text) {
+            Ok(next) => directory::allow(data, &next),
+            Err(_) => directory::allow_reconfiguration(data),
         }
-        Ok(())
     }
 
     /// Rule 35: members send STATUS to their guests too. A guest reports no executed sequence until

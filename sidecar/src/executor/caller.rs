@@ -203,9 +203,10 @@ impl Caller {
         provided.is_some_and(|it| has_watcher(&it.page))
     }
 
-    /// With agreed timing, lets the app finish what its start or the last call has begun. This must
-    /// come before its time and randomness change.
+    /// Lets the app finish the last call, and with agreed timing all that this or its start has begun.
+    /// This must come before its time and randomness change.
     pub(super) async fn wait_until_idle(&self) {
+        self.client.wait_until_closed().await;
         let Some(provided) = &self.app.determinism else {
             return;
         };
@@ -367,6 +368,7 @@ impl Caller {
         items: &[ExecutionItem],
         instance: &Instance,
     ) -> Vec<Option<CallResult>> {
+        self.client.wait_until_closed().await;
         let started = Instant::now();
         let mut calls = JoinSet::new();
         for (position, item) in items.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Calls the app over HTTP/1.1 on loopback, with a few connections kept open.
+//! Calls the app over HTTP/1.1 on loopback. Before behavior version 4, a few connections are kept open.
 //!
 //! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
@@ -18,6 +18,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use super::closing::Closing;
 use super::failure::CallFailure;
 use super::instance::{Callee, Instance, Instances};
 use super::listening::ListeningSockets;
@@ -44,6 +45,9 @@ const MAX_IDLE_TIME: Duration = Duration::from_millis(500);
 
 /// How long the app's listener may take to accept.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a free local port is waited for: longer than Linux keeps that of a closed connection.
+const PORT_WAIT: Duration = Duration::from_secs(65);
 
 /// How long questions about the app's health may take.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -85,6 +89,7 @@ pub(super) struct AppClient {
     /// Absent where the kernel cannot be asked about the app's port.
     sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
+    closing: Closing,
     /// False once a call has failed on a connection that an earlier call had used.
     reuses: AtomicBool,
     /// The start of the app that was found to skip what it did not read of a body, and how much.
@@ -114,6 +119,7 @@ impl AppClient {
             stream_limit: app_timeout + Duration::from_secs(1),
             address,
             idle: Mutex::default(),
+            closing: Closing::new(app_timeout),
             reuses: AtomicBool::new(true),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
@@ -152,6 +158,21 @@ impl AppClient {
         self.rules().responder.rules().behavior()
     }
 
+    /// Whether each call has its own connection. No server is known never to write behind a response.
+    fn isolates_calls(&self) -> bool {
+        self.behavior() >= Behavior::V4
+    }
+
+    /// Whether the history begins with calls that may share a connection.
+    pub(super) fn may_share_connections(&self) -> bool {
+        self.rules_at(Sequence(0)).responder.rules().behavior() < Behavior::V4
+    }
+
+    /// Lets the app finish the calls that had their own connections.
+    pub(super) async fn wait_until_closed(&self) {
+        self.closing.wait().await;
+    }
+
     /// What the app sees as `Host` in the sidecar's own requests.
     pub(super) fn host(&self) -> String {
         lock(&self.rules).0.current().host.clone()
@@ -176,7 +197,9 @@ impl AppClient {
     /// Whether the app is asked to close the connection behind this body.
     fn is_last(&self, body: &CallBody, instance: &Instance) -> bool {
         match body.size_hint().exact() {
+            // The field has a price: with it Jetty omits the framing that shows a response to be whole.
             Some(0) => false,
+            _ if self.isolates_calls() => true,
             Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
             // An app can see the field that asks for it, so earlier versions keep sending that.
             Some(length) if self.behavior() >= Behavior::V3 => {
@@ -362,8 +385,15 @@ impl AppClient {
             let is_head = request.method() == Method::HEAD;
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
-                if plain.is_open && !last {
-                    self.keep(connection, callee.instance, is_head, &plain.response);
+                match connection {
+                    Connection::Plain(ended) if self.isolates_calls() => {
+                        ended.stream().end_requests();
+                        self.closing.add(ended.into_stream());
+                    }
+                    open if plain.is_open && !last => {
+                        self.keep(open, callee.instance, is_head, &plain.response);
+                    }
+                    _ => {}
                 }
                 let (response, spooled) = (plain.response, None);
                 return Ok(Received { response, spooled });
@@ -388,6 +418,10 @@ impl AppClient {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
         }
+        let shared = match &mut connection {
+            Connection::Plain(it) if self.isolates_calls() => it.stream_mut().share().ok(),
+            _ => None,
+        };
         loop {
             let is_begun = matches!(&connection, Connection::Plain(it) if it.has_written());
             let unsent = if is_begun {
@@ -402,7 +436,11 @@ impl AppClient {
                 }
                 Ok(response) => {
                     let response = receive(response, &self.rules().responder, call).await?;
-                    if !last && calls < LIBRARY_CALLS {
+                    if let Some(ended) = shared
+                        && response.response.body != AppBody::TooLarge
+                    {
+                        self.closing.add(ended);
+                    } else if !last && calls < LIBRARY_CALLS {
                         let used = Connection::Library(sender, calls + 1);
                         self.keep(used, callee.instance, is_head, &response.response);
                     }
@@ -496,11 +534,26 @@ impl AppClient {
             address: self.address.clone(),
             source: self.with_advice(source),
         };
-        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, connect(&self.address));
-        let stream = connecting
-            .await
-            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        stream.map_err(unreachable)
+        let began = Instant::now();
+        loop {
+            let connecting = tokio::time::timeout(CONNECT_TIMEOUT, connect(&self.address));
+            match connecting.await {
+                Ok(Err(error))
+                    if error.kind() == io::ErrorKind::AddrNotAvailable
+                        && self.isolates_calls()
+                        && began.elapsed() < PORT_WAIT =>
+                {
+                    tracing::warn!(
+                        %error,
+                        "waiting for a local port from which to call the app; use a loopback \
+                         address for the app, and leave net.ipv4.tcp_tw_reuse on"
+                    );
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                }
+                Ok(connected) => return connected.map_err(unreachable),
+                Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
+            }
+        }
     }
 
     /// Names the address at which the app probably listens, such as the `::1` that `localhost` gives.
@@ -523,8 +576,10 @@ impl AppClient {
         is_head: bool,
         response: &AppResponse,
     ) {
+        let is_reusable =
+            self.reuses() && !self.isolates_calls() && ends_cleanly(response, is_head);
         let mut idle = lock(&self.idle);
-        if idle.len() < MAX_IDLE && self.reuses() && ends_cleanly(response, is_head) {
+        if is_reusable && idle.len() < MAX_IDLE {
             idle.push(Idle {
                 connection,
                 instance: instance.clone(),
@@ -559,9 +614,12 @@ where
 {
     let (sender, connection) = http1::Builder::new()
         .max_buf_size(MAX_BUFFER_BYTES)
+        // RFC 9112 §5.1 and §5.2 let a proxy repair both.
+        .allow_spaces_after_header_name_in_responses(behavior >= Behavior::V4)
+        .allow_obsolete_multiline_headers_in_responses(behavior >= Behavior::V4)
         .max_headers(match behavior {
             Behavior::V1 => MAX_FIELDS,
-            Behavior::V2 | Behavior::V3 => MAX_FIELDS_V2,
+            _ => MAX_FIELDS_V2,
         })
         .handshake(TokioIo::new(stream))
         .await?;

@@ -79,6 +79,8 @@ impl Prepared {
         let call = self.0.pop_front()?;
         if has_watcher {
             Box::pin(app.wait_until_idle()).await;
+        } else {
+            app.client().wait_until_closed().await;
         }
         app.inputs().enter(&call.moment, occasion);
         let result = app.call(call.request, instance, call.ordinal).await;

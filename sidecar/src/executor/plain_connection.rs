@@ -34,6 +34,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PlainConnection<S> {
         &self.stream
     }
 
+    pub(super) const fn stream_mut(&mut self) -> &mut S {
+        &mut self.stream
+    }
+
+    pub(super) fn into_stream(self) -> S {
+        self.stream
+    }
+
     /// Sends a request and returns its response, if that is plain and its body has at most `limit`
     /// bytes. Otherwise the same request must be given to the HTTP library on [`Self::hand_over`].
     pub(super) async fn exchange(

@@ -112,6 +112,9 @@ impl Prober {
     }
 
     async fn try_leftovers(&self, instance: &Instance) {
+        if !self.client.may_share_connections() {
+            return;
+        }
         if self.uses_http {
             let path = self.health_path.as_deref().unwrap_or("/");
             self.client.try_leftovers(instance, path).await;

@@ -74,6 +74,7 @@ impl Executor {
     /// A read that misses its deadline is given up, but the app gets nothing else until it has
     /// finished that read or exceeded `app.timeout`.
     async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
+        self.app.client().wait_until_closed().await;
         let limit = self.app.timeout();
         let mut exchange = pin!(timeout(limit, self.read(&read.call, instance)));
         if let Ok(outcome) = timeout_at(read.deadline, &mut exchange).await {

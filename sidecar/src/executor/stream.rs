@@ -7,6 +7,7 @@
 //! before is acknowledged (RFC 896). Ours waits 40 ms with that, unless it is told not to.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::net::Shutdown;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
@@ -25,6 +26,8 @@ pub(super) struct AppStream {
     in_pieces: bool,
     /// Gets the first bytes that are read.
     protocol: Option<Protocol>,
+    /// Whether another handle keeps the connection open after this one.
+    is_shared: bool,
 }
 
 impl AppStream {
@@ -34,7 +37,21 @@ impl AppStream {
             answering: false,
             in_pieces: false,
             protocol: Some(protocol),
+            is_shared: false,
         }
+    }
+
+    /// Tells the app that no further request follows.
+    pub(super) fn end_requests(&self) {
+        // After an error the app has closed the connection already.
+        let _ = SockRef::from(&self.stream).shutdown(Shutdown::Write);
+    }
+
+    /// A second handle, on which the app's end can be read after the HTTP library is done.
+    pub(super) fn share(&mut self) -> io::Result<TcpStream> {
+        let shared = TcpStream::from_std(SockRef::from(&self.stream).try_clone()?.into())?;
+        self.is_shared = true;
+        Ok(shared)
     }
 
     /// Whether the app has neither closed the connection nor sent anything, as far as is known.
@@ -57,6 +74,14 @@ impl AppStream {
 
     fn inner(self: Pin<&mut Self>) -> Pin<&mut TcpStream> {
         Pin::new(&mut self.get_mut().stream)
+    }
+}
+
+impl Drop for AppStream {
+    fn drop(&mut self) {
+        if self.is_shared {
+            self.end_requests();
+        }
     }
 }
 

@@ -10,8 +10,10 @@ use tokio::time::timeout;
 
 use super::front::Front;
 use super::{Gateway, gone, not_accepted, undecided};
+use crate::config::Behavior;
 use crate::config::limits::DISPATCH_WAIT;
-use crate::message::problem::Problem;
+use crate::message::problem::{Problem, ProblemKind};
+use crate::message::request::has_empty_query;
 use crate::submission::{NotAccepted, Proved, SubmitError};
 
 impl Gateway {
@@ -25,12 +27,11 @@ impl Gateway {
     ) -> Result<Proved, Problem> {
         loop {
             let submitted = front.driver.submit(request.clone(), client).await;
-            if submitted
-                .as_ref()
-                .is_ok_and(|it| !front.earlier.is_empty() && is_reuse(it))
-                && let Some(original) = original(&front, head, &request).await
-            {
-                return Ok(original);
+            if let Some(leaf) = submitted.as_ref().ok().and_then(refusal) {
+                if let Some(original) = Box::pin(original(&front, head, &request)).await {
+                    return Ok(original);
+                }
+                check_refusal(&front, &request, &leaf)?;
             }
             let open = matches!(
                 submitted,
@@ -66,23 +67,55 @@ impl Gateway {
     }
 }
 
-fn is_reuse(proved: &Proved) -> bool {
-    ResponseLeaf::parse(&proved.proof.leaf).is_ok_and(|leaf| leaf.kind == LeafKind::Reused)
+/// The leaf of a 408 or 422 that took the place of a call.
+fn refusal(proved: &Proved) -> Option<ResponseLeaf> {
+    let leaf = ResponseLeaf::parse(&proved.proof.leaf).ok()?;
+    matches!(leaf.kind, LeafKind::Reused | LeafKind::Late).then_some(leaf)
 }
 
-/// The response that the same bytes got under earlier HTTP settings. Other headers were dropped then,
-/// so the retry has another identity and looks like a reuse of its key.
+/// The response to the same request under another identity: with the fields that earlier HTTP
+/// settings dropped, or with and without an empty query.
 async fn original(front: &Front, head: &Parts, request: &Request) -> Option<Proved> {
-    for earlier in &front.earlier {
-        let (rules, now) = (earlier.responder.rules(), front.driver.now());
-        if let Ok(before) = rules.canonicalise_at(head, request.body.clone(), now)
-            && let Ok(Some(proved)) = front.driver.recall(before, rules.signatures()).await
-            && !is_reuse(&proved)
-        {
-            return Some(proved);
+    let earlier = front.earlier.iter().map(|it| it.responder.rules());
+    for rules in std::iter::once(&front.rules).chain(earlier) {
+        let body = request.body.clone();
+        let Ok(before) = rules.canonicalise_at(head, body, front.driver.now()) else {
+            continue;
+        };
+        let twin = twin(&before).filter(|_| rules.behavior() < Behavior::V4);
+        for candidate in std::iter::once(before).chain(twin) {
+            if let Ok(Some(proved)) = front.driver.recall(candidate, rules.signatures()).await
+                && refusal(&proved).is_none()
+            {
+                return Some(proved);
+            }
         }
     }
     None
+}
+
+/// The other request with the same digests, if there is one.
+fn twin(request: &Request) -> Option<Request> {
+    let mut twin = request.clone();
+    if has_empty_query(&twin.target) {
+        twin.target.pop();
+    } else {
+        twin.target.push('?');
+        has_empty_query(&twin.target).then_some(())?;
+    }
+    Some(twin)
+}
+
+/// Withholds a 408 that denies a call under its key, and a 422 that would not verify.
+fn check_refusal(front: &Front, request: &Request, leaf: &ResponseLeaf) -> Result<(), Problem> {
+    let is_sound = match leaf.kind {
+        LeafKind::Late => !front.driver.had_call(leaf),
+        _ => (front.rules.check(request)).is_ok_and(|it| it.digest == leaf.request),
+    };
+    let detail = "A request with this key was executed earlier. Its response is not available \
+                  for this request, which was not executed again.";
+    let withheld = || Problem::new(ProblemKind::KeyGone, detail);
+    is_sound.then_some(()).ok_or_else(withheld)
 }
 
 fn problem(error: SubmitError) -> Problem {

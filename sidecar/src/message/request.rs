@@ -7,6 +7,8 @@
 mod content_digest;
 mod context;
 mod hosts;
+#[cfg(test)]
+mod identity_tests;
 mod legacy;
 mod limits;
 mod per_attempt;
@@ -88,6 +90,15 @@ impl RequestRules {
         }
     }
 
+    /// The rules of behavior version 4: those of version 3, where a request is determined by its digests.
+    #[must_use]
+    pub(crate) fn version_4(self, hosts: Hosts) -> Self {
+        Self {
+            behavior: Behavior::V4,
+            ..self.version_2(hosts)
+        }
+    }
+
     /// The same rules with a setting for client signatures, which are off otherwise.
     #[must_use]
     pub fn signing(self, signatures: ClientSignatures) -> Self {
@@ -111,6 +122,11 @@ impl RequestRules {
 
     fn is_for_app(&self, name: &str) -> bool {
         is_forwarded(name, &self.dropped) && !is_per_attempt(name, self.behavior)
+    }
+
+    /// Whether the digests of a canonical request cover all of it. A signature covers what they omit.
+    pub(crate) fn is_covered(&self, request: &Request) -> bool {
+        !self.signatures.applies_to(request) || self.is_for_app("signature")
     }
 
     /// The behavior version that these rules belong to.
@@ -189,12 +205,16 @@ impl RequestRules {
             body,
             key: key.as_str().to_owned(),
         };
+        if self.behavior >= Behavior::V4 && has_empty_query(&request.target) {
+            request.target.pop();
+        }
         if let Some(hosts) = &self.hosts {
             let context = Context::of_head(head, hosts, self.behavior);
             request = request.with_context(context.encode());
         }
         self.check(&request)?;
-        check_reserved_names(&request)?;
+        // Only gateways apply this before version 4, since ledgers have requests with such fields.
+        self.check_lookalikes(&request, |name| name.starts_with("byzantine-"))?;
         self.signatures.check(&request).map(|()| request)
     }
 
@@ -214,7 +234,7 @@ impl RequestRules {
         check_method(&request.method)?;
         let limits = match self.behavior {
             Behavior::V1 => legacy::HEAD_LIMITS,
-            Behavior::V2 | Behavior::V3 => limits::HEAD_LIMITS,
+            _ => limits::HEAD_LIMITS,
         };
         self.check_headers(request, limits)?;
         check_body(request, self.max_body_bytes)?;
@@ -242,6 +262,13 @@ impl RequestRules {
             return Err(Problem::new(ProblemKind::NotOrderable, detail));
         }
         schedules::check(&self.schedules, request, path)?;
+        if self.behavior >= Behavior::V4 {
+            self.check_lookalikes(request, |name| !self.is_for_app(name))?;
+            if has_empty_query(&request.target) && request.tick().is_none() {
+                let detail = "The target has an empty query, which no digest covers.";
+                return Err(Problem::new(ProblemKind::InvalidTarget, detail));
+            }
+        }
         let headers: Vec<(&str, &[u8])> = self
             .app_fields(request)
             .flat_map(|(name, value)| self.lines(name, value).map(|line| (name.as_str(), line)))
@@ -256,6 +283,28 @@ impl RequestRules {
         };
         let dropped = self.listed_as_dropped(request).map_err(problem)?;
         parts.base(&dropped).map_err(problem)
+    }
+
+    /// Refuses a field that an app could read as a reserved one: PHP and CGI treat all punctuation
+    /// in a name alike.
+    fn check_lookalikes(
+        &self,
+        request: &Request,
+        is_reserved: impl Fn(&str) -> bool,
+    ) -> Result<(), Problem> {
+        let is_unusual = |it: char| !it.is_ascii_alphanumeric() && it != '-';
+        let names = self.app_fields(request).map(|(name, _)| name);
+        for name in names.filter(|name| name.contains(is_unusual)) {
+            let read_as = name.replace(is_unusual, "-");
+            if is_reserved(&read_as) {
+                let detail = format!(
+                    "The header field `{name}` could be read as `{read_as}`, which a client cannot \
+                     send to the application. Rename it."
+                );
+                return Err(Problem::new(ProblemKind::InvalidHeader, detail));
+            }
+        }
+        Ok(())
     }
 
     /// The fields that the proof of a request says were kept from the app.
@@ -411,22 +460,9 @@ pub(crate) fn is_safe(method: &str) -> bool {
     matches!(method, "GET" | "HEAD")
 }
 
-/// Refuses a field that an app could read as one of the sidecar's: PHP and CGI turn more than `-` into
-/// `_`. Only a gateway applies this, since requests with such fields are in existing ledgers.
-fn check_reserved_names(request: &Request) -> Result<(), Problem> {
-    let is_reserved = |name: &str| {
-        let rest = name.strip_prefix("byzantine");
-        rest.is_some_and(|it| it.starts_with(|next: char| !next.is_ascii_alphanumeric()))
-    };
-    match request.fields().iter().find(|(name, _)| is_reserved(name)) {
-        Some((name, _)) => {
-            let detail = format!(
-                "The header field `{name}` could be read as one that the sidecar sets. Rename it."
-            );
-            Err(Problem::new(ProblemKind::InvalidHeader, detail))
-        }
-        None => Ok(()),
-    }
+/// Whether a target ends with the `?` that begins its query. Its digest is the same without that.
+pub(crate) fn has_empty_query(target: &str) -> bool {
+    target.split_once('?').is_some_and(|(_, it)| it.is_empty())
 }
 
 fn check_orderable(head: &Parts) -> Result<(), Problem> {

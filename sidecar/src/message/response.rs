@@ -7,6 +7,8 @@ mod compact;
 mod fields;
 #[cfg(test)]
 mod golden_v2;
+#[cfg(test)]
+mod golden_v4;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -70,6 +72,8 @@ pub struct Responder {
     service: ServiceName,
     rules: RequestRules,
     dropped: BTreeSet<String>,
+    /// Up to this sequence, the same bytes from a client could make another request than now.
+    earlier_identities: Sequence,
 }
 
 /// An answer before it has a leaf.
@@ -93,7 +97,13 @@ impl Responder {
             service,
             rules,
             dropped,
+            earlier_identities: Sequence(0),
         }
+    }
+
+    /// Notes the last change of the settings that decide which bytes of a request are ordered.
+    pub(super) const fn set_earlier_identities(&mut self, sequence: Sequence) {
+        self.earlier_identities = sequence;
     }
 
     /// The signature base of a request, if a correct gateway could have had it ordered; if not, the
@@ -162,7 +172,8 @@ impl Responder {
         &self.rules
     }
 
-    /// Rule 11: the 422 for a request whose key belongs to the call at another place.
+    /// Rule 11: the 422 for a request whose key belongs to the call at another place. From version 4
+    /// on, it verifies for no request if that call may have come from the same bytes.
     pub fn reused(
         &self,
         place: Place,
@@ -174,7 +185,13 @@ impl Responder {
              this one in method, target, header fields or body, so this one was not executed."
         );
         let problem = Problem::new(ProblemKind::KeyReused, detail);
-        self.problem(place, request, LeafKind::Reused, &problem)
+        let differs = sequence > self.earlier_identities && self.rules.is_covered(request);
+        let base = if differs || self.rules.behavior() < Behavior::V4 {
+            self.base(request)
+        } else {
+            unverifiable(request)
+        };
+        self.problem_with(place, request, &base, LeafKind::Reused, &problem)
     }
 
     /// Rule 11: the 408 for a request whose key has ended. A read is not remembered up to its end,
@@ -190,7 +207,17 @@ impl Responder {
     }
 
     fn problem(&self, place: Place, request: &Request, kind: LeafKind, why: &Problem) -> Answer {
-        let base = self.base(request);
+        self.problem_with(place, request, &self.base(request), kind, why)
+    }
+
+    fn problem_with(
+        &self,
+        place: Place,
+        request: &Request,
+        base: &RequestBase,
+        kind: LeafKind,
+        why: &Problem,
+    ) -> Answer {
         let fixed = [
             (header::CACHE_CONTROL.as_str(), &b"no-store"[..]),
             (header::CONTENT_TYPE.as_str(), PROBLEM_MEDIA_TYPE.as_bytes()),
@@ -213,17 +240,13 @@ impl Responder {
             content: Body::Inline(if head { Bytes::new() } else { why.to_json() }),
             state: None,
         };
-        self.seal(place, request, &base, draft)
+        self.seal(place, request, base, draft)
     }
 
-    /// The signature base. A request without a base (only a faulty gateway has one
-    /// ordered) is named by its bytes instead.
+    /// The signature base. Only a faulty gateway has a request without one ordered.
     fn base(&self, request: &Request) -> RequestBase {
-        self.rules.check(request).unwrap_or_else(|_| RequestBase {
-            text: String::new(),
-            digest: Digest::of(&request.encode()),
-            fields: RequestFields::default(),
-        })
+        let base = self.rules.check(request);
+        base.unwrap_or_else(|_| unverifiable(request))
     }
 
     fn draft(
@@ -233,10 +256,16 @@ impl Responder {
         Received { response, spooled }: Received,
     ) -> Result<Draft, Problem> {
         let status = response.status;
-        if !(200..=999).contains(&status.as_u16()) {
+        // Only a proxy may send a 407, and `fetch` hides one from its caller.
+        let is_for_proxies = status == StatusCode::PROXY_AUTHENTICATION_REQUIRED
+            && self.rules.behavior() >= Behavior::V4;
+        if !(200..=999).contains(&status.as_u16()) || is_for_proxies {
             return Err(unusable(&format!("It has the status {}.", status.as_u16())));
         }
         let bodiless = request.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
+        if !bodiless && self.rules.behavior() >= Behavior::V4 {
+            check_transfer_codings(&response.headers)?;
+        }
         let mut fields = ResponseFields::select(&response.headers, &self.dropped);
         if request.method == "HEAD" && self.rules.behavior() >= Behavior::V2 {
             fields.keep_length(&response.headers, &self.dropped);
@@ -304,6 +333,32 @@ impl Responder {
             content,
         }
     }
+}
+
+/// Names a request by its ordered bytes, which no verifier computes.
+fn unverifiable(request: &Request) -> RequestBase {
+    RequestBase {
+        text: String::new(),
+        digest: Digest::of(&request.encode()),
+        fields: RequestFields::default(),
+    }
+}
+
+/// Refuses a body that is not the content yet, because only a final `chunked` is undone.
+fn check_transfer_codings(headers: &HeaderMap) -> Result<(), Problem> {
+    let lines = headers.get_all(header::TRANSFER_ENCODING).iter();
+    let lines: Vec<_> = lines
+        .map(|it| String::from_utf8_lossy(it.as_bytes()))
+        .collect();
+    let named = lines.join(",").to_ascii_lowercase();
+    let before = named.strip_suffix("chunked").unwrap_or(&named);
+    if (before.split(',')).all(|it| matches!(it.trim(), "" | "identity")) {
+        return Ok(());
+    }
+    let shown: String = named.escape_default().take(100).collect();
+    Err(unusable(&format!(
+        "It has the transfer coding `{shown}`; only `chunked` is decoded."
+    )))
 }
 
 fn whole(body: AppBody, limit: usize) -> Result<Bytes, Problem> {

@@ -59,7 +59,8 @@ impl HttpRules {
             host.clone_from(&hosts.default_site().authority);
             rules = match http.behavior {
                 2 => rules.version_2(hosts),
-                _ => rules.version_3(hosts),
+                3 => rules.version_3(hosts),
+                _ => rules.version_4(hosts),
             };
         }
         let dropped = http.drop_response_headers.iter().map(String::as_str);
@@ -80,11 +81,18 @@ impl RulesHistory {
         let origins = ClientSignatures::new(false, origins);
         let rules_of = |configuration| HttpRules::for_origins(config, configuration, &origins);
         let mut all = vec![(Sequence(0), Arc::new(rules_of(chain.at(0))?))];
+        let mut earlier_identities = Sequence(0);
         for (before, step) in chain.configurations().zip(chain.steps()) {
-            let next = step.configuration();
-            if before.http() != next.http() || before.schedules() != next.schedules() {
-                let rules = rules_of(next)?;
-                all.push((Sequence(step.sequence()), Arc::new(rules)));
+            let (next, sequence) = (step.configuration(), Sequence(step.sequence()));
+            let (old, new) = (before.http(), next.http());
+            if old.behavior != new.behavior || old.drop_request_headers != new.drop_request_headers
+            {
+                earlier_identities = sequence;
+            }
+            if old != new || before.schedules() != next.schedules() {
+                let mut rules = rules_of(next)?;
+                rules.responder.set_earlier_identities(earlier_identities);
+                all.push((sequence, Arc::new(rules)));
             }
         }
         *lock(&self.0) = all;

@@ -27,10 +27,16 @@ impl Releases {
 
     /// The peers that had no schedules on their latest link.
     pub(crate) fn without_schedules(&self) -> impl Iterator<Item = ReplicaId> {
-        let lacks = |lane: &Lane| {
-            lane.last_release()
-                .is_some_and(|it| it < Release::Scheduling)
-        };
+        self.older_than(Release::Scheduling)
+    }
+
+    /// The peers that had no behavior version 4 on their latest link.
+    pub(crate) fn without_behavior_4(&self) -> impl Iterator<Item = ReplicaId> {
+        self.older_than(Release::Behavior4)
+    }
+
+    fn older_than(&self, release: Release) -> impl Iterator<Item = ReplicaId> {
+        let lacks = move |lane: &Lane| lane.last_release().is_some_and(|it| it < release);
         let lanes = self.0.iter().filter(move |(_, lane)| lacks(lane));
         lanes.map(|(id, _)| *id)
     }
@@ -56,13 +62,18 @@ mod tests {
     }
 
     #[test]
-    fn only_the_newest_release_has_schedules_and_it_has_voiding_too() {
+    fn a_release_has_the_features_of_earlier_ones() {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
-        for (release, lacking) in [(Release::Voiding, 1), (Release::Scheduling, 0)] {
+        for (release, lacking) in [
+            (Release::Voiding, (1, 1)),
+            (Release::Scheduling, (0, 1)),
+            (Release::Behavior4, (0, 0)),
+        ] {
             lane.open(release, Writer::new(tokio::io::sink()));
             lane.close();
-            assert_eq!(releases.without_schedules().count(), lacking);
+            let schedules = releases.without_schedules().count();
+            assert_eq!((schedules, releases.without_behavior_4().count()), lacking);
             assert!(releases.all_have_voiding());
         }
     }

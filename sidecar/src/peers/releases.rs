@@ -9,13 +9,16 @@ pub(super) enum Release {
     /// It also has voiding and behavior version 3.
     Voiding,
     /// It also has schedules.
-    #[default]
     Scheduling,
+    /// It also has behavior version 4.
+    #[default]
+    Behavior4,
 }
 
 impl Release {
     /// Those with a name, the preferred one first.
-    pub(super) const NAMED: [(Self, &str); 3] = [
+    pub(super) const NAMED: [(Self, &str); 4] = [
+        (Self::Behavior4, "byzantine/5"),
         (Self::Scheduling, "byzantine/4"),
         (Self::Voiding, "byzantine/3"),
         (Self::Reconfiguring, "byzantine/2"),

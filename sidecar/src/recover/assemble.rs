@@ -75,10 +75,9 @@ pub(super) fn assemble(
     assembly.copy_snapshots()?;
     assembly.write_journal()?;
     directory::allow_reconfiguration(target)?;
-    // The source of the format may have stopped before the first schedule.
-    let mut configurations = plan.chain.configurations();
-    if configurations.any(|it| !it.schedules().is_empty()) {
-        directory::allow_schedules(target)?;
+    // The source of the format may have stopped in an earlier configuration.
+    for configuration in plan.chain.configurations() {
+        directory::allow(target, configuration)?;
     }
     drop(assembly);
     files::sync_all(target)

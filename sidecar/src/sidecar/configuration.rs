@@ -80,11 +80,8 @@ impl Foundation {
                 .map_err(|source| SidecarError::Reconfiguration { source })?;
         }
         let current = chain.current();
-        if current.number() > 0 {
-            directory::allow_reconfiguration(&self.config.data)?;
-        }
-        if chain.configurations().any(|it| !it.schedules().is_empty()) {
-            directory::allow_schedules(&self.config.data)?;
+        for configuration in chain.configurations() {
+            directory::allow(&self.config.data, configuration)?;
         }
         if current.number() > known.current().number() {
             stores.ledger.make_durable()?;
@@ -329,7 +326,7 @@ impl Seat<'_> {
         let (config, blobs) = (&self.foundation.config, &self.foundation.stores.blobs);
         let longest = match self.behavior() {
             Behavior::V1 => frame_bytes,
-            Behavior::V2 | Behavior::V3 => extended_frame_bytes,
+            _ => extended_frame_bytes,
         };
         let limit = self
             .chain

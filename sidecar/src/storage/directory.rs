@@ -1,7 +1,7 @@
 //! A replica's data directory: one process uses it, and only in the format that it was made with.
 
 mod legacy;
-mod scheduled;
+mod raising;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -11,7 +11,7 @@ use crate::config::Behavior;
 use crate::error::SidecarError;
 
 pub(crate) use legacy::allow_reconfiguration;
-pub(crate) use scheduled::allow_schedules;
+pub(crate) use raising::allow;
 
 /// The ledger's file.
 pub(crate) const LEDGER: &str = "ledger.redb";
@@ -31,22 +31,33 @@ pub(crate) const RECOVERING: &str = "recovering-";
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
 
-/// Formats 5 and 7 have the files of format 4. The name keeps releases that do not know the behavior
-/// version from replaying requests differently than they were executed.
-const fn format(behavior: Behavior) -> &'static [u8] {
-    match behavior {
-        Behavior::V1 => b"byzantine-data/4\n",
-        Behavior::V2 => b"byzantine-data/5\n",
-        Behavior::V3 => b"byzantine-data/7\n",
+/// Each format, and the behavior versions that a service in it can have been created with; in the
+/// order of the releases. All have the same files. The name keeps a release from opening a history
+/// that it would replay differently.
+const FORMATS: [(u32, &[Behavior]); 6] = [
+    (4, &[Behavior::V1]),
+    (5, &[Behavior::V2]),
+    (6, &[Behavior::V1]),
+    (7, &[Behavior::V3]),
+    (8, &[Behavior::V1, Behavior::V2, Behavior::V3]),
+    (9, &[Behavior::V1, Behavior::V2, Behavior::V3, Behavior::V4]),
+];
+
+fn formats() -> impl Iterator<Item = (u32, Behavior)> {
+    let pairs = |(format, all): (u32, &'static [Behavior])| all.iter().map(move |it| (format, *it));
+    FORMATS.into_iter().flat_map(pairs)
+}
+
+/// The content of [`FORMAT_FILE`].
+fn name(format: u32, behavior: Behavior) -> String {
+    match format {
+        ..8 => format!("byzantine-data/{format}\n"),
+        _ => format!("byzantine-data/{format} behavior={behavior}\n"),
     }
 }
 
-fn behavior_of(named: &[u8]) -> Option<Behavior> {
-    if named == legacy::RECONFIGURED_V1 {
-        return Some(Behavior::V1);
-    }
-    let mut known = Behavior::ALL.into_iter();
-    known.find(|behavior| [format(*behavior), scheduled::format(*behavior)].contains(&named))
+fn parse(named: &[u8]) -> Option<(u32, Behavior)> {
+    formats().find(|(format, behavior)| name(*format, *behavior).as_bytes() == named)
 }
 
 fn has_data(path: &Path) -> bool {
@@ -56,7 +67,7 @@ fn has_data(path: &Path) -> bool {
 /// The behavior version that the directory's data was written with; `None` if it has no data.
 pub(crate) fn behavior(path: &Path) -> Option<Behavior> {
     let named = fs::read(path.join(FORMAT_FILE)).unwrap_or_default();
-    has_data(path).then(|| behavior_of(&named).unwrap_or_default())
+    has_data(path).then(|| parse(&named).map(|it| it.1).unwrap_or_default())
 }
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or
@@ -66,7 +77,7 @@ pub(crate) fn behavior(path: &Path) -> Option<Behavior> {
 /// [`SidecarError::DataFormat`] or [`SidecarError::DataDirectory`].
 pub fn check(path: &Path) -> Result<(), SidecarError> {
     let usable = match fs::read(path.join(FORMAT_FILE)) {
-        Ok(named) => behavior_of(&named).is_some(),
+        Ok(named) => parse(&named).is_some(),
         Err(error) if error.kind() == ErrorKind::NotFound => !has_data(path),
         Err(error) => return Err(unusable(path, error)),
     };
@@ -97,7 +108,10 @@ pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarErro
         TryLockError::Error(source) => failed(source),
     })?;
     if !has_data(path) {
-        byzantine_files::write_atomically(&path.join(FORMAT_FILE), format(behavior))
+        let oldest = formats().find(|(_, it)| *it == behavior);
+        let (format, _) = oldest.expect("every behavior version has a format");
+        let named = name(format, behavior);
+        byzantine_files::write_atomically(&path.join(FORMAT_FILE), named.as_bytes())
             .map_err(failed)?;
     }
     Ok(lock)

@@ -195,7 +195,8 @@ impl ReplaySettings {
         match self.behavior {
             1 => Behavior::V1,
             2 => Behavior::V2,
-            _ => Behavior::V3,
+            3 => Behavior::V3,
+            _ => Behavior::V4,
         }
     }
 
@@ -274,7 +275,7 @@ mod tests {
     fn settings_that_no_sidecar_accepts_are_refused() {
         assert!(LedgerDescription::parse(DOCUMENT.as_bytes()).is_ok());
         for (from, to, cause) in [
-            ("\"behavior\":2", "\"behavior\":4", "version 4 is unknown"),
+            ("\"behavior\":2", "\"behavior\":5", "version 5 is unknown"),
             ("\"restartEvery\":10", "\"restartEvery\":0", "restartEvery"),
             ("\"restartEvery\":10", "\"restartEvery\":null", "Directory"),
             (":10,", ":10,\"restartAtMost\":9,", "restartAtMost"),

@@ -133,7 +133,7 @@ pub(super) fn block<'a>(
 ) -> Result<FieldBlock, ProofError> {
     let limit = match behavior {
         Behavior::V1 => FieldBlock::V1_MAX_BYTES,
-        Behavior::V2 | Behavior::V3 => EXTENDED_FIELD_BYTES,
+        _ => EXTENDED_FIELD_BYTES,
     };
     let block = FieldBlock::build(request_fields.clone(), fields);
     let length = match &block {
@@ -143,7 +143,7 @@ pub(super) fn block<'a>(
     };
     let length = match behavior {
         Behavior::V1 => length,
-        Behavior::V2 | Behavior::V3 => length - request_fields.to_string().len(),
+        _ => length - request_fields.to_string().len(),
     };
     block
         .ok()

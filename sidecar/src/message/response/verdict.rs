@@ -16,7 +16,7 @@ impl VerdictWriter for Responder {
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer {
         let problem = match self.rules.behavior() {
             Behavior::V1 => Problem::new(ProblemKind::ReplicasDiffer, detail(disagreement)),
-            Behavior::V2 | Behavior::V3 => by_cause(disagreement),
+            _ => by_cause(disagreement),
         };
         self.problem(place, request, LeafKind::Verdict, &problem)
     }

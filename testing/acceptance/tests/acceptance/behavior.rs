@@ -1,4 +1,4 @@
-//! Under behavior version 3, a retry with another deadline or attempt number is the same request.
+//! From behavior version 3 on, a retry with another deadline or attempt number is the same request.
 
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
@@ -14,6 +14,19 @@ const RETRY: [&str; 3] = [
 fn journal() -> Launch {
     let app = repository().join("testing/acceptance/apps/journal.py");
     Launch::command(&["python3", &app.display().to_string()])
+}
+
+/// The same launch for a behavior version, and the directory of the manifest that names it.
+pub(crate) fn of_version(launch: Launch, version: u32) -> (Launch, tempfile::TempDir) {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let manifest = directory.path().join("service.yaml");
+    let text = format!(
+        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata: {{name: app}}\n\
+         spec: {{app: {{image: unused}}, http: {{behavior: {version}}}}}\n"
+    );
+    std::fs::write(&manifest, text).expect("the directory is writable");
+    let options = ["-f", &manifest.display().to_string()];
+    (launch.with_options(&options), directory)
 }
 
 /// The verified body of a successful response at `/entries`.
@@ -44,19 +57,14 @@ fn assert_retry_gets_the_first_response(service: &Service, key: &str) {
 async fn a_new_service_gives_a_retry_with_another_deadline_its_first_response() {
     let mut service = journal().start().await;
     assert_retry_gets_the_first_response(&service, "a");
-    assert_eq!(service.status(0).await.expect("it is ready").behavior, 3);
+    assert_eq!(service.status(0).await.expect("it is ready").behavior, 4);
     service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_keeps_version_2_until_it_adopts_version_3_and_replays_both() {
-    let directory = tempfile::tempdir().expect("a temporary directory can be made");
-    let manifest = directory.path().join("service.yaml");
-    let text = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
-                metadata: {name: journal}\nspec: {app: {image: unused}, http: {behavior: 2}}\n";
-    std::fs::write(&manifest, text).expect("the directory is writable");
-    let options = ["-f", &manifest.display().to_string()];
-    let mut service = journal().with_options(&options).start().await;
+    let (launch, _manifest) = of_version(journal(), 2);
+    let mut service = launch.start().await;
     let first = post(&service, 0, "old", &FIRST).expect("the first attempt runs");
     assert!(first.contains("grpc-timeout"), "{first}");
     assert_eq!(post(&service, 1, "old", &RETRY), None);

@@ -8,12 +8,39 @@ use byzantine_harness::message::Message;
 use byzantine_harness::programs::repository;
 use byzantine_harness::{Launch, Service};
 
+use crate::behavior::of_version;
+
 /// Longer than a sidecar keeps an idle connection.
 const IDLE: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_service_serves_a_handmade_server_one_connection_at_a_time() {
+    let app = repository().join("testing/acceptance/apps/handmade.py");
+    let launch = Launch::command(&["python3", "-S", &app.display().to_string()]);
+    let mut service = launch.start().await;
+    for target in ["/folded", "/spaced"] {
+        assert_eq!(call(&service, "GET", target).values("x-note"), [b"one two"]);
+    }
+    let zipped = call(&service, "GET", "/zipped");
+    let detail = zipped.json()["detail"].to_string();
+    assert!(detail.contains("transfer coding `gzip"), "{detail}");
+
+    let targets = ["/excess", "/after", "/after-long", "/excess", "/"];
+    for (target, total) in targets.into_iter().zip(["0", "0", "1", "2", "2"]) {
+        let response = call(&service, "POST", target);
+        assert_eq!(response.body.trim_ascii(), total.as_bytes(), "{target}");
+    }
+    service.kill_everything();
+    service.start().await;
+    assert_adds(&service, 2);
+    assert_no_difference(&mut service).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_connection_is_not_reused_after_an_error_or_a_response_without_a_body() {
-    let mut service = launch(&[]).start().await;
+    let (launch, _manifest) = reusing(&[]);
+    let mut service = launch.start().await;
     let spoilers = [("GET", 500), ("HEAD", 200), ("GET", 204), ("GET", 304)];
     for ((method, status), total) in spoilers.into_iter().zip(1..) {
         let response = call(&service, method, &format!("/status/{status}"));
@@ -30,7 +57,8 @@ async fn a_connection_is_not_reused_after_an_error_or_a_response_without_a_body(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_that_meets_a_closing_connection_is_repeated_with_new_ones() {
-    let mut service = launch(&[]).start().await;
+    let (launch, _manifest) = reusing(&[]);
+    let mut service = launch.start().await;
     for total in 1..=4 {
         assert_eq!(call(&service, "GET", "/status/404").status(), 404);
         tokio::time::sleep(IDLE).await;
@@ -45,7 +73,8 @@ async fn a_replay_that_meets_a_closing_connection_is_repeated_with_new_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_with_a_502_that_took_effect_is_not_lost_to_a_closing_connection() {
-    let mut service = launch(&[]).start().await;
+    let (launch, _manifest) = reusing(&[]);
+    let mut service = launch.start().await;
     assert_eq!(call(&service, "GET", "/status/404").status(), 404);
     tokio::time::sleep(IDLE).await;
     assert_eq!(call(&service, "POST", "/status/502").status(), 502);
@@ -61,7 +90,8 @@ async fn a_write_with_a_502_that_took_effect_is_not_lost_to_a_closing_connection
 async fn a_history_with_many_writes_that_never_reached_the_app_replays() {
     let marker = tempfile::NamedTempFile::new().unwrap();
     let variable = format!("DROP_WHILE={}", marker.path().display());
-    let mut service = launch(&[&variable]).start().await;
+    let (launch, _manifest) = reusing(&[&variable]);
+    let mut service = launch.start().await;
     for total in 1..=6 {
         assert_eq!(call(&service, "POST", "/flaky").status(), 502);
         assert_adds(&service, total);
@@ -77,7 +107,8 @@ async fn a_history_with_many_writes_that_never_reached_the_app_replays() {
 async fn an_app_that_waits_for_its_connections_passes_busy_restart_points() {
     let project = tempfile::tempdir().unwrap();
     let options = ["--state", "directory", "--restart-every", "10"];
-    let launch = launch(&["SAVES=1"]).in_project(project.path());
+    let (launch, _manifest) = reusing(&["SAVES=1"]);
+    let launch = launch.in_project(project.path());
     let mut service = launch.with_options(&options).start().await;
     for total in 1..=35 {
         assert_adds(&service, total);
@@ -88,7 +119,8 @@ async fn an_app_that_waits_for_its_connections_passes_busy_restart_points() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_names_the_cause_of_an_unusable_response() {
-    let mut service = launch(&[]).start().await;
+    let (launch, _manifest) = reusing(&[]);
+    let mut service = launch.start().await;
     assert_eq!(call(&service, "GET", "/folded").status(), 502);
     caught_up(&mut service, 0).await;
     service.stop().await;
@@ -98,10 +130,24 @@ async fn the_log_names_the_cause_of_an_unusable_response() {
     assert!(log.lines().any(names_cause), "{log}");
 }
 
-fn launch(variables: &[&str]) -> Launch {
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_at_another_loopback_address_is_named() {
+    let app = "import os, socket, time; port = int(os.environ['PORT']); \
+               server = socket.create_server(('127.0.0.2', port)); time.sleep(3600)";
+    let mut service = Launch::command(&["python3", "-S", "-c", app])
+        .prepare()
+        .await;
+    service.spawn();
+    service.printed("a program listens at 127.0.0.2:").await;
+    service.kill_everything();
+}
+
+/// A service of the last behavior version that reuses connections.
+fn reusing(variables: &[&str]) -> (Launch, tempfile::TempDir) {
     let app = repository().join("testing/acceptance/apps/careless.py");
     let app = app.display().to_string();
-    Launch::command(&[&["env"], variables, &["python3", "-S", &app]].concat())
+    let command = [&["env"], variables, &["python3", "-S", &app]].concat();
+    of_version(Launch::command(&command), 3)
 }
 
 /// The verified response to a request without a body.

@@ -97,7 +97,11 @@ fn passes(
         received("bare"),
         received(&reached().expect("a quorum ran it")),
     );
-    assert_eq!(replicated.line, direct.line, "case {case}");
+    let line = match direct.word(1).split_once('?') {
+        Some((_, "")) => direct.line.replacen("? ", " ", 1),
+        _ => direct.line.clone(),
+    };
+    assert_eq!(replicated.line, line, "case {case}");
     assert!(
         replicated.body == direct.body,
         "case {case}: the request's body differs"

@@ -59,7 +59,8 @@ fn launch(interpreter: &str, source: &str, directory: &Path) -> Launch {
     Launch::command(&[interpreter, &script.to_string_lossy()])
 }
 
-async fn sees(launch: Launch, connection: &str) {
+async fn sees(launch: Launch, version: u32, connection: &str) {
+    let (launch, _manifest) = crate::behavior::of_version(launch, version);
     let mut service = launch.with_options(&["--no-project"]).start().await;
     for number in 1..=5 {
         let response = service.client().call(&call(number), 0).await;
@@ -73,14 +74,15 @@ async fn sees(launch: Launch, connection: &str) {
 async fn only_a_known_library_keeps_its_connection_after_a_body() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    sees(launch("node", NODE, directory), "kept").await;
-    sees(launch("python3", PYTHON, directory), "close").await;
+    sees(launch("node", NODE, directory), 3, "kept").await;
+    sees(launch("python3", PYTHON, directory), 3, "close").await;
+    sees(launch("python3", PYTHON, directory), 4, "close").await;
     std::fs::write(directory.join("main.go"), GO).unwrap();
     let mut go = Command::new("go");
     go.args(["build", "main.go"]).env("CGO_ENABLED", "0");
     assert!(go.current_dir(directory).status().unwrap().success());
     let program = directory.join("main");
-    sees(Launch::command(&[program.to_str().unwrap()]), "kept").await;
+    sees(Launch::command(&[program.to_str().unwrap()]), 3, "kept").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +112,7 @@ async fn an_idle_app_outlives_a_kill_of_its_sidecar() {
     // The quorum now needs its response.
     service.pause(3);
     let response = service.client_without(3).call(&call(2), 2).await;
-    assert_eq!(response.json(), json!(["kept", 2]));
+    assert_eq!(response.json(), json!(["close", 2]));
     assert_eq!(service.pid(2, Part::App), app);
     service.resume(3);
     service.stop().await;
