@@ -205,12 +205,7 @@ impl Executor {
             // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
             let repeatable = !self.app.kind().is_replayed() && attempts == 0;
-            let is_accident = match result {
-                Err(CallFailure::Dropped) => true,
-                Err(CallFailure::Unreadable(_)) => self.app.has_failed_on_reuse(),
-                _ => false,
-            };
-            if repeatable && is_accident {
+            if repeatable && self.may_be_accident(&result) {
                 self.recovery.forget_state();
                 attempts += 1;
                 continue;
@@ -223,6 +218,15 @@ impl Executor {
         }
         self.recovery.abandon(ordinal);
         None
+    }
+
+    /// Whether the connection of the last call, and not its handler, may have caused this result.
+    const fn may_be_accident(&self, result: &CallResult) -> bool {
+        match result {
+            Err(CallFailure::Dropped) => true,
+            Err(CallFailure::Unreadable(_)) => self.app.has_failed_on_reuse(),
+            _ => false,
+        }
     }
 
     /// What a call's result means; `None` when it is to be sent again.

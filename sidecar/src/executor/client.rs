@@ -197,9 +197,7 @@ impl AppClient {
     /// Whether the app is asked to close the connection behind this body.
     fn is_last(&self, body: &CallBody, instance: &Instance) -> bool {
         match body.size_hint().exact() {
-            // The field has a price: with it Jetty omits the framing that shows a response to be whole.
             Some(0) => false,
-            _ if self.isolates_calls() => true,
             Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
             // An app can see the field that asks for it, so earlier versions keep sending that.
             Some(length) if self.behavior() >= Behavior::V3 => {
@@ -374,7 +372,13 @@ impl AppClient {
         call: &CallProgress,
         was_reused: &mut bool,
     ) -> Result<Received, CallFailure> {
-        let last = self.is_last(request.body(), callee.instance);
+        let last = match &plain {
+            // Asking has a price: Jetty then omits the framing that shows a response to be whole, and
+            // Go resets the connection behind an unread body.
+            Some((_, body)) if self.isolates_calls() => unread_body::may_hold_request(body),
+            None if self.isolates_calls() => true,
+            _ => self.is_last(request.body(), callee.instance),
+        };
         let (mut connection, kept) = self.connection(callee.instances, callee.instance).await?;
         *was_reused = kept;
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
@@ -431,16 +435,18 @@ impl AppClient {
             };
             let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
             match sender.try_send_request(request).await {
-                Ok(response) if self.behavior() >= Behavior::V2 && is_event_stream(&response) => {
-                    return self.read_stream(response, is_get, call).await;
-                }
                 Ok(response) => {
-                    let response = receive(response, &self.rules().responder, call).await?;
+                    let is_stream = self.behavior() >= Behavior::V2 && is_event_stream(&response);
+                    let response = if is_stream {
+                        self.read_stream(response, is_get, call).await?
+                    } else {
+                        receive(response, &self.rules().responder, call).await?
+                    };
                     if let Some(ended) = shared
                         && response.response.body != AppBody::TooLarge
                     {
                         self.closing.add(ended);
-                    } else if !last && calls < LIBRARY_CALLS {
+                    } else if !last && !is_stream && calls < LIBRARY_CALLS {
                         let used = Connection::Library(sender, calls + 1);
                         self.keep(used, callee.instance, is_head, &response.response);
                     }

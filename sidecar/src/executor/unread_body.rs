@@ -4,6 +4,8 @@
 //! client wrote there, in nobody's order. Each start of the app is tried once, with a body that its
 //! health path has no use for and that is itself a request. An app that must get no request
 //! outside the agreed order is not tried; its HTTP library may be known to discard such bodies.
+//!
+//! From behavior version 4 on, no app is tried, and the body alone decides.
 
 use std::io;
 use std::time::Duration;
@@ -43,6 +45,14 @@ const KNOWN_REJECTIONS: [(&str, u64); 2] = [
         SKIPPED_BYTES,
     ),
 ];
+
+/// Whether any part of a body could be read as a request line. That names a version, or is the `GET`
+/// of HTTP/0.9. A handler may have read any prefix, and servers disagree on what white space is.
+pub(super) fn may_hold_request(body: &[u8]) -> bool {
+    let is_get = |it: &[u8]| it.starts_with(b"GET") && !it[3].is_ascii_graphic();
+    let is_version = |it: &[u8]| it.eq_ignore_ascii_case(b"HTTP/");
+    (body.windows(5)).any(|it| is_get(it) || is_version(it))
+}
 
 /// The longest unread body that the app's HTTP library discards, if that is known.
 pub(super) async fn skipped_by_library(address: &str) -> Option<u64> {
@@ -102,6 +112,21 @@ fn is_harmless(answers: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_body_may_hold_a_request_line_anywhere() {
+        for body in [
+            &b"xPOST / HTTP/1.1"[..],
+            b"A * http/1.0\n",
+            b"{}GET /",
+            b"GET\xa0/a",
+        ] {
+            assert!(may_hold_request(body), "{}", body.escape_ascii());
+        }
+        for body in ["", "POST /\r\n", r#"{"method": "GET", "url": "http://a/"}"#] {
+            assert!(!may_hold_request(body.as_bytes()), "{body}");
+        }
+    }
 
     #[test]
     fn only_two_equal_answers_are_harmless() {

@@ -202,12 +202,8 @@ impl World {
         let signs = plan.faults.has(Fault::Signatures);
         let http = http(1, plan.behavior, signs, plan.key_retention);
         let chain = Chain::new(membership.clone(), http.clone());
-        let first = Stage::new(
-            chain,
-            Roster::initial(membership.clone(), http),
-            &plan,
-            &notary,
-        );
+        let roster = Roster::initial(membership.clone(), http);
+        let first = Stage::new(chain, roster, &plan, &notary);
         let twin = plan.liars.first().filter(|_| plan.faults.has(Fault::Twin));
         let machines: Vec<_> = (0..members).chain(twin.copied()).collect();
         let mut checks = Checks::default();

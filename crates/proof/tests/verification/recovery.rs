@@ -231,8 +231,8 @@ fn ended() -> Vec<Value> {
         let trusted = accepting(0, &[&record]) + line;
         let mut epochs = Epochs::new(Policy::parse(&trusted).unwrap());
         epochs.load(file).unwrap();
-        let live = vector.verify_under(epochs.current());
-        assert_eq!(live.map_or_else(|it| it.name(), |_| "verified"), expect);
+        let found = vector.verify_under(epochs.current());
+        assert_eq!(found.map_or_else(|it| it.name(), |_| "verified"), expect);
         assert!(
             vector.run(epochs.current(), verify_saved).is_ok(),
             "{about}"

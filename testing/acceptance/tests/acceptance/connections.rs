@@ -38,6 +38,27 @@ async fn a_new_service_serves_a_handmade_server_one_connection_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_service_asks_to_close_only_behind_a_body_that_could_be_a_request() {
+    let app = repository().join("testing/acceptance/apps/journal.py");
+    let launch = Launch::command(&["python3", &app.display().to_string()]);
+    let mut service = launch.start().await;
+    let address = service.gateway_address(0);
+    for (body, closes) in [
+        (String::new(), false),
+        ("x".repeat(128 << 10), false),
+        ("x".repeat(1 + (128 << 10)), true),
+        ("POST / HTTP/1.1\r\n\r\n".to_owned(), true),
+    ] {
+        let request = Message::request("POST", "/echo", address);
+        let mut request = request.with("Content-Length", body.len().to_string());
+        request.body = body.into();
+        let headers = request.send(address).json()["headers"].to_string();
+        assert_eq!(headers.contains("connection"), closes, "{headers}");
+    }
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_connection_is_not_reused_after_an_error_or_a_response_without_a_body() {
     let (launch, _manifest) = reusing(&[]);
     let mut service = launch.start().await;
@@ -106,10 +127,13 @@ async fn a_history_with_many_writes_that_never_reached_the_app_replays() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_waits_for_its_connections_passes_busy_restart_points() {
     let project = tempfile::tempdir().unwrap();
-    let options = ["--state", "directory", "--restart-every", "10"];
-    let (launch, _manifest) = reusing(&["SAVES=1"]);
+    let (launch, manifest) = reusing(&["SAVES=1"]);
+    let file = manifest.path().join("service.yaml");
+    let state = "unused, state: {type: Directory, restartEvery: 10}";
+    let text = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(file, text.replace("unused", state)).unwrap();
     let launch = launch.in_project(project.path());
-    let mut service = launch.with_options(&options).start().await;
+    let mut service = launch.start().await;
     for total in 1..=35 {
         assert_adds(&service, total);
     }

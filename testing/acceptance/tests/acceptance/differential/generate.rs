@@ -70,7 +70,10 @@ impl Exchange {
 
 fn response(random: &mut Rng, method: &str) -> Message {
     let status = match random.u8(..3) {
-        0 => random.u16(200..600),
+        // A 407 is documented as unusable.
+        0 => Some(random.u16(200..600))
+            .filter(|it| *it != 407)
+            .unwrap_or(406),
         _ => word(
             random,
             "200 200 201 204 206 301 304 307 401 404 500 502 503",
