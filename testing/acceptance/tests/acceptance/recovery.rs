@@ -199,11 +199,8 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     says(&recovered, 0, &["# recovery-ended-epoch 0"]);
     service.start().await;
     let fates = ["early: survived", "late: lost", "policy.checkpoint: lost"];
-    says(
-        &user.accept(digest(&recovered), &["early", "late"]),
-        0,
-        &fates,
-    );
+    let accepted = user.accept(digest(&recovered), &["early", "late"]);
+    says(&accepted, 0, &fates);
     for receipt in ["early", "late"] {
         let verified = user.byz(&["verify", &user.file(receipt)]);
         says(&verified, 0, &["has ended"]);
@@ -216,15 +213,7 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     destroy(&service, &[3]);
     service.start_without(Some(3)).await;
     says(&user.read(), 1, &["E_EPOCH", "has ended"]);
-    // The policy alone refuses them, and still verifies their receipts.
-    let bare = User::of(&service, "bare");
-    fs::copy(user.file("policy"), bare.file("policy")).unwrap();
-    says(&bare.read(), 1, &["E_EPOCH", "lost members are running"]);
-    says(
-        &bare.byz(&["verify", &user.file("late")]),
-        0,
-        &["has ended"],
-    );
+    the_policy_alone_refuses_the_lost_members(&service, &user);
     service.kill_everything();
 
     // One of them takes its old place among the new members.
@@ -255,6 +244,15 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     missed_recoveries_are_accepted_together(&absent, digests);
     service.stop().await;
     replay_needs_acceptance(&service, digests);
+}
+
+/// Without an epochs file too. Their receipts still verify.
+fn the_policy_alone_refuses_the_lost_members(service: &Service, user: &User) {
+    let bare = User::of(service, "bare");
+    fs::copy(user.file("policy"), bare.file("policy")).unwrap();
+    says(&bare.read(), 1, &["E_EPOCH", "lost members are running"]);
+    let verified = bare.byz(&["verify", &user.file("late")]);
+    says(&verified, 0, &["has ended"]);
 }
 
 fn missed_recoveries_are_accepted_together(user: &User, digests: [Digest; 2]) {
