@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: dd43c113cf
+    byzantine.dev/applied: 6eaa7de0c8
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
