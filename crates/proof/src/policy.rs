@@ -24,7 +24,7 @@ const MAX_POLICY_BYTES: usize = 64 * 1024;
 const FORMAT: &str = "policy";
 
 /// Whose cosignatures a verifier demands.
-#[derive(Debug, Clone, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
     origin: Origin,
     cosigners: Vec<CosignerKey>,
@@ -33,18 +33,17 @@ pub struct Policy {
     recoveries: Vec<Digest>,
     /// The epochs that, by its comments, a recovery has ended.
     ended_epochs: Vec<u64>,
-    has_ended: bool,
+    has_ended: Known,
     checked: CheckedLines,
 }
 
-/// Policies with the same text are equal, whatever else is known about their epoch.
-impl PartialEq for Policy {
-    fn eq(&self, other: &Self) -> bool {
-        self.origin == other.origin
-            && self.cosigners == other.cosigners
-            && self.quorum == other.quorum
-            && self.recoveries == other.recoveries
-            && self.ended_epochs == other.ended_epochs
+/// A fact that is not part of a policy's text. Policies with the same text are equal.
+#[derive(Debug, Clone, Copy, Eq)]
+struct Known(bool);
+
+impl PartialEq for Known {
+    fn eq(&self, _: &Self) -> bool {
+        true
     }
 }
 
@@ -62,7 +61,7 @@ impl Policy {
             quorum,
             recoveries: Vec::new(),
             ended_epochs: Vec::new(),
-            has_ended: false,
+            has_ended: Known(false),
             checked: CheckedLines::default(),
         }
     }
@@ -106,7 +105,7 @@ impl Policy {
         let ended_epochs = comments(&text, "recovery-ended-epoch").filter_map(decimal);
         let ended_epochs: Vec<u64> = ended_epochs.collect();
         Ok(Self {
-            has_ended: is_ended(&origin, &ended_epochs),
+            has_ended: Known(is_ended(&origin, &ended_epochs)),
             origin,
             cosigners,
             quorum,
@@ -152,7 +151,7 @@ impl Policy {
     /// Whether it, or the policy that [`Epochs`](crate::Epochs) derived it from, says that a
     /// recovery ended its epoch or a later one. It then verifies no live response.
     pub fn has_ended(&self) -> bool {
-        self.has_ended
+        self.has_ended.0
     }
 
     pub(crate) const fn checked(&self) -> &CheckedLines {
@@ -166,7 +165,7 @@ impl Policy {
 
     /// The same policy, for a verifier that knows that recoveries ended these epochs.
     pub(crate) fn knowing(self, ended_epochs: &[u64]) -> Self {
-        let has_ended = is_ended(&self.origin, ended_epochs);
+        let has_ended = Known(is_ended(&self.origin, ended_epochs));
         Self { has_ended, ..self }
     }
 
