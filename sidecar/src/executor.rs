@@ -7,47 +7,19 @@
 //! `Caller` talks to the app, `Recovery` tracks and repairs its state with the help of `Replayer`,
 //! and `SnapshotSchedule` takes snapshots. Each owns its state and uses only those before it.
 
-mod app_state;
+mod app;
 mod batch;
-mod caller;
-mod client;
-mod closing;
-mod data_marks;
 pub mod determinism;
-mod failed_writes;
-mod failure;
-mod health;
 mod history_notice;
-mod idle_record;
-mod idleness;
-mod instance;
-mod listening;
 mod outcome_log;
-mod outgoing;
-mod pass;
-mod plain;
-mod plain_connection;
-mod probe;
-mod protocol;
 mod reads;
-mod rebuild_backoff;
 mod recovery;
 mod replay;
-mod replay_check;
 mod rerun;
-mod response_body;
-mod restart_points;
-mod skipped_calls;
-mod snapshot_io;
-mod snapshot_restore;
 mod snapshot_schedule;
-mod stamp;
-mod stream;
-mod supervisor;
-mod suspects;
-mod switching;
+mod snapshots;
+mod switch;
 mod tentative;
-mod unread_body;
 
 use std::io;
 use std::path::PathBuf;
@@ -70,44 +42,44 @@ use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
 
-use caller::{Caller, CallerParts};
-use client::AppClient;
-use data_marks::{DataMarks, EarlyMark};
+use app::caller::{Caller, CallerParts};
+use app::client::AppClient;
+use app::health::Health;
+use app::instance::Instances;
+pub(crate) use app::listening::listening_in_pod;
+#[doc(hidden)]
+pub use app::listening::listening_socket;
+#[doc(hidden)]
+pub use app::listening::sock_diag::listening as listening_sockets;
+use app::stamp::ordinal;
 use determinism::Inputs;
-use health::Health;
 use history_notice::HistoryNotice;
-use idle_record::IdleRecord;
-use instance::Instances;
-pub(crate) use listening::listening_in_pod;
-#[doc(hidden)]
-pub use listening::listening_socket;
-#[doc(hidden)]
-pub use listening::sock_diag::listening as listening_sockets;
 use outcome_log::OutcomeLog;
 use reads::ReadQueue;
 use recovery::Recovery;
+use recovery::data_marks::{DataMarks, EarlyMark};
+use recovery::idle_record::IdleRecord;
+use replay::check::ReplayChecker;
+use replay::skipped_calls::SkippedCalls;
 use replay::{Replayer, Voids};
-use replay_check::ReplayChecker;
-use skipped_calls::SkippedCalls;
 use snapshot_schedule::SnapshotSchedule;
-use stamp::ordinal;
 
-pub use caller::LATE_TIMEOUT;
-pub use idleness::{Idleness, wait_until_idle};
-pub use rebuild_backoff::RebuildBackoff;
+pub use app::caller::LATE_TIMEOUT;
+pub use app::idleness::{Idleness, wait_until_idle};
+pub use app::supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub use recovery::OUTVOTED_IN_MEMORY;
+pub use recovery::rebuild_backoff::RebuildBackoff;
 pub use rerun::{HandedOver, Rerun};
-pub(crate) use restart_points::{Placing, RestartPoints};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
-pub use supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
-pub(crate) use switching::{Switching, has_own_keys};
+pub(crate) use snapshots::restart_points::{Placing, RestartPoints};
+pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 
 /// For the fuzzer: the response that the executor takes from these bytes without the HTTP library,
 /// and whether it keeps the connection.
 #[doc(hidden)]
 pub fn plain_response(bytes: &[u8], is_head: bool) -> Option<(AppResponse, bool)> {
-    let plain = plain::response(bytes, is_head).ok()?;
+    let plain = app::plain::response(bytes, is_head).ok()?;
     Some((plain.response, plain.is_open))
 }
 

@@ -262,7 +262,7 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
     let behavior = match behavior {
         Behavior::V1 => byzantine_determinism::Behavior::V1,
         Behavior::V2 => byzantine_determinism::Behavior::V2,
-        Behavior::V3 | Behavior::V4 => byzantine_determinism::Behavior::V3,
+        _ => byzantine_determinism::Behavior::V3,
     };
     Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
 }

@@ -12,9 +12,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Executor;
-use super::instance::{Callee, Instance};
+use super::app::instance::{Callee, Instance};
+use super::app::stamp::Stamp;
 use super::recovery::Readiness;
-use super::stamp::Stamp;
 use crate::message::response::{AppBody, Received};
 use crate::submission::reads::AppRead;
 

@@ -3,10 +3,13 @@
 //! [`Recovery`] decides when the app needs repair, and the [`Strategy`] of its state type repairs it.
 //! Both work on the [`Tracker`].
 
+pub(super) mod data_marks;
 mod directory;
 mod durable;
+pub(super) mod idle_record;
 mod memory;
 mod reading;
+pub(super) mod rebuild_backoff;
 mod restarting;
 mod restoring;
 mod strategy;
@@ -21,19 +24,19 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Execution, Sequence};
 
-use super::app_state::AppState;
-use super::caller::Caller;
-use super::data_marks::DataMarks;
-use super::failure::CallFailure;
-use super::health::Health;
-use super::idle_record::IdleRecord;
-use super::instance::Instance;
+use super::app::app_state::AppState;
+use super::app::caller::Caller;
+use super::app::failure::CallFailure;
+use super::app::health::Health;
+use super::app::instance::Instance;
 use super::replay::Replayer;
-use super::restart_points::RestartPoints;
+use super::snapshots::restart_points::RestartPoints;
 use crate::config::{ReplayCheck, StateKind};
 use crate::storage::snapshots::Snapshots;
 
+use data_marks::DataMarks;
 use directory::Directory;
+use idle_record::IdleRecord;
 use strategy::Strategy;
 use tracker::{Restarter, Tracker};
 

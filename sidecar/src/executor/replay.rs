@@ -1,6 +1,10 @@
 //! Sends an app the calls that its state lacks, and checks its responses.
 
+pub(super) mod check;
+mod failed_writes;
 mod omissions;
+pub(super) mod skipped_calls;
+pub(super) mod suspects;
 mod voids;
 mod waiting;
 
@@ -11,20 +15,14 @@ use std::time::{Duration, Instant};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
-use super::app_state::AppState;
-use super::caller::{Caller, OrderedCall};
+use super::app::app_state::AppState;
+use super::app::caller::{Caller, OrderedCall};
+use super::app::failure::{CallFailure, ReplayError};
+use super::app::health::Health;
+use super::app::instance::Instance;
+use super::app::pass::{Prepared, Sent};
+use super::app::stamp::ordinal;
 use super::determinism::Occasion;
-use super::failed_writes::{Certified, FailedWrites};
-use super::failure::{CallFailure, ReplayError};
-use super::health::Health;
-use super::instance::Instance;
-use super::pass::{Prepared, Sent};
-use super::replay_check::{
-    Expected, ReplayChecker, difference, has_failed, is_failure, is_write, recorded,
-};
-use super::skipped_calls::SkippedCalls;
-use super::stamp::ordinal;
-use super::suspects::{End, Suspects};
 use crate::config::ReplayCheck;
 use crate::error::LedgerError;
 use crate::message::legacy::migrated::migrated_base;
@@ -36,7 +34,11 @@ use crate::storage::snapshots::Snapshots;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayProgress;
 
+use check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write, recorded};
+use failed_writes::{Certified, FailedWrites};
 use omissions::Omissions;
+use skipped_calls::SkippedCalls;
+use suspects::{End, Suspects};
 pub(super) use voids::Voids;
 pub(super) use waiting::Waited;
 

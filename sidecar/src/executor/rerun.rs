@@ -18,12 +18,12 @@ use byzantine_proof::Chain;
 use byzantine_recovery::RestartSchedule;
 use tokio::sync::watch;
 
-use super::caller::{Caller, CallerParts};
-use super::client::AppClient;
+use super::app::caller::{Caller, CallerParts};
+use super::app::client::AppClient;
+use super::app::health::Health;
+use super::app::instance::{Instance, Instances};
+use super::app::stamp::ordinal;
 use super::determinism::{Inputs, Occasion};
-use super::health::Health;
-use super::instance::{Instance, Instances};
-use super::stamp::ordinal;
 use crate::config::{Behavior, Config};
 use crate::error::SidecarError;
 use crate::message::rules::{HttpRules, RulesHistory};
@@ -50,7 +50,7 @@ pub struct Rerun {
 impl Rerun {
     /// Whether a call is meant to change the app's state.
     pub fn is_write(item: &ExecutionItem) -> bool {
-        super::replay_check::is_write(item)
+        super::replay::check::is_write(item)
     }
 
     /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::snapshot_due;
 
-use super::caller::Caller;
-use super::instance::{Callee, Instance};
+use super::app::caller::Caller;
+use super::app::instance::{Callee, Instance};
+use super::app::stamp::ordinal;
 use super::recovery::Recovery;
-use super::snapshot_io::BulkFailure;
-use super::stamp::ordinal;
+use super::snapshots::io::BulkFailure;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::disk_space::DiskMonitor;

@@ -11,10 +11,10 @@ use prometheus::IntCounter;
 use tokio::sync::watch;
 
 use super::Executor;
-use super::caller::CallResult;
-use super::failure::CallFailure;
-use super::instance::Instance;
-use super::stamp::ordinal;
+use super::app::caller::CallResult;
+use super::app::failure::CallFailure;
+use super::app::instance::Instance;
+use super::app::stamp::ordinal;
 use crate::message::response::{AppBody, Received, Spooled};
 use crate::storage::blobs::BlobStore;
 use crate::telemetry::Metrics;

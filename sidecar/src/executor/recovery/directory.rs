@@ -9,13 +9,13 @@ use byzantine_consensus::Sequence;
 
 use super::tracker::Tracker;
 use crate::error::LedgerError;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::failure::ReplayError;
-use crate::executor::instance::Instance;
-use crate::executor::probe::LONGEST_PAUSE;
-use crate::executor::rebuild_backoff::RebuildBackoff;
-use crate::executor::restart_points::{RestartPoints, StopFailure};
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::failure::ReplayError;
+use crate::executor::app::instance::Instance;
+use crate::executor::app::probe::LONGEST_PAUSE;
+use crate::executor::recovery::rebuild_backoff::RebuildBackoff;
+use crate::executor::snapshots::restart_points::{RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
 pub(super) struct Directory {

@@ -4,9 +4,9 @@
 use super::LOG_TARGET;
 use super::restoring::Rebuilder;
 use super::tracker::Tracker;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::probe::LONGEST_PAUSE;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::submission::{AppHealth, Diverged};
 
 pub(super) struct Durable {

@@ -6,10 +6,10 @@ use std::io;
 use super::LOG_TARGET;
 use super::restoring::Rebuilder;
 use super::tracker::{MAX_AHEAD, Tracker};
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::idle_record::IdleRecord;
-use crate::executor::instance::Instance;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::instance::Instance;
+use crate::executor::recovery::idle_record::IdleRecord;
 
 /// The status detail of a `Memory` app that was outvoted. Its other restarts have other details.
 pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the one that the other \

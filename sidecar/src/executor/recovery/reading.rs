@@ -6,9 +6,9 @@ use byzantine_consensus::Sequence;
 
 use super::Recovery;
 use crate::config::StateKind;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::instance::Instance;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::instance::Instance;
 
 /// Where the app stands, relative to a read.
 pub(in crate::executor) enum Readiness {

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use super::tracker::{Restarter, Tracker};
 use crate::config::StateKind;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::{Caller, LateResult};
-use crate::executor::failure::{CallFailure, ReplayError};
-use crate::executor::instance::Instance;
-use crate::executor::probe::LONGEST_PAUSE;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::{Caller, LateResult};
+use crate::executor::app::failure::{CallFailure, ReplayError};
+use crate::executor::app::instance::Instance;
+use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::replay::Waited;
-use crate::executor::suspects::End;
+use crate::executor::replay::suspects::End;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 

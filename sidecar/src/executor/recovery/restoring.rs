@@ -8,12 +8,12 @@ use byzantine_recovery::{Progress, Rebuild};
 use super::tracker::Tracker;
 use crate::config::StateKind;
 use crate::error::LedgerError;
-use crate::executor::caller::Caller;
-use crate::executor::data_marks::{DataMarks, Source};
-use crate::executor::failure::ReplayError;
-use crate::executor::instance::Instance;
-use crate::executor::probe::LONGEST_PAUSE;
-use crate::executor::snapshot_restore::{Cause, Failure, LOG_TARGET, upload};
+use crate::executor::app::caller::Caller;
+use crate::executor::app::failure::ReplayError;
+use crate::executor::app::instance::Instance;
+use crate::executor::app::probe::LONGEST_PAUSE;
+use crate::executor::recovery::data_marks::{DataMarks, Source};
+use crate::executor::snapshots::restore::{Cause, Failure, LOG_TARGET, upload};
 use crate::storage::snapshots::Stored;
 
 const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state.snapshotPath \

@@ -10,11 +10,11 @@ use super::memory::Memory;
 use super::restoring::Rebuilder;
 use super::tracker::Tracker;
 use crate::config::StateKind;
-use crate::executor::caller::Caller;
-use crate::executor::data_marks::DataMarks;
-use crate::executor::idle_record::IdleRecord;
-use crate::executor::instance::Instance;
-use crate::executor::restart_points::RestartPoints;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::instance::Instance;
+use crate::executor::recovery::data_marks::DataMarks;
+use crate::executor::recovery::idle_record::IdleRecord;
+use crate::executor::snapshots::restart_points::RestartPoints;
 
 pub(super) enum Strategy {
     Stateless,

@@ -8,11 +8,11 @@ use byzantine_consensus::Sequence;
 
 use super::LOG_TARGET;
 use crate::config::StateKind;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::failure::ReplayError;
-use crate::executor::health::Health;
-use crate::executor::instance::Instance;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::failure::ReplayError;
+use crate::executor::app::health::Health;
+use crate::executor::app::instance::Instance;
 use crate::executor::replay::{Replay, Replayer};
 use crate::storage::snapshots::{Floor, Snapshots};
 use crate::submission::{AppHealth, Diverged};

@@ -7,10 +7,10 @@ use byzantine_proof::Digest;
 
 use super::Recovery;
 use super::strategy::Strategy;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::health::Health;
-use crate::executor::instance::Instance;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::health::Health;
+use crate::executor::app::instance::Instance;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::storage::snapshots::{Floor, Snapshots};

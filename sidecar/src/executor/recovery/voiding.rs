@@ -6,9 +6,9 @@ use super::Recovery;
 use super::restarting::WITHOUT_FAILED_WRITES;
 use super::strategy::Strategy;
 use crate::config::StateKind;
-use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
-use crate::executor::failure::ReplayError;
+use crate::executor::app::app_state::AppState;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::failure::ReplayError;
 use crate::executor::replay::Voids;
 
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \

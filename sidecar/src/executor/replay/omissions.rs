@@ -12,8 +12,8 @@ use byzantine_recovery::Position;
 use super::Replayer;
 use crate::config::StateKind;
 use crate::config::limits::REMEMBERED_502_WRITES;
-use crate::executor::health::Health;
-use crate::executor::replay_check::{Expected, has_failed, is_write};
+use crate::executor::app::health::Health;
+use crate::executor::replay::check::{Expected, has_failed, is_write};
 use crate::storage::void_log::position;
 
 /// What the replays have met since the app was last up to date.

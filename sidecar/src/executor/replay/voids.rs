@@ -10,10 +10,10 @@ use tokio::sync::watch;
 
 use super::Replayer;
 use crate::error::LedgerError;
-use crate::executor::failure::ReplayError;
-use crate::executor::health::Health;
-use crate::executor::replay_check::{has_failed, is_write, summary};
-use crate::executor::stamp::ordinal;
+use crate::executor::app::failure::ReplayError;
+use crate::executor::app::health::Health;
+use crate::executor::app::stamp::{ordinal, summary};
+use crate::executor::replay::check::{has_failed, is_write};
 use crate::runtime::tasks::beside;
 use crate::storage::void_log::{VoidLog, position};
 use crate::submission::voids::{Blocker, VoidView};

@@ -4,10 +4,10 @@ use byzantine_consensus::ExecutionItem;
 
 use super::{Replay, Replayer};
 use crate::config::StateKind;
-use crate::executor::caller::{CallResult, Caller, LateResult};
-use crate::executor::failure::{CallFailure, ReplayError};
-use crate::executor::instance::Instance;
-use crate::executor::probe::LONGEST_PAUSE;
+use crate::executor::app::caller::{CallResult, Caller, LateResult};
+use crate::executor::app::failure::{CallFailure, ReplayError};
+use crate::executor::app::instance::Instance;
+use crate::executor::app::probe::LONGEST_PAUSE;
 
 /// How the wait for the late call ended.
 pub(in crate::executor) enum Waited {

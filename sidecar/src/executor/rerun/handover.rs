@@ -8,10 +8,10 @@ use byzantine_recovery::Pause;
 
 use super::Rerun;
 use crate::config::StateDirectory;
-use crate::executor::instance::Instance;
-use crate::executor::restart_points::stop_ordinal;
-use crate::executor::snapshot_restore::upload;
+use crate::executor::app::instance::Instance;
 use crate::executor::snapshot_schedule::take_snapshot;
+use crate::executor::snapshots::restart_points::stop_ordinal;
+use crate::executor::snapshots::restore::upload;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::snapshots::Snapshots;
 

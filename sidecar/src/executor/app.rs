@@ -1,0 +1,22 @@
+//! Talks to the app: connections, calls, probes, and which start of it answers.
+
+pub(super) mod app_state;
+pub(super) mod caller;
+pub(super) mod client;
+mod closing;
+pub(super) mod failure;
+pub(super) mod health;
+pub(super) mod idleness;
+pub(super) mod instance;
+pub(super) mod listening;
+mod outgoing;
+pub(super) mod pass;
+pub(super) mod plain;
+mod plain_connection;
+pub(super) mod probe;
+mod protocol;
+mod response_body;
+pub(super) mod stamp;
+mod stream;
+pub(super) mod supervisor;
+mod unread_body;

@@ -1,0 +1,522 @@
+//! Sends ordered calls to the app, with the agreed time and randomness, and builds their answers.
+//!
+//! A call that exceeds `app.timeout` becomes the late call. Only its answer is lost: the app keeps
+//! working on it and gets the next call afterwards, so that its state is always known.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place};
+use byzantine_proof::RequestBase;
+use tokio::task::{JoinHandle, JoinSet};
+
+use super::client::AppClient;
+use super::failure::CallFailure;
+use super::health::Health;
+use super::idleness::{Idleness, has_watcher, wait_until_idle};
+use super::instance::{Callee, Instance, Instances};
+use super::outgoing::Outgoing;
+use super::probe::Prober;
+use super::response_body::CallProgress;
+use super::stamp::{Stamp, ordinal, summary};
+use crate::config::limits::buffered_bytes;
+use crate::config::{App, Behavior, StateKind};
+use crate::executor::determinism::{Inputs, Occasion};
+use crate::message::request::is_safe;
+use crate::message::response::{Received, Responder};
+use crate::message::rules::HttpRules;
+use crate::storage::blobs::BlobStore;
+use crate::storage::void_log::position;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor";
+
+/// How long an app may take for one call before its state counts as unknown, and so how long one
+/// call can keep all others waiting. It is long because rebuilding an app costs more.
+pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// The most reads that are sent to the app at once. As many responses are then in memory,
+/// each up to the size from which it is streamed.
+const MAX_CONCURRENT: usize = 16;
+
+/// The pause before an app that is busy with a late call is probed again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// How long an unreadable body is waited for before a snapshot is looked for too.
+const BODY_WAIT: Duration = Duration::from_secs(5);
+
+/// An app that a harmless call blocks for this many times `app.timeout` hangs.
+const HANG_TIMEOUTS: u32 = 4;
+
+/// The least time for that.
+const MIN_HANG_LIMIT: Duration = Duration::from_secs(10);
+
+/// An app that responds to none of this many harmless calls in a row hangs too: its threads accept
+/// connections, and wait for a lock.
+const MAX_UNANSWERED: usize = 5;
+
+pub(in crate::executor) type CallResult = Result<Received, CallFailure>;
+
+/// What a [`Caller`] is made of.
+pub(in crate::executor) struct CallerParts {
+    pub(in crate::executor) app: App,
+    pub(in crate::executor) client: AppClient,
+    pub(in crate::executor) instances: Instances,
+    pub(in crate::executor) inputs: Inputs,
+    pub(in crate::executor) responder: Responder,
+    pub(in crate::executor) blobs: Arc<BlobStore>,
+    pub(in crate::executor) observer: Box<dyn Fn(Duration) + Send + Sync>,
+    pub(in crate::executor) late_timeout: Duration,
+}
+
+/// Calls the app. It does not know which calls the app has executed.
+pub(in crate::executor) struct Caller {
+    app: App,
+    client: Arc<AppClient>,
+    instances: Arc<Instances>,
+    prober: Prober,
+    inputs: Inputs,
+    blobs: Arc<BlobStore>,
+    observer: Box<dyn Fn(Duration) + Send + Sync>,
+    late_timeout: Duration,
+    late: Option<LateCall>,
+    /// The last call, if the app dropped its connection and has responded to none since.
+    dropped: Option<u64>,
+    /// Whether the last call failed on a reused connection, which may have been the cause.
+    has_failed_on_reuse: bool,
+    /// The late calls that were dropped since the app's last response.
+    unanswered: Vec<u64>,
+    /// The last call whose body could not be read.
+    unreadable: Option<u64>,
+}
+
+/// The call that the app still works on after `app.timeout`.
+struct LateCall {
+    instance: Instance,
+    ordinal: u64,
+    /// Whether the app's state is the same with and without it.
+    harmless: bool,
+    since: Instant,
+    result: JoinHandle<CallResult>,
+}
+
+impl Drop for LateCall {
+    fn drop(&mut self) {
+        self.result.abort();
+    }
+}
+
+/// How the late call ended.
+pub(in crate::executor) struct LateResult {
+    pub(in crate::executor) instance: Instance,
+    pub(in crate::executor) ordinal: u64,
+    pub(in crate::executor) result: CallResult,
+    /// The calls that replays must skip, because they would block them too.
+    pub(in crate::executor) abandoned: Vec<u64>,
+}
+
+/// A request of a batch that goes to the app.
+#[derive(Clone, Copy)]
+pub(in crate::executor) struct OrderedCall<'a> {
+    pub(in crate::executor) batch: &'a Execution,
+    pub(in crate::executor) item: &'a ExecutionItem,
+    /// Its number among all calls.
+    pub(in crate::executor) ordinal: u64,
+}
+
+impl Caller {
+    pub(in crate::executor) fn new(parts: CallerParts) -> Self {
+        let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
+        // Each replica sends HTTP probes at its own times, and they use up the random numbers that
+        // an unmodified app has drawn in advance.
+        let uses_http = parts.responder.rules().behavior() == Behavior::V1
+            || parts.app.health_path.is_some()
+            || !parts.inputs.are_provided();
+        Self {
+            prober: Prober::new(
+                Arc::clone(&client),
+                Arc::clone(&instances),
+                &parts.app,
+                uses_http,
+            ),
+            app: parts.app,
+            client,
+            instances,
+            inputs: parts.inputs,
+            blobs: parts.blobs,
+            observer: parts.observer,
+            late_timeout: parts.late_timeout,
+            late: None,
+            dropped: None,
+            has_failed_on_reuse: false,
+            unanswered: Vec::new(),
+            unreadable: None,
+        }
+    }
+
+    pub(in crate::executor) const fn kind(&self) -> StateKind {
+        self.app.state.kind
+    }
+
+    pub(in crate::executor) fn snapshot_path(&self) -> Option<&str> {
+        self.app.state.snapshot_path.as_deref()
+    }
+
+    pub(in crate::executor) fn client(&self) -> &AppClient {
+        &self.client
+    }
+
+    pub(in crate::executor) fn instances(&self) -> &Instances {
+        &self.instances
+    }
+
+    pub(in crate::executor) fn shared_instances(&self) -> Arc<Instances> {
+        Arc::clone(&self.instances)
+    }
+
+    pub(in crate::executor) const fn inputs(&mut self) -> &mut Inputs {
+        &mut self.inputs
+    }
+
+    pub(in crate::executor) const fn prober(&self) -> &Prober {
+        &self.prober
+    }
+
+    /// The HTTP rules under which a request was ordered.
+    pub(in crate::executor) fn rules(&self, place: Place) -> Arc<HttpRules> {
+        self.client.rules_at(place.sequence)
+    }
+
+    pub(in crate::executor) const fn timeout(&self) -> Duration {
+        self.app.timeout
+    }
+
+    pub(in crate::executor) const fn late_timeout(&self) -> Duration {
+        self.late_timeout
+    }
+
+    /// Whether the running app has agreed timing.
+    pub(in crate::executor) fn has_watcher(&self) -> bool {
+        let provided = self.app.determinism.as_ref();
+        provided.is_some_and(|it| has_watcher(&it.page))
+    }
+
+    /// Lets the app finish the last call, and with agreed timing all that this or its start has begun.
+    /// This must come before its time and randomness change.
+    pub(in crate::executor) async fn wait_until_idle(&self) {
+        self.client.wait_until_closed().await;
+        let Some(provided) = &self.app.determinism else {
+            return;
+        };
+        let why = match wait_until_idle(&provided.page, self.app.timeout).await {
+            Idleness::Idle => return,
+            Idleness::Busy => {
+                "it was not idle within `app.timeout`; turn off its polling, or raise the timeout"
+            }
+            Idleness::Unknown => {
+                "its process `byz-idle` has ended; restart the app, if that still runs"
+            }
+        };
+        tracing::warn!(target: LOG_TARGET, "the app's next response may differ in spite of agreed timing: {why}");
+    }
+
+    /// Returns the request of the next call, and sets the app's time and randomness for it.
+    pub(in crate::executor) fn begin(
+        &mut self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        ordinal: u64,
+        occasion: Occasion,
+    ) -> io::Result<Option<Outgoing>> {
+        let request = self.request(execution, item, ordinal)?;
+        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs, occasion);
+        Ok(request)
+    }
+
+    /// The same for an idle app. It waits some time for an unreadable body to be fetched again:
+    /// without that call the app's state would be wrong.
+    pub(in crate::executor) async fn begin_when_readable(
+        &mut self,
+        OrderedCall {
+            batch,
+            item,
+            ordinal,
+        }: OrderedCall<'_>,
+        occasion: Occasion,
+        health: &Health,
+    ) -> io::Result<Option<Outgoing>> {
+        self.wait_until_idle().await;
+        let deadline = Instant::now() + BODY_WAIT;
+        loop {
+            let error = match self.begin(batch, item, ordinal, occasion) {
+                Ok(request) => return Ok(request),
+                Err(error) => error,
+            };
+            if self.unreadable.replace(ordinal) != Some(ordinal) {
+                tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
+            }
+            health.rebuilding(&format!(
+                "Waiting for the body of request {}.{}, or a later snapshot, from the other \
+                 replicas, because it cannot be read here: {error}.",
+                item.place.sequence, item.place.index
+            ));
+            if Instant::now() >= deadline {
+                return Err(error);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// The request of a call. The responses to the next calls are read under its rules.
+    pub(in crate::executor) fn request(
+        &self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        ordinal: u64,
+    ) -> io::Result<Option<Outgoing>> {
+        let rules = self.client.use_rules_at(item.place.sequence);
+        let (request, host, rules) = (&item.request, &rules.host, rules.responder.rules());
+        let stamp = Stamp::new(execution.batch, item.place, ordinal);
+        let Some(head) = stamp.request(&self.inputs, rules, host, request, ()) else {
+            return Ok(None);
+        };
+        let (head, ()) = head.into_parts();
+        let body = match &request.body {
+            Body::Inline(bytes) => bytes.clone(),
+            Body::Blob(blob) if blob.length <= buffered_bytes(rules.max_body_bytes()) as u64 => {
+                self.blobs.read_for_call(blob)?
+            }
+            Body::Blob(blob) => {
+                let request = http::Request::from_parts(head, self.blobs.reader(blob)?);
+                return Ok(Some(Outgoing::streamed(request)));
+            }
+        };
+        let request = http::Request::from_parts(head, body);
+        Ok(Some(Outgoing::in_memory(request)))
+    }
+
+    /// Sends a call. One that exceeds `app.timeout` continues as the late call.
+    pub(in crate::executor) async fn call(
+        &mut self,
+        request: Outgoing,
+        instance: &Instance,
+        ordinal: u64,
+    ) -> CallResult {
+        let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
+        let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+        let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
+        let call = CallProgress::new(&self.blobs);
+        let progress = call.progress.clone();
+        let exchange = async move {
+            client
+                .call(
+                    request,
+                    Callee::new(&instances, &sent_to),
+                    call,
+                    late_timeout,
+                )
+                .await
+        };
+        let (mut exchange, started) = (Box::pin(exchange), Instant::now());
+        let could_reuse = self.client.reuses();
+        let result = progress.within(self.app.timeout, &mut exchange).await;
+        self.has_failed_on_reuse = could_reuse && !self.client.reuses();
+        (self.observer)(started.elapsed());
+        result.unwrap_or_else(|_| {
+            self.late = Some(LateCall {
+                instance: instance.clone(),
+                ordinal,
+                harmless,
+                since: started,
+                result: tokio::spawn(exchange),
+            });
+            Err(CallFailure::Late)
+        })
+    }
+
+    /// Whether the last call failed on a reused connection. No later call gets such a connection.
+    pub(in crate::executor) const fn has_failed_on_reuse(&self) -> bool {
+        self.has_failed_on_reuse
+    }
+
+    /// How many items at the front may run at once: reads, if the app declares that they change
+    /// nothing. Durable apps store the ordinal of every call, so they get one at a time.
+    pub(in crate::executor) fn concurrent(&self, items: &[ExecutionItem]) -> usize {
+        let durable = self.kind() == StateKind::Durable;
+        if !self.app.concurrent_reads || durable || self.inputs.are_provided() {
+            return 1;
+        }
+        let safe = |item: &&ExecutionItem| {
+            let request = &item.request;
+            let called = ordinal(item).is_some() && is_safe(&request.method);
+            called
+                && self
+                    .rules(item.place)
+                    .responder
+                    .admit(item.place, request)
+                    .is_ok()
+        };
+        items.iter().take(MAX_CONCURRENT).take_while(safe).count()
+    }
+
+    /// Sends reads at once. A result is `None` if its call could not be made.
+    pub(in crate::executor) async fn call_together(
+        &self,
+        execution: &Execution,
+        items: &[ExecutionItem],
+        instance: &Instance,
+    ) -> Vec<Option<CallResult>> {
+        self.client.wait_until_closed().await;
+        let started = Instant::now();
+        let mut calls = JoinSet::new();
+        for (position, item) in items.iter().enumerate() {
+            let request = ordinal(item).and_then(|it| self.request(execution, item, it).ok()?);
+            let Some(request) = request else { continue };
+            let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+            let (instance, limit) = (instance.clone(), self.app.timeout);
+            let progress = CallProgress::new(&self.blobs);
+            let call = async move {
+                let callee = Callee::new(&instances, &instance);
+                client.call(request, callee, progress, limit).await
+            };
+            calls.spawn(async move { (position, call.await) });
+        }
+        let mut results: Vec<_> = items.iter().map(|_| None).collect();
+        while let Some(done) = calls.join_next().await {
+            if let Ok((position, result)) = done {
+                results[position] = Some(result);
+            }
+        }
+        (self.observer)(started.elapsed());
+        results
+    }
+
+    /// The answer to a call that the app has finished.
+    pub(in crate::executor) fn answer(
+        &mut self,
+        item: &ExecutionItem,
+        base: &RequestBase,
+        ordinal: u64,
+        result: CallResult,
+    ) -> Result<Answer, CallFailure> {
+        let rules = self.rules(item.place);
+        let (place, request, responder) = (item.place, &item.request, &rules.responder);
+        let dropped = matches!(result, Err(CallFailure::Dropped));
+        if let Err(failure @ (CallFailure::Unreadable(_) | CallFailure::Dropped)) = &result {
+            let (request, call) = (position(item), summary(item));
+            tracing::warn!(target: LOG_TARGET, %request, call, %failure, "the app gave no usable response");
+        }
+        let answer = match result {
+            Ok(response) => responder.answer_admitted(place, request, base, response),
+            Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),
+            Err(CallFailure::Dropped) => responder.dropped(place, request),
+            Err(CallFailure::EventStream) => responder.event_stream(place, request),
+            Err(failure) => return Err(failure),
+        };
+        self.dropped = dropped.then_some(ordinal);
+        self.unanswered.clear();
+        Ok(answer)
+    }
+
+    /// Whether the app dropped the connection of this call, and has responded to none since.
+    pub(in crate::executor) fn has_dropped(&self, ordinal: u64) -> bool {
+        self.dropped == Some(ordinal)
+    }
+
+    pub(in crate::executor) const fn take_dropped(&mut self) -> Option<u64> {
+        self.dropped.take()
+    }
+
+    pub(in crate::executor) const fn has_late_call(&self) -> bool {
+        self.late.is_some()
+    }
+
+    /// The instance that has the late call, and the calls that may block it: the unanswered reads
+    /// before that call, and the call itself.
+    pub(in crate::executor) fn blocking_calls(&self) -> Option<(Instance, Vec<u64>)> {
+        let late = self.late.as_ref()?;
+        let calls = self.unanswered.iter().copied().chain([late.ordinal]);
+        Some((late.instance.clone(), calls.collect()))
+    }
+
+    /// Whether the app still works on a late call that may change its state.
+    pub(in crate::executor) fn has_unfinished_write(&self) -> bool {
+        let is_unfinished = |it: &LateCall| !it.harmless && !it.result.is_finished();
+        self.late.as_ref().is_some_and(is_unfinished)
+    }
+
+    /// Forgets the calls that may block an instance which is given up.
+    pub(in crate::executor) fn forget_blocking_calls(&mut self) {
+        self.unanswered.clear();
+        self.cancel_late_call();
+    }
+
+    pub(in crate::executor) fn cancel_late_call(&mut self) {
+        self.late = None;
+    }
+
+    /// Whether the app still works on a late call that must be waited for.
+    pub(in crate::executor) async fn is_busy(&self) -> bool {
+        match &self.late {
+            Some(late) if !late.result.is_finished() => {
+                !late.harmless
+                    || (late.since.elapsed() < self.hang_limit() && !self.prober.is_free().await)
+            }
+            _ => false,
+        }
+    }
+
+    /// Waits for the late call, if there is one. One that changes nothing is dropped as soon as the
+    /// app is free: it may be an endless stream.
+    pub(in crate::executor) async fn finish_late_call(&mut self) -> Option<LateResult> {
+        let mut late = self.late.take()?;
+        let mut result = tokio::select! {
+            biased;
+            result = &mut late.result => result.unwrap_or(Err(CallFailure::TimedOut)),
+            failure = self.after_timeout(late.since), if late.harmless => Err(failure),
+        };
+        let mut abandoned = Vec::new();
+        match result {
+            Err(CallFailure::Late) if self.unanswered.len() + 1 < MAX_UNANSWERED => {
+                self.unanswered.push(late.ordinal);
+                // Without HTTP probes it may still finish. Its effect on the app's random numbers
+                // or state must then occur in a replay too.
+                abandoned.extend(self.prober.uses_http().then_some(late.ordinal));
+            }
+            Err(CallFailure::Late | CallFailure::TimedOut | CallFailure::Hung) => {
+                result = Err(CallFailure::Hung);
+                abandoned = std::mem::take(&mut self.unanswered);
+                // A write may only have waited for a lock that one of those reads holds.
+                if late.harmless || abandoned.is_empty() {
+                    abandoned.push(late.ordinal);
+                }
+            }
+            _ => self.unanswered.clear(),
+        }
+        Some(LateResult {
+            instance: late.instance.clone(),
+            ordinal: late.ordinal,
+            result,
+            abandoned,
+        })
+    }
+
+    /// What became of a harmless call, sent at `since`, that exceeded `app.timeout`: it is only
+    /// late if the app becomes free in time.
+    pub(in crate::executor) async fn after_timeout(&self, since: Instant) -> CallFailure {
+        while !self.prober.is_free().await {
+            if since.elapsed() >= self.hang_limit() {
+                return CallFailure::Hung;
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        CallFailure::Late
+    }
+
+    /// How long a harmless call may block the app.
+    fn hang_limit(&self) -> Duration {
+        let limit = self.app.timeout.saturating_mul(HANG_TIMEOUTS);
+        limit.max(MIN_HANG_LIMIT).min(self.late_timeout)
+    }
+}

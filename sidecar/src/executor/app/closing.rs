@@ -1,0 +1,87 @@
+//! Waits for the app to close the connection of a call before the next call begins.
+//!
+//! A handler may go on after its response. Servers with a thread for each connection would run the
+//! next call beside it, in an order that differs between replicas.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::io::AsyncRead;
+use tokio::task::JoinSet;
+
+use crate::runtime::tasks::lock;
+
+const LOG_TARGET: &str = "byzantine_sidecar::executor::closing";
+
+/// The connections whose responses are complete.
+pub(in crate::executor) struct Closing {
+    connections: Mutex<JoinSet<()>>,
+    /// How long the app may keep one open.
+    limit: Duration,
+}
+
+impl Closing {
+    pub(in crate::executor) fn new(limit: Duration) -> Self {
+        let connections = Mutex::default();
+        Self { connections, limit }
+    }
+
+    /// Discards what else the app sends on a connection on which nothing more is sent to it.
+    pub(in crate::executor) fn add(&self, mut stream: impl AsyncRead + Unpin + Send + 'static) {
+        let limit = self.limit;
+        lock(&self.connections).spawn(async move {
+            let mut sink = tokio::io::sink();
+            let drained = tokio::io::copy(&mut stream, &mut sink);
+            if tokio::time::timeout(limit, drained).await.is_err() {
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    "the app did not close a connection within `app.timeout` of its response, so \
+                     the next call may run beside its handler; make the app close a connection \
+                     when the client has, or raise the timeout"
+                );
+            }
+        });
+    }
+
+    /// Returns when all connections are closed.
+    pub(in crate::executor) async fn wait(&self) {
+        let mut connections = {
+            let mut all = lock(&self.connections);
+            if all.is_empty() {
+                return;
+            }
+            std::mem::take(&mut *all)
+        };
+        while connections.join_next().await.is_some() {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use tokio::io::{AsyncWriteExt as _, duplex};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_wait_discards_stray_bytes_and_ends_when_the_app_closes() {
+        let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_hours(1)), duplex(8));
+        closing.add(ours);
+        theirs.write_all(&[0; 100]).await.unwrap();
+        let mut wait = pin!(closing.wait());
+        let polled = wait.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        assert!(polled.is_pending());
+        drop(theirs);
+        wait.await;
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_the_app_keeps_open_is_closed_at_the_limit() {
+        let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_millis(1)), duplex(8));
+        closing.add(ours);
+        closing.wait().await;
+        assert!(theirs.write_all(&[0]).await.is_err());
+    }
+}

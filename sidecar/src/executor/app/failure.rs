@@ -1,0 +1,98 @@
+//! How a call to the app can fail, and what that says about whether it ran.
+
+use std::error::Error;
+use std::io;
+
+use byzantine_consensus::Sequence;
+
+use crate::storage::ledger::LedgerError;
+
+/// Why there is no response.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::executor) enum CallFailure {
+    /// Nothing listens at the app's address, so nothing was executed.
+    #[error("nothing accepts connections at {address}: {source}")]
+    Unreachable { address: String, source: io::Error },
+    /// The app was started anew before anything was sent.
+    #[error("the app was restarted")]
+    InstanceChanged,
+    /// The app closed the connection before anything was sent.
+    #[error("the app closed the connection: {0}")]
+    NotSent(#[source] hyper::Error),
+    /// The connection broke behind the request: it may have been executed.
+    #[error("the connection to the app broke before the response was complete: {0}")]
+    Broken(#[source] hyper::Error),
+    /// What came back is no HTTP response that could be read: it was executed.
+    #[error("the app's response is not valid HTTP: {0}")]
+    Unreadable(#[source] hyper::Error),
+    /// The connection ended without a complete response, and the app still runs: it was executed.
+    #[error("the app closed the connection without a complete response")]
+    Dropped,
+    /// The response is an event stream without an end, which was closed: it was executed.
+    #[error("the app responded with an event stream")]
+    EventStream,
+    /// The response is large and this replica's disk did not take it: it was executed.
+    #[error("cannot store the app's large response; free disk space: {0}")]
+    Unstored(#[source] io::Error),
+    /// `app.timeout` passed, and the app still works on it.
+    #[error("the app takes longer than app.timeout")]
+    Late,
+    /// Nobody waits for it any more: it may still be executed.
+    #[error("the app did not respond in time")]
+    TimedOut,
+    /// The app responds to nothing any more, and must be restarted.
+    #[error("the app hangs")]
+    Hung,
+    /// This replica's disk failed while the body was sent. That says nothing about the call.
+    #[error("cannot read the request's body: {0}")]
+    BodyUnreadable(#[source] hyper::Error),
+}
+
+impl CallFailure {
+    /// The failure of an exchange that had begun.
+    pub(in crate::executor) fn of(error: hyper::Error) -> Self {
+        if error.is_parse() || error.is_parse_too_large() || error.is_parse_status() {
+            Self::Unreadable(error)
+        } else if error.is_user() && error.source().is_some_and(<dyn Error>::is::<io::Error>) {
+            Self::BodyUnreadable(error)
+        } else {
+            Self::Broken(error)
+        }
+    }
+
+    /// Whether the app is done with the call, so that the failure is its result.
+    pub(in crate::executor) fn is_final(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreadable(_) | Self::Dropped | Self::EventStream | Self::Unstored(_)
+        )
+    }
+
+    /// Whether the app may have executed the call.
+    pub(in crate::executor) fn may_have_run(&self) -> bool {
+        !matches!(
+            self,
+            Self::Unreachable { .. } | Self::InstanceChanged | Self::NotSent(_)
+        )
+    }
+}
+
+/// Why an app could not be brought up to date.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::executor) enum ReplayError {
+    #[error(transparent)]
+    Call(#[from] CallFailure),
+    #[error("the ledger could not be read: {0}")]
+    History(#[from] LedgerError),
+    #[error("the ledger does not have call {0}")]
+    MissingCall(u64),
+    /// The peers may have pruned it, and then have a snapshot in its place.
+    #[error("a body of batch {0} cannot be read")]
+    MissingBody(Sequence),
+    /// The app may have executed this write before the replay began.
+    #[error("call {0} is void, and the app may have executed it")]
+    VoidWrite(u64),
+    /// A replayed write gave another response than the certified one.
+    #[error("{0}")]
+    Mismatch(String),
+}

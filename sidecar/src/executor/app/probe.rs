@@ -1,0 +1,210 @@
+//! Requests outside the agreed order: whether the app is up, and what a durable app has applied.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde::Deserialize;
+
+use super::client::AppClient;
+use super::failure::CallFailure;
+use super::health::Health;
+use super::instance::{Instance, Instances};
+use crate::config::App;
+use crate::runtime::backoff::Backoff;
+
+/// The first pause before an app that is down is probed again.
+const FIRST_PAUSE: Duration = Duration::from_millis(25);
+
+/// The longest such pause.
+pub(in crate::executor) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// The shortest pause between probes of an app whose start requests are waiting for.
+const START_PAUSE: Duration = Duration::from_millis(5);
+
+/// What a durable app serves at `appliedPath`.
+#[derive(Deserialize)]
+struct Applied {
+    ordinal: u64,
+}
+
+/// Probes the app.
+pub(in crate::executor) struct Prober {
+    client: Arc<AppClient>,
+    instances: Arc<Instances>,
+    health_path: Option<String>,
+    applied_path: String,
+    uses_http: bool,
+}
+
+impl Prober {
+    pub(in crate::executor) fn new(
+        client: Arc<AppClient>,
+        instances: Arc<Instances>,
+        app: &App,
+        uses_http: bool,
+    ) -> Self {
+        Self {
+            client,
+            instances,
+            health_path: app.health_path.clone(),
+            applied_path: app.state.applied_path.clone().unwrap_or_default(),
+            uses_http,
+        }
+    }
+
+    /// Whether health checks are HTTP requests; otherwise only the port is checked.
+    pub(in crate::executor) const fn uses_http(&self) -> bool {
+        self.uses_http
+    }
+
+    /// Waits until the app is up, and returns the instance that is.
+    pub(in crate::executor) async fn wait_until_up(&self, health: &Health) -> Instance {
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        loop {
+            let before = self.instances.current();
+            let detail = match (self.check_start().await, before) {
+                (Ok(()), Some(instance))
+                    if self.instances.current().as_ref() == Some(&instance) =>
+                {
+                    self.try_leftovers(&instance).await;
+                    return instance;
+                }
+                (Ok(()), Some(_)) => "The app has just restarted.".to_owned(),
+                (Ok(()), None) => self.instances.unknown().to_owned(),
+                (Err(detail), _) => detail,
+            };
+            health.unhealthy(&detail);
+            tokio::time::sleep(backoff.fail()).await;
+        }
+    }
+
+    /// Waits until a supervised instance is up; false if it exits first. The replica's health stays
+    /// as it is for `silent_for`.
+    pub(in crate::executor) async fn wait_for_start(
+        &self,
+        instance: &Instance,
+        health: &Health,
+        silent_for: Duration,
+    ) -> bool {
+        let began = Instant::now();
+        while self.instances.current().as_ref() == Some(instance) {
+            match self.check_start().await {
+                Ok(()) => {
+                    self.try_leftovers(instance).await;
+                    return true;
+                }
+                Err(detail) if began.elapsed() >= silent_for => health.unhealthy(&detail),
+                Err(_) => {}
+            }
+            // Probing adds at most a twentieth to the start.
+            tokio::time::sleep((began.elapsed() / 20).clamp(START_PAUSE, LONGEST_PAUSE)).await;
+        }
+        false
+    }
+
+    async fn check_start(&self) -> Result<(), String> {
+        if self.uses_http {
+            self.check_health().await
+        } else {
+            self.port_health(self.client.accepts().await)
+        }
+    }
+
+    async fn try_leftovers(&self, instance: &Instance) {
+        if !self.client.may_share_connections() {
+            return;
+        }
+        if self.uses_http {
+            let path = self.health_path.as_deref().unwrap_or("/");
+            self.client.try_leftovers(instance, path).await;
+        } else if !matches!(instance, Instance::Supervised(_)) {
+            // A `Directory` app might log the invalid byte among its state.
+            self.client.identify_library(instance).await;
+        }
+    }
+
+    /// One health check. The error is a message for the operator.
+    pub(in crate::executor) async fn check_health(&self) -> Result<(), String> {
+        if !self.uses_http {
+            return self.port_health(self.client.listens().await);
+        }
+        let (path, wanted) = match &self.health_path {
+            Some(path) => (path.as_str(), 200..300),
+            None => ("/", 100..500),
+        };
+        match self.client.probe(path).await {
+            Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
+            Ok((status, _)) => Err(format!(
+                "GET {path} (app.healthPath) returned {status}, which is not a healthy status."
+            )),
+            Err(failure) => {
+                self.note_down(&failure);
+                Err(format!(
+                    "GET {path} (app.healthPath) failed: {failure}. Is the app running?"
+                ))
+            }
+        }
+    }
+
+    /// Whether the app would take another call. One that serves one request at a time does so only
+    /// after the last.
+    pub(in crate::executor) async fn is_free(&self) -> bool {
+        self.client.close_idle();
+        if self.uses_http {
+            self.check_health().await.is_ok()
+        } else {
+            let closes = self.client.closes_empty_connection().await;
+            closes.unwrap_or(false)
+        }
+    }
+
+    /// Whether the app listens and does not react.
+    pub(in crate::executor) async fn hangs(&self) -> bool {
+        self.client.close_idle();
+        let reacts = if self.uses_http {
+            let path = self.health_path.as_deref().unwrap_or("/");
+            self.client.probe(path).await.map(|_| true)
+        } else {
+            self.client.closes_empty_connection().await
+        };
+        match reacts {
+            // Its queue of connections is full.
+            Err(CallFailure::Unreachable { source, .. }) => source.kind() == ErrorKind::TimedOut,
+            other => matches!(other, Ok(false) | Err(CallFailure::TimedOut)),
+        }
+    }
+
+    fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
+        checked.map_err(|failure| {
+            self.note_down(&failure);
+            format!("The app is not listening: {failure}. Is the app running?")
+        })
+    }
+
+    /// Without an instance file, an app that is down comes back as another instance.
+    pub(in crate::executor) fn note_down(&self, failure: &CallFailure) {
+        if matches!(failure, CallFailure::Unreachable { .. }) {
+            self.instances.note_down();
+        }
+    }
+
+    /// The last call that a durable app has stored.
+    pub(in crate::executor) async fn ask_applied(&self) -> Result<u64, String> {
+        let path = &self.applied_path;
+        let refused = |what: String| {
+            format!(
+                "GET {path} (app.state.appliedPath) must return {{\"ordinal\": N}}, but {what}."
+            )
+        };
+        let probed = self.client.probe(path).await;
+        let (status, body) = probed.map_err(|failure| refused(failure.to_string()))?;
+        if !status.is_success() {
+            return Err(refused(format!("its status is {status}")));
+        }
+        let applied: Result<Applied, _> = serde_json::from_slice(&body);
+        applied
+            .map(|applied| applied.ordinal)
+            .map_err(|error| refused(error.to_string()))
+    }
+}

@@ -1,0 +1,178 @@
+//! Reads the body of the app's response: into memory if it is small, and into the store otherwise.
+
+use std::io::{self, Read};
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use byzantine_consensus::Body;
+use byzantine_consensus::limits::INLINE_BYTES;
+use byzantine_proof::content_decoder;
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as _, Incoming};
+
+use super::failure::CallFailure;
+use crate::config::limits::{CHUNK_BYTES, buffered_bytes};
+use crate::message::response::{AppBody, AppResponse, Received, Responder, Spooled};
+use crate::runtime::progress::Progress;
+use crate::runtime::tasks::beside;
+use crate::storage::blobs::{BlobStore, PartFile, Spool};
+
+/// The lowest average rate between a sidecar and its app, in bytes per second.
+const SLOWEST: u64 = 1 << 20;
+
+/// The progress of one call. Only streamed bodies count, so other calls have a fixed timeout.
+#[derive(Clone)]
+pub(in crate::executor) struct CallProgress {
+    pub(in crate::executor) progress: Progress,
+    blobs: Arc<BlobStore>,
+}
+
+impl CallProgress {
+    pub(in crate::executor) fn new(blobs: &Arc<BlobStore>) -> Self {
+        Self {
+            progress: Progress::new(SLOWEST),
+            blobs: Arc::clone(blobs),
+        }
+    }
+
+    pub(in crate::executor) fn advance(&self, bytes: usize) {
+        self.progress.advance(bytes);
+        self.blobs.note_executed(bytes);
+    }
+}
+
+/// A body after it was read.
+enum Collected {
+    Memory(Bytes),
+    File(Box<PartFile>),
+    TooLarge,
+}
+
+/// Reads a response to its end, or to the service's limit.
+pub(in crate::executor) async fn receive(
+    response: hyper::Response<Incoming>,
+    responder: &Responder,
+    call: &CallProgress,
+) -> Result<Received, CallFailure> {
+    let limit = responder.rules().max_body_bytes();
+    let (head, body) = response.into_parts();
+    let collected = collect(body, limit, call).await?;
+    // A small body can decode to a large one.
+    let streams = buffered_bytes(limit) < limit;
+    let codings = streams.then(|| responder.codings(&head.headers)).flatten();
+    let (call, limit) = (call.clone(), limit as u64);
+    let stored = |spooled: io::Result<Spooled>| {
+        let spooled = spooled.map_err(CallFailure::Unstored)?;
+        Ok::<_, CallFailure>((AppBody::Whole(Bytes::new()), Some(spooled)))
+    };
+    let (body, spooled) = match (collected, codings) {
+        (Collected::TooLarge, _) => (AppBody::TooLarge, None),
+        (Collected::Memory(bytes), Some(codings)) if !bytes.is_empty() => {
+            stored(beside(move || decode(&bytes[..], &codings, limit, &call)).await)?
+        }
+        (Collected::Memory(bytes), _) => (AppBody::Whole(bytes), None),
+        (Collected::File(mut file), Some(codings)) => {
+            stored(beside(move || decode(file.rewound()?, &codings, limit, &call)).await)?
+        }
+        (Collected::File(file), None) => stored(beside(move || keep(*file, &call)).await)?,
+    };
+    let response = AppResponse {
+        status: head.status,
+        headers: head.headers,
+        body,
+    };
+    Ok(Received { response, spooled })
+}
+
+async fn collect(
+    mut body: Incoming,
+    limit: usize,
+    call: &CallProgress,
+) -> Result<Collected, CallFailure> {
+    let buffered = buffered_bytes(limit);
+    if buffered < limit && body.size_hint().lower() > limit as u64 {
+        return Ok(Collected::TooLarge);
+    }
+    let (mut content, mut spool, mut length) = (BytesMut::new(), None, 0);
+    while let Some(frame) = body.frame().await {
+        let Ok(data) = frame.map_err(CallFailure::of)?.into_data() else {
+            continue;
+        };
+        length += data.len();
+        if length > limit {
+            return Ok(Collected::TooLarge);
+        }
+        if length <= buffered {
+            content.extend_from_slice(&data);
+            continue;
+        }
+        let spool = spool.get_or_insert_with(|| Spool::new(&call.blobs));
+        for bytes in [&std::mem::take(&mut content)[..], &data] {
+            Box::pin(spool.write(bytes))
+                .await
+                .map_err(CallFailure::Unstored)?;
+            call.advance(bytes.len());
+        }
+    }
+    let Some(spool) = spool else {
+        return Ok(Collected::Memory(content.freeze()));
+    };
+    let file = Box::pin(spool.into_file())
+        .await
+        .map_err(CallFailure::Unstored)?;
+    Ok(Collected::File(Box::new(file)))
+}
+
+/// Undoes content codings. An error is one of this replica's disk, and so is never certified.
+fn decode(body: impl Read, codings: &str, limit: u64, call: &CallProgress) -> io::Result<Spooled> {
+    let mut source = Source { body, error: None };
+    let decoded = match content_decoder(codings, &mut source, limit) {
+        Some(decoder) => store(decoder, limit, call)?,
+        None => Spooled::Undecodable,
+    };
+    source.error.map_or(Ok(decoded), Err)
+}
+
+fn store(mut decoder: impl Read, limit: u64, call: &CallProgress) -> io::Result<Spooled> {
+    let (mut file, mut length) = (None::<PartFile>, 0);
+    loop {
+        let mut chunk = Vec::new();
+        let read = (&mut decoder)
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut chunk);
+        length += chunk.len() as u64;
+        if read.is_err() || length > limit {
+            return Ok(Spooled::Undecodable);
+        }
+        if length <= INLINE_BYTES as u64 {
+            return Ok(Spooled::Content(Body::Inline(chunk.into())));
+        }
+        let mut part = file.map_or_else(|| PartFile::create(&call.blobs), Ok)?;
+        part.append(&chunk)?;
+        call.advance(chunk.len());
+        if chunk.len() < CHUNK_BYTES {
+            return keep(part, call);
+        }
+        file = Some(part);
+    }
+}
+
+fn keep(file: PartFile, call: &CallProgress) -> io::Result<Spooled> {
+    let pinned = file.finish()?;
+    // From here on it stays until its batch is certified.
+    call.blobs.keep_again(&pinned.blob());
+    Ok(Spooled::Content(Body::Blob(pinned.blob())))
+}
+
+/// Tells a failure to read coded bytes from a failure to decode them.
+struct Source<R> {
+    body: R,
+    error: Option<io::Error>,
+}
+
+impl<R: Read> Read for Source<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.body.read(buffer);
+        read.map_err(|error| self.error.insert(error).kind().into())
+    }
+}

@@ -1,0 +1,188 @@
+//! The HTTP request that the app receives for an ordered one.
+
+mod legacy;
+
+use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
+use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
+use http::{HeaderName, HeaderValue, header};
+
+use crate::config::Behavior;
+use crate::executor::determinism::{Inputs, Moment, Occasion};
+use crate::message::idempotency::KEY_HEADER;
+use crate::message::legacy::migrated::MigratedCall;
+use crate::message::request::RequestRules;
+
+const TIME: HeaderName = HeaderName::from_static("byzantine-time");
+const KEY: HeaderName = HeaderName::from_static(KEY_HEADER);
+const SEED: HeaderName = HeaderName::from_static("byzantine-seed");
+const ORDINAL: HeaderName = HeaderName::from_static("byzantine-ordinal");
+
+/// The most characters of a path, or of the place of a difference, in a message.
+const SHOWN: usize = 120;
+
+/// About how many fields the sidecar adds to a request.
+const OWN_FIELDS: usize = 9;
+
+/// What replicas tell the app besides the request; equal on all of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::executor) struct Stamp {
+    time: UnixMillis,
+    /// Anybody can compute it from the log.
+    public_seed: Digest,
+    ordinal: u64,
+}
+
+impl Stamp {
+    /// For the item at `place` of a batch, which is call number `ordinal`.
+    pub(in crate::executor) fn new(batch: Digest, place: Place, ordinal: u64) -> Self {
+        let index = place.index.to_be_bytes();
+        Self {
+            time: place.time,
+            public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
+            ordinal,
+        }
+    }
+
+    /// Rule 50: for an unordered read. The ordinal 0 tells the app to store nothing.
+    pub(in crate::executor) fn of_read(id: RequestId, place: Place) -> Self {
+        let sequence = place.sequence.0.to_be_bytes();
+        Self {
+            time: place.time,
+            public_seed: Digest::tagged("byzantine-read-seed/v1", &[&sequence, id.0.as_bytes()]),
+            ordinal: 0,
+        }
+    }
+
+    /// Lets an unmodified app see them from its next request on.
+    pub(in crate::executor) fn begin(&self, inputs: &mut Inputs, occasion: Occasion) {
+        inputs.enter(&self.moment(inputs), occasion);
+    }
+
+    /// The same in two steps, of which this is the first.
+    pub(in crate::executor) fn moment(&self, inputs: &Inputs) -> Moment {
+        inputs.moment(self.time.0, &self.public_seed)
+    }
+
+    /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,
+    /// which canonical ones always are.
+    pub(in crate::executor) fn request<B>(
+        &self,
+        inputs: &Inputs,
+        rules: &RequestRules,
+        fixed_host: &str,
+        request: &Request,
+        body: B,
+    ) -> Option<http::Request<B>> {
+        if let Some(call) = MigratedCall::of(request) {
+            return self.migrated_request(&call, request, body);
+        }
+        let key = rules.key_field(request)?;
+        let mut builder = http::Request::builder()
+            .method(request.method.as_str())
+            .uri(request.target.as_str());
+        let fields = OWN_FIELDS + request.headers.len();
+        builder.headers_mut()?.try_reserve(fields).ok()?;
+        // First: by it an unmodified app is seen to read a request.
+        builder = builder.header(TIME, self.time.0);
+        for (name, value) in rules.site_fields(request, fixed_host) {
+            builder = builder.header(HeaderName::from_static(name), value);
+        }
+        let mut seed = [0; 64];
+        hex::encode_to_slice(inputs.seed(&self.public_seed), &mut seed).ok()?;
+        builder = builder
+            .header(
+                header::ACCEPT_ENCODING,
+                HeaderValue::from_static("identity"),
+            )
+            .header(KEY, key)
+            .header(SEED, &seed[..])
+            .header(ORDINAL, self.ordinal);
+        if let Some(client) = rules.signatures().client(request) {
+            builder = builder.header(CLIENT_HEADER, client);
+        }
+        if let Some(tick) = request.tick() {
+            builder = builder.header(SCHEDULE_HEADER, tick.to_string());
+        }
+        for (name, value) in rules.app_fields(request) {
+            let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
+            builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
+        }
+        if request.body.length() == 0
+            && rules.behavior() >= Behavior::V2
+            && expects_content(&request.method)
+        {
+            builder = builder.header(header::CONTENT_LENGTH, 0);
+        }
+        builder.body(body).ok()
+    }
+}
+
+/// Whether a request states its length even when it has no content (RFC 9110 §8.6).
+fn expects_content(method: &str) -> bool {
+    matches!(method, "POST" | "PUT" | "PATCH")
+}
+
+/// The call's number, if the item is a call.
+pub(in crate::executor) const fn ordinal(item: &ExecutionItem) -> Option<u64> {
+    match item.judgement {
+        Judgement::Call(ordinal) => Some(ordinal),
+        Judgement::Reused(..) | Judgement::Late => None,
+    }
+}
+
+/// The method and path of a call, safe to print.
+pub(in crate::executor) fn summary(item: &ExecutionItem) -> String {
+    let path = item.request.target.split('?').next().unwrap_or_default();
+    format!("{} {}", item.request.method, shown(path))
+}
+
+/// The beginning of `text`, without control characters.
+pub(in crate::executor) fn shown(text: &str) -> String {
+    let printable = |letter: char| if letter.is_control() { '?' } else { letter };
+    text.chars().take(SHOWN).map(printable).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use byzantine_consensus::Body;
+
+    use byzantine_consensus::Sequence;
+
+    use super::*;
+
+    #[test]
+    fn the_app_is_told_time_seed_and_ordinal() {
+        let batch = Digest::of(b"batch");
+        let place = |index| Place {
+            sequence: Sequence(3),
+            index,
+            time: UnixMillis(1234),
+            until: UnixMillis(0),
+        };
+        let request = Request {
+            method: "POST".into(),
+            target: "/a?b".into(),
+            headers: vec![("x-a".into(), b"1".to_vec())],
+            body: Body::of(Bytes::from_static(b"body")),
+            key: "a\"b".into(),
+        };
+        let stamp = Stamp::new(batch, place(1), 9);
+        let (inputs, body) = (Inputs::headers_alone(), Bytes::from_static(b"body"));
+        let rules = RequestRules::new(byzantine_proof::FieldNames::default(), 1024);
+        let sent = stamp.request(&inputs, &rules, "wallet.bank", &request, body);
+        let sent = sent.unwrap();
+        let headers = sent.headers();
+        assert_eq!(
+            (sent.method().as_str(), sent.uri().to_string().as_str()),
+            ("POST", "/a?b")
+        );
+        assert!(headers["host"] == "wallet.bank" && headers["x-a"] == "1");
+        assert_eq!(headers["idempotency-key"], "\"a\\\"b\"");
+        assert!(headers["byzantine-time"] == "1234" && headers["byzantine-ordinal"] == "9");
+        let public = stamp.public_seed;
+        assert_eq!(headers["byzantine-seed"].len(), 64);
+        assert_ne!(headers["byzantine-seed"], hex::encode(public.as_bytes()));
+        assert_ne!(public, Stamp::new(batch, place(2), 9).public_seed);
+    }
+}

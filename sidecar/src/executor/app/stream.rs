@@ -1,0 +1,177 @@
+//! A connection to the app, which may answer and hang up before it has taken the whole request.
+//!
+//! The answer is there then, but a writer that goes on is told that the connection is broken, and
+//! would not read it. So what the app does not take any more counts as written.
+//!
+//! An app may also write its answer in pieces, each of which its system holds back until the one
+//! before is acknowledged (RFC 896). Ours waits 40 ms with that, unless it is told not to.
+
+use std::io::{self, ErrorKind, IoSlice};
+use std::net::Shutdown;
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
+
+use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+
+use super::protocol::Protocol;
+
+/// The stream. That it is broken is told by reading.
+pub(in crate::executor) struct AppStream {
+    stream: TcpStream,
+    /// Whether anything was read since the last write.
+    answering: bool,
+    /// Whether an answer has come in several pieces.
+    in_pieces: bool,
+    /// Gets the first bytes that are read.
+    protocol: Option<Protocol>,
+    /// Whether another handle keeps the connection open after this one.
+    is_shared: bool,
+}
+
+impl AppStream {
+    pub(in crate::executor) const fn new(stream: TcpStream, protocol: Protocol) -> Self {
+        Self {
+            stream,
+            answering: false,
+            in_pieces: false,
+            protocol: Some(protocol),
+            is_shared: false,
+        }
+    }
+
+    /// Tells the app that no further request follows.
+    pub(in crate::executor) fn end_requests(&self) {
+        // After an error the app has closed the connection already.
+        let _ = SockRef::from(&self.stream).shutdown(Shutdown::Write);
+    }
+
+    /// A second handle, on which the app's end can be read after the HTTP library is done.
+    pub(in crate::executor) fn share(&mut self) -> io::Result<TcpStream> {
+        let shared = TcpStream::from_std(SockRef::from(&self.stream).try_clone()?.into())?;
+        self.is_shared = true;
+        Ok(shared)
+    }
+
+    /// Whether the app has neither closed the connection nor sent anything, as far as is known.
+    pub(in crate::executor) fn is_quiet(&self) -> bool {
+        let mut context = Context::from_waker(Waker::noop());
+        let peeked = self
+            .stream
+            .poll_peek(&mut context, &mut ReadBuf::new(&mut [0]));
+        peeked.is_pending()
+    }
+
+    /// Acknowledges a piece at once, for an app that needs it: that costs a packet.
+    fn acknowledge(&mut self) {
+        self.in_pieces |= std::mem::replace(&mut self.answering, true);
+        if self.in_pieces {
+            // Without it the answer comes all the same.
+            let _ = SockRef::from(&self.stream).set_tcp_quickack(true);
+        }
+    }
+
+    fn inner(self: Pin<&mut Self>) -> Pin<&mut TcpStream> {
+        Pin::new(&mut self.get_mut().stream)
+    }
+}
+
+impl Drop for AppStream {
+    fn drop(&mut self) {
+        if self.is_shared {
+            self.end_requests();
+        }
+    }
+}
+
+impl AsyncRead for AppStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let read = self.as_mut().inner().poll_read(context, buffer);
+        if let Some(protocol) = self.protocol.take_if(|_| !buffer.filled().is_empty()) {
+            protocol.observe(buffer.filled());
+        }
+        read.map_ok(|()| self.acknowledge())
+    }
+}
+
+impl AsyncWrite for AppStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.answering = false;
+        let written = self.inner().poll_write(context, bytes);
+        written.map(|written| or_hung_up(written, bytes.len()))
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let length = parts.iter().map(|part| part.len()).sum();
+        self.answering = false;
+        let written = self.inner().poll_write_vectored(context, parts);
+        written.map(|written| or_hung_up(written, length))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.inner().poll_flush(context)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.inner().poll_shutdown(context)
+    }
+}
+
+fn or_hung_up(written: io::Result<usize>, length: usize) -> io::Result<usize> {
+    match written {
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::BrokenPipe | ErrorKind::ConnectionReset
+            ) =>
+        {
+            Ok(length)
+        }
+        written => written,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_answer_in_pieces_does_not_wait_for_a_delayed_acknowledgement() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
+        let mut stream = AppStream::new(stream.unwrap(), Protocol::default());
+        let (mut app, _) = listener.accept().await.unwrap();
+        for round in 0..10 {
+            stream.write_u8(0).await.unwrap();
+            app.read_u8().await.unwrap();
+            app.write_u8(1).await.unwrap();
+            app.write_u8(2).await.unwrap();
+            stream.read_u8().await.unwrap();
+            // The app's second piece waits for the acknowledgement of its first.
+            let is_prompt = SockRef::from(&stream.stream).tcp_quickack().unwrap();
+            // The first answer only shows that this app responds in pieces.
+            assert!(is_prompt || round == 0, "round {round}");
+            stream.read_u8().await.unwrap();
+        }
+    }
+}

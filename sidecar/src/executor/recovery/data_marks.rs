@@ -1,0 +1,226 @@
+//! What is known against the app's data. A `Durable` app's data outlives the sidecar, so for it
+//! the marks are files.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use byzantine_consensus::Sequence;
+use tokio::sync::watch;
+
+use crate::config::StateKind;
+use crate::storage::versions::{DIVERGED, FAILED_WRITES, LAST_FAILED, RESTORING};
+
+const LOG_TARGET: &str = "byzantine_sidecar::executor::data_marks";
+
+/// Where a snapshot comes from, in order of rising doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::executor) enum Source {
+    Trusted,
+    SinglePeer,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::executor) struct DataMarks {
+    /// Present for a `Durable` app.
+    directory: Option<PathBuf>,
+    diverged_at: Option<u64>,
+    /// Whether the last change to `diverged_at` could not be written.
+    is_divergence_unrecorded: bool,
+    restoring: Option<Source>,
+    failed_writes: BTreeSet<u64>,
+    last_failed: u64,
+}
+
+impl DataMarks {
+    /// A file that cannot be read counts against the data.
+    pub(in crate::executor) fn open(directory: &Path, kind: StateKind) -> Self {
+        if kind != StateKind::Durable {
+            return Self::default();
+        }
+        let read = |name| match fs::read_to_string(directory.join(name)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            text => Some(text.unwrap_or_else(|_| "unreadable".to_owned())),
+        };
+        // A lost line costs one more rebuild, which finds that write again.
+        let failed_writes = read(FAILED_WRITES).unwrap_or_default();
+        Self {
+            failed_writes: failed_writes.lines().flat_map(str::parse).collect(),
+            last_failed: read(LAST_FAILED).map_or(0, |text| text.trim().parse().unwrap_or(0)),
+            directory: Some(directory.to_owned()),
+            diverged_at: read(DIVERGED).map(|text| text.trim().parse().unwrap_or(1)),
+            is_divergence_unrecorded: false,
+            restoring: read(RESTORING).map(|text| match text.as_str() {
+                "" => Source::Trusted,
+                _ => Source::SinglePeer,
+            }),
+        }
+    }
+
+    /// A handle that marks the same data while the executor waits for the app.
+    pub(in crate::executor) fn early_mark(&self) -> EarlyMark {
+        EarlyMark(self.directory.as_ref().map(|it| it.join(DIVERGED)))
+    }
+
+    /// An app that has executed this call has a wrong state.
+    pub(in crate::executor) const fn diverged_at(&self) -> Option<u64> {
+        self.diverged_at
+    }
+
+    pub(in crate::executor) fn set_diverged(&mut self, ordinal: u64) {
+        if self.diverged_at.is_some_and(|first| first <= ordinal) {
+            return;
+        }
+        self.diverged_at = Some(ordinal);
+        // On a full disk, an empty file may still fit.
+        let written = self.write(DIVERGED, &ordinal.to_string());
+        let written = written.or_else(|_| self.write(DIVERGED, ""));
+        self.is_divergence_unrecorded = written.is_err();
+        if let Err(error) = written {
+            tracing::error!(target: LOG_TARGET, %error, "cannot record that the app has diverged; remove its data \
+                before you restart this replica");
+        }
+    }
+
+    /// Whether the next process will know that the app has diverged.
+    pub(in crate::executor) const fn has_recorded_divergence(&self) -> bool {
+        self.diverged_at.is_some() && !self.is_divergence_unrecorded
+    }
+
+    pub(in crate::executor) fn clear_diverged(&mut self) {
+        if self.diverged_at.take().is_some() {
+            self.remove(DIVERGED);
+        }
+    }
+
+    /// The last write to which the app, with its present data, has responded with a 5xx; or 0.
+    pub(in crate::executor) const fn last_failed(&self) -> u64 {
+        self.last_failed
+    }
+
+    /// If the record is lost, a replay sends that write again, which may cost a rebuild.
+    pub(in crate::executor) fn set_last_failed(&mut self, call: u64) {
+        self.last_failed = call;
+        if let Err(error) = self.write(LAST_FAILED, &call.to_string()) {
+            tracing::warn!(target: LOG_TARGET, %error, "cannot record a failed write; check the disk");
+        }
+    }
+
+    /// The failed writes that would succeed in a rebuild, and so make the data wrong.
+    pub(in crate::executor) const fn failed_writes(&self) -> &BTreeSet<u64> {
+        &self.failed_writes
+    }
+
+    /// Returns whether the next process will know it too.
+    pub(in crate::executor) fn add_failed_write(&mut self, call: u64) -> bool {
+        self.failed_writes.insert(call);
+        let lines: Vec<_> = self.failed_writes.iter().map(u64::to_string).collect();
+        let written = self.write(FAILED_WRITES, &(lines.join("\n") + "\n"));
+        if let Err(error) = &written {
+            tracing::error!(target: LOG_TARGET, %error, "cannot record a failed write; check the disk");
+        }
+        written.is_ok()
+    }
+
+    /// Whether the app may hold a false snapshot, or part of one. Nothing that it reports counts
+    /// until another restore has replaced its whole state.
+    pub(in crate::executor) const fn is_restoring(&self) -> bool {
+        self.restoring.is_some()
+    }
+
+    /// Must succeed before the app gets the first byte of a snapshot.
+    pub(in crate::executor) fn begin_restore(&mut self, source: Source) -> io::Result<()> {
+        if self.restoring < Some(source) {
+            let text = match source {
+                Source::Trusted => "",
+                Source::SinglePeer => "unverified",
+            };
+            self.write(RESTORING, text)?;
+            self.restoring = Some(source);
+        }
+        Ok(())
+    }
+
+    pub(in crate::executor) fn end_restore(&mut self) {
+        if self.restoring.take().is_some() {
+            self.remove(RESTORING);
+        }
+    }
+
+    /// The app reports that it has no data. A false snapshot can make it say so too.
+    pub(in crate::executor) fn note_empty(&mut self) {
+        if std::mem::take(&mut self.last_failed) > 0 {
+            self.remove(LAST_FAILED);
+        }
+        if self.restoring == Some(Source::Trusted) {
+            self.end_restore();
+        }
+    }
+
+    fn write(&self, name: &str, text: &str) -> io::Result<()> {
+        let file = self.directory.as_ref().map(|it| it.join(name));
+        file.map_or(Ok(()), |it| {
+            byzantine_files::write_atomically(&it, text.as_bytes())
+        })
+    }
+
+    /// A file that stays costs another rebuild after the next restart.
+    fn remove(&self, name: &str) {
+        let Some(directory) = &self.directory else {
+            return;
+        };
+        let removed = fs::remove_file(directory.join(name));
+        if let Err(error) = removed.and_then(|()| byzantine_files::sync_directory(directory)) {
+            tracing::warn!(target: LOG_TARGET, %error, name, "cannot remove a mark on the app's data; check the disk");
+        }
+    }
+}
+
+/// Records a divergence as soon as the driver reports it. The executor gets to it only between
+/// batches, which can be minutes later, and the next process would not learn of it again.
+#[derive(Clone)]
+pub(in crate::executor) struct EarlyMark(Option<PathBuf>);
+
+impl EarlyMark {
+    /// The mark is empty, which counts against all data, until the executor names the call.
+    pub(in crate::executor) async fn follow(
+        self,
+        mut diverged: watch::Receiver<Option<Sequence>>,
+    ) -> Infallible {
+        while let Some(file) = &self.0
+            && diverged.changed().await.is_ok()
+        {
+            if !file.exists()
+                && let Err(error) = byzantine_files::write_atomically(file, &[])
+            {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot record yet that the app has diverged; check the disk");
+            }
+        }
+        std::future::pending().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_app_is_believed_unless_it_got_a_single_peers_snapshot() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || DataMarks::open(directory.path(), StateKind::Durable);
+        for (source, stays) in [
+            (Source::Trusted, false),
+            (Source::SinglePeer, true),
+            (Source::Trusted, true),
+        ] {
+            open().begin_restore(source).unwrap();
+            assert!(open().is_restoring());
+            open().note_empty();
+            assert_eq!(open().is_restoring(), stays);
+        }
+        open().end_restore();
+        assert!(!open().is_restoring());
+    }
+}

@@ -1,0 +1,335 @@
+//! Stops a `Directory` app, takes or restores a snapshot of its files, and starts it again.
+//!
+//! A process holds caches and random numbers drawn in advance, so one that was restarted alone would
+//! differ from the others. Every replica therefore restarts its app after the same calls, and a
+//! replay begins at such a point with the same time and key.
+
+mod migration;
+mod placing;
+mod rehearsal;
+mod skipping;
+mod stops;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_consensus::{Execution, Sequence};
+
+use crate::config::{Behavior, StateDirectory};
+use crate::error::{LedgerError, SidecarError};
+use crate::executor::app::caller::Caller;
+use crate::executor::app::health::Health;
+use crate::executor::app::instance::Instance;
+use crate::executor::app::probe::LONGEST_PAUSE;
+use crate::executor::app::supervisor::{Ending, Stopped, Supervisor};
+use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Shutdown, Topic};
+use crate::storage::snapshots::Snapshots;
+use crate::telemetry::Telemetry;
+use stops::{Occasion, Stops, Verdict};
+
+pub(in crate::executor) use migration::MAX_STARTS;
+pub(crate) use placing::Placing;
+
+const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
+
+/// How long a replica stays ready while its app starts at a restart point. All replicas pause
+/// together, and a load balancer must keep sending them requests, which wait.
+const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
+
+/// The pause before a failed restore, or a stop whose outcome was not recorded, is tried again.
+const RESTORE_PAUSE: Duration = Duration::from_secs(2);
+
+/// Why the app must be rebuilt after a stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::executor) enum StopFailure {
+    /// It ended by itself, perhaps because of its last call.
+    Crashed,
+    /// It was stopped, but left no usable files, or did not start again.
+    Unusable,
+}
+
+/// The restart points of one replica's app.
+pub(crate) struct RestartPoints {
+    supervisor: Supervisor,
+    stops: Stops,
+    store: Arc<DirectorySnapshots>,
+    report: Arc<Snapshots>,
+    telemetry: Arc<Telemetry>,
+    /// Counts from the start of the running app, or from the last point that it has skipped since.
+    placing: Placing,
+    /// The last call before the start of the running app.
+    started_after: u64,
+    /// The sequence of the point at which it started.
+    started_in: Option<Sequence>,
+}
+
+/// Selects the random numbers of a stop after this call. A handover may directly follow an idle
+/// point, and must not repeat that one's.
+pub(in crate::executor) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
+    if is_repeated { u64::MAX - call } else { call }
+}
+
+impl RestartPoints {
+    /// Listens for the app's supervisor.
+    pub(crate) fn open(
+        config: &StateDirectory,
+        placing: Placing,
+        behavior: Behavior,
+        store: Arc<DirectorySnapshots>,
+        report: Arc<Snapshots>,
+        telemetry: Arc<Telemetry>,
+    ) -> Result<Self, SidecarError> {
+        let supervisor = Supervisor::listen(&config.control).map_err(|source| {
+            let path = config.control.clone();
+            SidecarError::ControlSocket { path, source }
+        })?;
+        Ok(Self {
+            supervisor,
+            stops: Stops::new(config, behavior),
+            store,
+            report,
+            telemetry,
+            placing,
+            started_after: 0,
+            started_in: None,
+        })
+    }
+
+    /// The last call that the running app may be sent, as far as the order is known here.
+    pub(in crate::executor) const fn last_call(&self) -> u64 {
+        self.placing.schedule().last_call()
+    }
+
+    /// Whether the running app may be sent this call, if the batch that begins with it commits.
+    pub(in crate::executor) fn admits(&self, batch: Sequence, call: u64) -> bool {
+        self.placing.schedule().admits(batch, call)
+    }
+
+    /// Whether the end of this sequence, after so many calls, lies between the running app's start
+    /// and its next restart point.
+    pub(in crate::executor) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
+        let has_started = calls > self.started_after || Some(sequence) > self.started_in;
+        has_started && self.placing.schedule().covers(sequence, calls)
+    }
+
+    /// Takes note of a committed batch.
+    pub(in crate::executor) fn observe(&mut self, execution: &Execution) {
+        self.placing.observe(execution);
+    }
+
+    /// Whether an idle app with so many calls may have reached its next restart point.
+    pub(in crate::executor) fn may_have_reached(&self, applied: u64) -> bool {
+        self.placing.may_have_reached(applied)
+    }
+
+    /// The next restart point, if the history has reached it.
+    pub(in crate::executor) async fn find(&mut self) -> Result<Option<RestartPoint>, LedgerError> {
+        Ok(self.placing.find().await?.map(RestartPoint::from))
+    }
+
+    /// Rule 75: the calls up to this one ran in a single process, and every replay must repeat that.
+    pub(in crate::executor) fn convert_after(&mut self, call: u64) {
+        self.placing.begin_after(call);
+    }
+
+    /// The last call in the newest snapshot.
+    pub(in crate::executor) fn newest(&self) -> Option<u64> {
+        self.store.newest().map(|point| point.ordinal)
+    }
+
+    /// Discards the snapshots that no quorum has confirmed; true if there were any.
+    pub(in crate::executor) async fn discard_uncertified(&self) -> bool {
+        let store = Arc::clone(&self.store);
+        beside(move || {
+            let before = store.newest();
+            store.discard_uncertified();
+            store.newest() != before
+        })
+        .await
+    }
+
+    /// Passes a restart point. Returns the new instance.
+    pub(in crate::executor) async fn pass(
+        &mut self,
+        point: RestartPoint,
+        app: &mut Caller,
+        health: &Health,
+    ) -> Result<Instance, StopFailure> {
+        let began = Instant::now();
+        self.note_interval(point.ordinal);
+        let stop = self.stop_for(Occasion::RestartPoint, point, app).await;
+        let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
+        if shutdown == Shutdown::Clean && self.has_unclean_origin() {
+            self.store.warn(Topic::Shutdown, Stops::descent_warning());
+            shutdown = Shutdown::Unclean;
+        }
+        let stop = began.elapsed();
+        let store = Arc::clone(&self.store);
+        if let Err(error) = beside(move || store.capture_after(point, shutdown)).await {
+            tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's files");
+            self.report.note_trouble(&error.to_string());
+        }
+        let snapshot = began.elapsed().saturating_sub(stop);
+        let instance = self
+            .start(stopped, Some(point), app, health, READY_WHILE_STARTING)
+            .await
+            .ok_or(StopFailure::Unusable)?;
+        let pause = began.elapsed();
+        let start = pause.saturating_sub(stop + snapshot);
+        let (ordinal, metrics) = (point.ordinal, self.telemetry.metrics());
+        let awaited = self.placing.has_call_after(ordinal).await;
+        metrics.restart_point(stop, snapshot, start, awaited);
+        tracing::info!(target: LOG_TARGET, ordinal, ?pause, ?start, awaited, "passed a restart point");
+        Ok(instance)
+    }
+
+    /// Tells the store that no restart point lies between the previous one and this call.
+    fn note_interval(&self, point: u64) {
+        let previous = self.placing.schedule().origin();
+        self.store.note_interval(previous.saturating_add(1)..point);
+    }
+
+    /// Lets the app shut down for a handover. `None` if its files must not be used.
+    pub(in crate::executor) async fn stop(
+        &mut self,
+        point: RestartPoint,
+        app: &mut Caller,
+    ) -> Option<Stopped> {
+        let stop = self.stop_for(Occasion::Handover, point, app).await;
+        stop.ok().map(|(stopped, _)| stopped)
+    }
+
+    async fn stop_for(
+        &mut self,
+        occasion: Occasion,
+        point: RestartPoint,
+        app: &mut Caller,
+    ) -> Result<(Stopped, Shutdown), StopFailure> {
+        let is_repeated = occasion == Occasion::Handover
+            && point.ordinal == self.started_after
+            && !self.placing.schedule().is_exact();
+        let ordinal = stop_ordinal(point.ordinal, is_repeated);
+        app.wait_until_idle().await;
+        app.inputs().stop_at(RestartPoint { ordinal, ..point });
+        app.client().close_all();
+        let ended = self.supervisor.terminate(self.stops.grace()).await;
+        let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
+        let shutdown = match self
+            .stops
+            .judge(ending, occasion, self.store.last_shutdown())
+        {
+            Verdict::Clean => {
+                self.store.withdraw_warning(Topic::Shutdown);
+                Shutdown::Clean
+            }
+            Verdict::Unclean { warning } => {
+                self.store.warn(Topic::Shutdown, warning);
+                Shutdown::Unclean
+            }
+            Verdict::Skip { warning } => {
+                self.store.warn(Topic::Shutdown, warning);
+                drop(stopped);
+                let store = Arc::clone(&self.store);
+                beside(move || store.note_shutdown(Shutdown::Unclean)).await;
+                if !self.record_skip().await {
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+                return Err(StopFailure::Unusable);
+            }
+            Verdict::Retry { warning, pause } => {
+                self.store.warn(Topic::Shutdown, warning);
+                drop(stopped);
+                tokio::time::sleep(pause).await;
+                return Err(StopFailure::Unusable);
+            }
+        };
+        // An app that has served no call may stop cleanly although it otherwise never does.
+        let has_served = point.ordinal > self.started_after;
+        let is_typical = shutdown == Shutdown::Unclean || (has_served && ending == Ending::Orderly);
+        if is_typical && occasion != Occasion::Migration {
+            let store = Arc::clone(&self.store);
+            beside(move || store.note_shutdown(shutdown)).await;
+        }
+        Ok((stopped, shutdown))
+    }
+
+    fn has_unclean_origin(&self) -> bool {
+        !self.stops.is_crash_safe() && self.store.has_unclean_origin()
+    }
+
+    /// Replaces the app by one that starts from the newest snapshot, or from the first base.
+    /// Returns it, with the last call that it has executed.
+    pub(in crate::executor) async fn restore(
+        &mut self,
+        app: &mut Caller,
+        health: &Health,
+    ) -> (Instance, u64) {
+        loop {
+            health.unhealthy("The app is not running. Waiting for its launcher to connect.");
+            let stopped = self.supervisor.kill().await;
+            self.await_floor(health).await;
+            let point = self.restore_files(health).await;
+            if point.is_none() && self.report.floor().is_some() {
+                continue;
+            }
+            health.rebuilding("The app is starting.");
+            let started = self.start(stopped, point, app, health, Duration::ZERO);
+            if let Some(instance) = started.await {
+                return (instance, self.started_after);
+            }
+        }
+    }
+
+    /// Rule 48: a version that began with a snapshot never starts from the first base.
+    async fn await_floor(&self, health: &Health) {
+        let Some(floor) = self.report.floor() else {
+            return;
+        };
+        let mut changes = self.report.changes();
+        while self.store.newest().is_none() {
+            health.rebuilding("Waiting for a snapshot from the other replicas.");
+            self.report.want(floor.sequence);
+            // A timeout only leads to another round.
+            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
+        }
+        self.report.satisfied();
+    }
+
+    async fn restore_files(&self, health: &Health) -> Option<RestartPoint> {
+        health.rebuilding("Restoring the app's files.");
+        loop {
+            let store = Arc::clone(&self.store);
+            match beside(move || store.restore()).await {
+                Ok(point) => {
+                    if let Some(point) = point {
+                        self.report.note_restored(point.sequence);
+                    }
+                    return point;
+                }
+                Err(error) => {
+                    tracing::error!(target: LOG_TARGET, %error, "cannot restore the app's files; retrying");
+                    health.unhealthy(&format!("Restoring the app's files failed: {error}."));
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    async fn start(
+        &mut self,
+        stopped: Stopped,
+        point: Option<RestartPoint>,
+        app: &mut Caller,
+        health: &Health,
+        silent_for: Duration,
+    ) -> Option<Instance> {
+        self.started_after = point.map_or(0, |point| point.ordinal);
+        self.started_in = point.map(|point| point.sequence);
+        self.placing.count_from(self.started_after);
+        app.inputs().start_at(point);
+        let instance = self.supervisor.start(stopped, app.shared_instances()).await;
+        let up = app.prober().wait_for_start(&instance, health, silent_for);
+        up.await.then_some(instance)
+    }
+}

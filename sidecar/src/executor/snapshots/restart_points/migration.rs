@@ -1,0 +1,82 @@
+//! The first two starts of a new version of a `Directory` app: one to migrate the old version's
+//! files, and one from the snapshot of the result.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_proof::Digest;
+
+use super::RestartPoints;
+use super::stops::Occasion;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::health::Health;
+use crate::executor::app::instance::Instance;
+use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::{DirectorySnapshots, Summary};
+
+/// How often a new version may exit before it has failed.
+pub(in crate::executor) const MAX_STARTS: usize = 3;
+
+impl RestartPoints {
+    /// Starts the app on a copy of the old version's files, stops it once it is up, and returns the
+    /// digest of its snapshot.
+    pub(in crate::executor) async fn migrate(
+        &mut self,
+        source: &Arc<DirectorySnapshots>,
+        summary: Summary,
+        app: &mut Caller,
+        health: &Health,
+    ) -> Result<Digest, String> {
+        let point = summary.point;
+        for _ in 0..MAX_STARTS {
+            let stopped = self.supervisor.kill().await;
+            let (store, source, old) =
+                (Arc::clone(&self.store), Arc::clone(source), summary.clone());
+            let imported = beside(move || store.import(&source, &old)).await;
+            imported
+                .map_err(|error| format!("Copying the old version's files failed: {error}."))?;
+            app.inputs().start_migration(point.time);
+            let instance = self.supervisor.start(stopped, app.shared_instances()).await;
+            let up = app
+                .prober()
+                .wait_for_start(&instance, health, Duration::ZERO);
+            if !up.await {
+                continue;
+            }
+            let Ok(_stopped) = self.stop_for(Occasion::Migration, point, app).await else {
+                continue;
+            };
+            let store = Arc::clone(&self.store);
+            let captured = beside(move || store.capture(point)).await;
+            captured.map_err(|error| format!("The new version gave no snapshot: {error}."))?;
+            if let Some(own) = self.store.summary_at(point.sequence) {
+                return Ok(own.digest());
+            }
+        }
+        Err(format!(
+            "The new version exited {MAX_STARTS} times while it started on the old version's \
+             files. See its log."
+        ))
+    }
+
+    /// Starts the app from the newest snapshot. Returns it, with the last call in the snapshot.
+    pub(in crate::executor) async fn start_migrated(
+        &mut self,
+        app: &mut Caller,
+        health: &Health,
+    ) -> Result<(Instance, u64), String> {
+        for _ in 0..MAX_STARTS {
+            let stopped = self.supervisor.kill().await;
+            let point = self.restore_files(health).await;
+            let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
+            let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
+            if let Some(instance) = started.await {
+                return Ok((instance, point.ordinal));
+            }
+        }
+        Err(format!(
+            "The new version exited {MAX_STARTS} times while it started on the files that it had \
+             migrated. See its log."
+        ))
+    }
+}

@@ -1,0 +1,246 @@
+//! Decides what the files of an app that was stopped are good for.
+//!
+//! An app may save its state only on SIGTERM, so after a failed stop its files may lack writes that
+//! it acknowledged. But some apps never stop in an orderly way, and must keep serving. Up to
+//! behavior version 2 they continue from those files; from version 3 on they are not restarted.
+
+use std::time::Duration;
+
+use crate::config::{Behavior, StateDirectory};
+use crate::executor::app::supervisor::Ending;
+use crate::storage::directory_snapshots::Shutdown;
+
+/// After so many failures in a row, an app that is not known to stop cleanly is taken not to.
+const FAILED_ATTEMPTS: u32 = 4;
+
+/// The same for an app that does not exit, where each attempt takes the whole grace period.
+const OVERDUE_ATTEMPTS: u32 = 2;
+
+/// The pause before another attempt grows by a second each time, up to this many.
+const LONGEST_PAUSE_SECONDS: u32 = 5;
+
+const SKIPPED: &str = "The app is rebuilt by replay and continues without a restart, so no \
+                       snapshot is taken and history is not pruned";
+
+const DECLARE: &str = "if its files are complete at every moment, declare that with --crash-safe \
+                       or the annotation byzantine.dev/crash-safe";
+
+/// The stops of one replica's app.
+pub(super) struct Stops {
+    grace: Duration,
+    crash_safe: bool,
+    /// Whether the files of a failed stop are never used.
+    is_strict: bool,
+    /// Failed stops since the last one that was not repeated.
+    failures: u32,
+}
+
+/// Why an app is stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    RestartPoint,
+    /// Its files go to another version. No replay can repair that, and a switch may fail.
+    Handover,
+    /// It has migrated another version's files, and served no call.
+    Migration,
+}
+
+impl Occasion {
+    const fn failed_attempts(self) -> u32 {
+        match self {
+            Self::RestartPoint => FAILED_ATTEMPTS,
+            Self::Handover | Self::Migration => u32::MAX,
+        }
+    }
+}
+
+/// What follows a stop.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// Take a snapshot.
+    Clean,
+    /// Take a snapshot that nothing relies on.
+    Unclean { warning: String },
+    /// Restore the files, replay, and pass this restart point without a restart.
+    Skip { warning: String },
+    /// Restore the files, replay, and stop the app again.
+    Retry { warning: String, pause: Duration },
+}
+
+impl Stops {
+    pub(super) fn new(config: &StateDirectory, behavior: Behavior) -> Self {
+        Self {
+            grace: config.stop_grace,
+            crash_safe: config.crash_safe,
+            is_strict: behavior >= Behavior::V3,
+            failures: 0,
+        }
+    }
+
+    pub(super) const fn grace(&self) -> Duration {
+        self.grace
+    }
+
+    pub(super) const fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
+    pub(super) const fn is_crash_safe(&self) -> bool {
+        self.crash_safe
+    }
+
+    /// For a restart point that is skipped because of an earlier stop.
+    pub(super) fn skipped_warning(&self) -> String {
+        if self.crash_safe {
+            return "a restart point that was skipped before the app was declared crash-safe is \
+                    skipped again, so history is not pruned yet. The next new restart point takes \
+                    a snapshot"
+                .to_owned();
+        }
+        format!(
+            "the app did not stop cleanly at a restart point. {SKIPPED}. Make it exit with status \
+             0 on SIGTERM, and change --stop-grace or the annotation byzantine.dev/stop-grace to \
+             have it stopped again; {DECLARE}"
+        )
+    }
+
+    /// For a clean stop of an app that started from an unclean snapshot.
+    pub(super) fn descent_warning() -> String {
+        "the app's files descend from a stop that was not clean, so they may lack acknowledged \
+         writes, and history is not pruned. Check the app's data. To accept it, set --crash-safe \
+         or the annotation byzantine.dev/crash-safe until the next restart point"
+            .to_owned()
+    }
+
+    /// `last` is how the app stopped the last time that was not repeated.
+    pub(super) fn judge(
+        &mut self,
+        ending: Ending,
+        occasion: Occasion,
+        last: Option<Shutdown>,
+    ) -> Verdict {
+        let failures = std::mem::take(&mut self.failures).saturating_add(1);
+        let (what, remedy, attempts) = match ending {
+            Ending::Failed if !self.crash_safe => (
+                "exited with an error after SIGTERM".to_owned(),
+                "Check its log and its free space, and make it exit with status 0",
+                occasion.failed_attempts(),
+            ),
+            Ending::Overdue if !self.crash_safe => (
+                format!(
+                    "did not exit within {} of SIGTERM and was killed",
+                    humantime::format_duration(self.grace)
+                ),
+                "Make it exit on SIGTERM, or give it longer with --stop-grace or the annotation \
+                 byzantine.dev/stop-grace",
+                OVERDUE_ATTEMPTS,
+            ),
+            _ => return Verdict::Clean,
+        };
+        let cause = format!("the app {what}, so its files may lack acknowledged writes");
+        let is_typical = last.map_or(failures >= attempts, |last| last == Shutdown::Unclean);
+        if is_typical && self.is_strict && occasion == Occasion::RestartPoint {
+            let warning = format!("{cause}. {SKIPPED}. {remedy}; {DECLARE}");
+            return Verdict::Skip { warning };
+        }
+        if is_typical && !self.is_strict {
+            let effect = "History is not pruned while it stops like this";
+            let warning = format!("{cause}. {effect}. {remedy}; {DECLARE}");
+            return Verdict::Unclean { warning };
+        }
+        self.failures = failures;
+        let effect = "They are rebuilt by replay, and the stop is tried again";
+        Verdict::Retry {
+            warning: format!("{cause}. {effect}. {remedy}; {DECLARE}"),
+            pause: Duration::from_secs(failures.min(LONGEST_PAUSE_SECONDS).into()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number of the first attempt, of 100, whose files are used, and whether they are clean.
+    fn used(crash_safe: bool, ending: Ending, last: Option<Shutdown>) -> Option<(u32, bool)> {
+        let mut stops = Stops {
+            grace: Duration::from_secs(1),
+            crash_safe,
+            is_strict: false,
+            failures: 0,
+        };
+        (1..=100).find_map(
+            |attempt| match stops.judge(ending, Occasion::RestartPoint, last) {
+                Verdict::Retry { .. } => None,
+                verdict => Some((attempt, verdict == Verdict::Clean)),
+            },
+        )
+    }
+
+    #[test]
+    fn a_failed_save_is_handed_over_only_by_an_app_that_is_known_to_fail() {
+        let mut stops = Stops {
+            grace: Duration::from_secs(1),
+            crash_safe: false,
+            is_strict: false,
+            failures: 0,
+        };
+        let mut judge = |last| stops.judge(Ending::Failed, Occasion::Handover, last);
+        assert!((0..100).all(|_| matches!(judge(None), Verdict::Retry { .. })));
+        assert!(matches!(
+            judge(Some(Shutdown::Unclean)),
+            Verdict::Unclean { .. }
+        ));
+        let mut migrate = || stops.judge(Ending::Failed, Occasion::Migration, None);
+        assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
+    }
+
+    #[test]
+    fn an_app_that_is_declared_crash_safe_is_not_advised_to_declare_it() {
+        for crash_safe in [false, true] {
+            let stops = Stops {
+                grace: Duration::from_secs(1),
+                crash_safe,
+                is_strict: true,
+                failures: 0,
+            };
+            assert_eq!(stops.skipped_warning().contains(DECLARE), !crash_safe);
+        }
+    }
+
+    #[test]
+    fn a_new_service_never_uses_the_files_of_a_failed_stop() {
+        let lasts = [None, Some(Shutdown::Clean), Some(Shutdown::Unclean)];
+        for (ending, attempts) in [(Ending::Failed, 4), (Ending::Overdue, 2)] {
+            let skipped_at = |occasion, last| {
+                let mut stops = Stops {
+                    grace: Duration::from_secs(1),
+                    crash_safe: false,
+                    is_strict: true,
+                    failures: 0,
+                };
+                (1..=100).find(|_| match stops.judge(ending, occasion, last) {
+                    Verdict::Retry { .. } => false,
+                    Verdict::Skip { .. } => true,
+                    verdict => panic!("{verdict:?}"),
+                })
+            };
+            let at = |occasion| lasts.map(|last| skipped_at(occasion, last));
+            assert_eq!(at(Occasion::RestartPoint), [Some(attempts), None, Some(1)]);
+            assert_eq!(at(Occasion::Handover), [None; 3]);
+            assert_eq!(at(Occasion::Migration), [None; 3]);
+        }
+    }
+
+    #[test]
+    fn only_an_app_that_is_not_known_to_stop_cleanly_gets_an_unclean_snapshot() {
+        let (clean, unclean) = (Some(Shutdown::Clean), Some(Shutdown::Unclean));
+        for (ending, attempts) in [(Ending::Failed, 4), (Ending::Overdue, 2)] {
+            assert_eq!(used(false, ending, clean), None);
+            assert_eq!(used(false, ending, None), Some((attempts, false)));
+            assert_eq!(used(false, ending, unclean), Some((1, false)));
+            assert_eq!(used(true, ending, clean), Some((1, true)));
+        }
+        assert_eq!(used(false, Ending::Orderly, unclean), Some((1, true)));
+    }
+}

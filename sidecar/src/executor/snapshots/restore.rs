@@ -1,0 +1,89 @@
+//! Restores an app from a snapshot.
+
+use std::sync::Arc;
+
+use byzantine_proof::Digest;
+pub(in crate::executor) use byzantine_recovery::RestoreFailure as Cause;
+
+use super::io::BulkFailure;
+use crate::config::StateKind;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::instance::{Callee, Instance};
+use crate::runtime::tasks::beside;
+use crate::storage::snapshots::{Snapshots, Stored};
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+pub(in crate::executor) const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
+
+/// Why a snapshot was not restored.
+pub(in crate::executor) struct Failure {
+    pub(in crate::executor) why: String,
+    pub(in crate::executor) cause: Cause,
+}
+
+impl Failure {
+    const fn new(cause: Cause, why: String) -> Self {
+        Self { why, cause }
+    }
+}
+
+/// Gives the app a snapshot, and checks what it reports afterwards.
+pub(in crate::executor) async fn upload(
+    snapshots: &Arc<Snapshots>,
+    stored: &Stored,
+    app: &Caller,
+    instance: &Instance,
+) -> Result<(), Failure> {
+    let (manifest, path) = (&stored.manifest, app.snapshot_path().unwrap_or_default());
+    let (shared, wanted) = (Arc::clone(snapshots), manifest.clone());
+    let file = beside(move || shared.checked(&wanted)).await;
+    let file = file.map_err(|error| Failure::new(Cause::Unreadable, error.to_string()))?;
+    let callee = Callee::new(app.instances(), instance);
+    let uploaded = app
+        .client()
+        .upload(path, file, manifest.bytes, callee)
+        .await;
+    let state = uploaded.map_err(|failure| match failure {
+        BulkFailure::Refused { .. } => Failure::new(Cause::Refused, failure.to_string()),
+        _ => Failure::new(Cause::Interrupted, failure.to_string()),
+    })?;
+    if let Some(expected) = stored.expected.filter(|_| stored.expected != state) {
+        return Err(Failure::new(Cause::Mismatch, mismatch(expected, state)));
+    }
+    check_applied(app, manifest.ordinal).await?;
+    if let Err(error) = snapshots.confirm(stored) {
+        tracing::warn!(target: LOG_TARGET, %error, "cannot store a restored snapshot");
+    }
+    let (sequence, ordinal) = (manifest.sequence.0, manifest.ordinal);
+    tracing::info!(target: LOG_TARGET, sequence, ordinal, "the app was rebuilt from a snapshot");
+    snapshots.note_restored(manifest.sequence);
+    Ok(())
+}
+
+/// A durable app must report the snapshot's last call as applied.
+async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
+    if app.kind() != StateKind::Durable {
+        return Ok(());
+    }
+    let applied = app.prober().ask_applied().await;
+    let applied = applied.map_err(|why| Failure::new(Cause::Interrupted, why))?;
+    if applied == ordinal {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Cause::Mismatch,
+        format!(
+            "the app restored a snapshot taken after call {ordinal}, but reports that it has \
+         applied call {applied}"
+        ),
+    ))
+}
+
+fn mismatch(expected: Digest, found: Option<Digest>) -> String {
+    let found = found.map_or_else(|| "none".to_owned(), Digest::to_base64);
+    format!(
+        "the leaf of the app's last call has the state {}, but the app reports {found} \
+         (Byzantine-State)",
+        expected.to_base64()
+    )
+}

@@ -1,0 +1,158 @@
+//! The service's version hands over its state: once for the trial, and once at the pause.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_consensus::Sequence;
+use byzantine_proof::{Digest, Handover};
+
+use crate::config::StateKind;
+use crate::executor::Executor;
+use crate::executor::app::instance::Instance;
+use crate::executor::snapshot_schedule::take_snapshot;
+use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::RestartPoint;
+use crate::storage::snapshots::Snapshots;
+use crate::switch::{Pause, Reached, Role};
+
+/// The pause before a failed snapshot is tried again.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// How often the files of a running app are read before their changes count as a failure.
+const EXPORT_ATTEMPTS: usize = 3;
+
+/// `None` if the app is not ready yet.
+type Given = Option<Result<Reached, String>>;
+
+impl Executor {
+    /// Does the work of the current role, unless it is done.
+    pub(in crate::executor) async fn do_duty(&mut self) {
+        let Some(switching) = &self.switching else {
+            return;
+        };
+        let role = switching.roles.current();
+        if let Some((last, due)) = &switching.duty
+            && *last == role
+            && due.is_none_or(|due| Instant::now() < due)
+        {
+            return;
+        }
+        let given = match &role {
+            Role::Preparing(switch) => self.prepare(switch.handover).await,
+            Role::Paused(pause) => self.hand_over(pause).await,
+            Role::Serving => {
+                self.tidy_versions().await;
+                None
+            }
+            Role::Trial(_) | Role::Loading(_) | Role::Standby(_) => return,
+        };
+        let due = match &given {
+            None if role != Role::Serving => Some(Instant::now()),
+            Some(Err(_)) => Some(Instant::now() + RETRY_PAUSE),
+            _ => None,
+        };
+        if let Some(switching) = &mut self.switching {
+            switching.report(&role, given);
+            switching.duty = Some((role, due));
+        }
+    }
+
+    /// Whether the app was stopped for the pause, which has not ended.
+    pub(in crate::executor) fn is_resting(&self) -> bool {
+        self.app.kind() == StateKind::Directory
+            && self.recovery.is_unknown()
+            && self.switching.as_ref().is_some_and(|switching| {
+                matches!(&switching.duty, Some((role @ Role::Paused(_), None))
+                    if *role == switching.roles.current())
+            })
+    }
+
+    /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
+    async fn prepare(&mut self, handover: Handover) -> Given {
+        let (sequence, time) = (
+            self.recovery.executing(),
+            self.switching.as_ref()?.ledger.time(),
+        );
+        if handover != Handover::Snapshot {
+            return Some(Ok(Reached {
+                sequence,
+                snapshot: None,
+            }));
+        }
+        let (instance, ordinal) = self.recovery.up_to_date(&self.app)?;
+        let point = self.point(sequence, ordinal, time.0);
+        Some(self.give(&instance, point).await)
+    }
+
+    /// Rule 46: takes the snapshot of the state at the pause.
+    async fn hand_over(&mut self, pause: &Pause) -> Given {
+        let switching = self.switching.as_ref()?;
+        let reached = |snapshot| Reached {
+            sequence: pause.sequence,
+            snapshot,
+        };
+        if pause.switch.handover != Handover::Snapshot {
+            return Some(Ok(reached(None)));
+        }
+        if let Some(taken) = self
+            .handover()
+            .ok()
+            .and_then(|it| it.digest_at(pause.sequence))
+        {
+            return Some(Ok(reached(Some(taken))));
+        }
+        if switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty() {
+            return None;
+        }
+        self.recovery.advance(pause.sequence, pause.ordinal);
+        self.recovery.catch_up(&mut self.app).await;
+        let current = self.recovery.up_to_date(&self.app);
+        let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
+        let point = self.point(pause.sequence, pause.ordinal, pause.time);
+        // This is no restart point of the log, so the old version continues only by a rebuild.
+        if !self.recovery.stop_app(&mut self.app, point).await {
+            return None;
+        }
+        Some(self.give(&instance, point).await)
+    }
+
+    fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
+        RestartPoint {
+            sequence,
+            ordinal,
+            time: self.app.inputs().not_before_first_start(time),
+        }
+    }
+
+    async fn give(&self, instance: &Instance, point: RestartPoint) -> Result<Reached, String> {
+        let taken = self.snapshot(instance, point).await;
+        let digest = taken.map_err(|why| format!("The old version gave no snapshot: {why}."))?;
+        Ok(Reached {
+            sequence: point.sequence,
+            snapshot: Some(digest),
+        })
+    }
+
+    async fn snapshot(&self, instance: &Instance, point: RestartPoint) -> Result<Digest, String> {
+        let store = self.handover()?;
+        store.clear();
+        let Some(directories) = store.directories().cloned() else {
+            let taken = take_snapshot(&store, &self.app, instance, point).await;
+            return taken.map(|manifest| manifest.digest());
+        };
+        let export = move || {
+            let mut attempts = (1..EXPORT_ATTEMPTS).map(|_| directories.export(point));
+            attempts
+                .find(Result::is_ok)
+                .unwrap_or_else(|| directories.export(point))
+        };
+        let summary = beside(export).await.map_err(|error| error.to_string())?;
+        Ok(summary.digest())
+    }
+
+    fn handover(&self) -> Result<Arc<Snapshots>, String> {
+        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
+        let store = switching.versions.handover(switching.roles.label());
+        store.map_err(|error| error.to_string())
+    }
+}
