@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    4
+    5
   restart-at-most: |
     50000
   start: |

@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    4
+    5
   start: |
     0
 type: Opaque

@@ -23,28 +23,29 @@ pub enum Behavior {
     V3,
     /// Each call gets its own connection, and no 408 or 422 verifies for a request that ran.
     V4,
+    /// Members can request a restart point, and agree to skip one. The HTTP rules are those of
+    /// version 4.
+    V5,
 }
 
 impl Behavior {
     /// The version of new services.
-    pub const LATEST: Self = Self::V4;
+    pub const LATEST: Self = Self::V5;
 
     /// Oldest first.
-    pub(crate) const ALL: [Self; 4] = [Self::V1, Self::V2, Self::V3, Self::V4];
+    pub(crate) const ALL: [Self; 5] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5];
 
     /// The version with this number, if this release knows it.
-    pub fn from_number(number: u32) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.number() == number)
+    pub const fn from_number(number: u32) -> Option<Self> {
+        if number == 0 || number > Self::LATEST.number() {
+            return None;
+        }
+        Some(Self::ALL[number as usize - 1])
     }
 
     /// The number in records and in `/status`.
     pub const fn number(self) -> u32 {
-        match self {
-            Self::V1 => 1,
-            Self::V2 => 2,
-            Self::V3 => 3,
-            Self::V4 => 4,
-        }
+        self as u32 + 1
     }
 
     /// The HTTP settings of configuration 0, for a service of this version.
@@ -69,7 +70,7 @@ impl Behavior {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 4 to the \
+                rule: "it needs behavior version 2 or later; for a new service, write 5 to the \
                        file `behavior` beside app.secret",
             });
         }

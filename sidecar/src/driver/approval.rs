@@ -9,7 +9,6 @@ use byzantine_proof::{Configuration, Member, ReplicaId};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Driver;
-use crate::config::Behavior;
 use crate::peers::{PeerEvent, guest_id, is_guest};
 use crate::telemetry::status::SuccessorStatus;
 
@@ -170,8 +169,8 @@ impl Driver {
             ..3 => None,
             3 => releases.outdated().find(remains),
             // No such release can be linked under this version, so no member can pose as one.
-            _ if self.world.parts.behavior >= Behavior::V4 => None,
-            _ => releases.without_behavior_4().find(remains),
+            _ if self.world.parts.behavior.number() >= behavior => None,
+            _ => releases.without_behavior(behavior).find(remains),
         };
         if let Some(old) = lacking {
             let who = if is_guest(old) {

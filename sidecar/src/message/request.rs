@@ -91,10 +91,16 @@ impl RequestRules {
     }
 
     /// The rules of behavior version 4: those of version 3, where a request is determined by its digests.
-    #[must_use]
+    #[cfg(test)]
     pub(crate) fn version_4(self, hosts: Hosts) -> Self {
+        self.version(Behavior::V4, hosts)
+    }
+
+    /// The rules of a behavior version after the first.
+    #[must_use]
+    pub(crate) fn version(self, behavior: Behavior, hosts: Hosts) -> Self {
         Self {
-            behavior: Behavior::V4,
+            behavior,
             ..self.version_2(hosts)
         }
     }

@@ -8,8 +8,11 @@ use byzantine_proof::{Chain, Configuration, FieldNames};
 
 use super::request::{ClientSignatures, Hosts, RequestRules};
 use super::response::Responder;
-use crate::config::ConfigError;
+use crate::config::{Behavior, ConfigError};
 use crate::runtime::tasks::lock;
+
+/// The latest behavior version that changed which requests are the same.
+const LATEST_IDENTITIES: u32 = Behavior::V4.number();
 
 /// What one configuration makes of requests and responses.
 pub(crate) struct HttpRules {
@@ -57,11 +60,8 @@ impl HttpRules {
             let rule = "each entry is [scheme://]host[:port] in lower case";
             let hosts = hosts.map_err(|_| refused("http.hosts", &http.hosts, rule))?;
             host.clone_from(&hosts.default_site().authority);
-            rules = match http.behavior {
-                2 => rules.version_2(hosts),
-                3 => rules.version_3(hosts),
-                _ => rules.version_4(hosts),
-            };
+            let behavior = Behavior::from_number(http.behavior).unwrap_or(Behavior::LATEST);
+            rules = rules.version(behavior, hosts);
         }
         let dropped = http.drop_response_headers.iter().map(String::as_str);
         let responder = Responder::new(service.clone(), rules, dropped);
@@ -85,8 +85,8 @@ impl RulesHistory {
         for (before, step) in chain.configurations().zip(chain.steps()) {
             let (next, sequence) = (step.configuration(), Sequence(step.sequence()));
             let (old, new) = (before.http(), next.http());
-            if old.behavior != new.behavior || old.drop_request_headers != new.drop_request_headers
-            {
+            let is_revised = old.behavior != new.behavior && old.behavior < LATEST_IDENTITIES;
+            if is_revised || old.drop_request_headers != new.drop_request_headers {
                 earlier_identities = sequence;
             }
             if old != new || before.schedules() != next.schedules() {

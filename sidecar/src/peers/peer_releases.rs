@@ -27,17 +27,24 @@ impl Releases {
 
     /// The peers that had no schedules on their latest link.
     pub(crate) fn without_schedules(&self) -> impl Iterator<Item = ReplicaId> {
-        self.older_than(Release::Scheduling)
+        self.last_linked(|it| it < Release::Scheduling)
     }
 
-    /// The peers that had no behavior version 4 on their latest link.
-    pub(crate) fn without_behavior_4(&self) -> impl Iterator<Item = ReplicaId> {
-        self.older_than(Release::Behavior4)
+    /// The peers that lacked a behavior version on their latest link.
+    pub(crate) fn without_behavior(&self, version: u32) -> impl Iterator<Item = ReplicaId> {
+        self.last_linked(move |it| it.behavior() < version)
     }
 
-    fn older_than(&self, release: Release) -> impl Iterator<Item = ReplicaId> {
-        let lacks = move |lane: &Lane| lane.last_release().is_some_and(|it| it < release);
-        let lanes = self.0.iter().filter(move |(_, lane)| lacks(lane));
+    /// Whether a peer has had a link, and had behavior version 5 on its latest one. This replica is
+    /// not its own peer.
+    pub(crate) fn has_behavior_5(&self, peer: ReplicaId) -> bool {
+        let mut peers = self.last_linked(|it| it >= Release::Behavior5);
+        peers.any(|id| id == peer)
+    }
+
+    fn last_linked(&self, has: impl Fn(Release) -> bool) -> impl Iterator<Item = ReplicaId> {
+        let lanes = self.0.iter();
+        let lanes = lanes.filter(move |(_, lane)| lane.last_release().is_some_and(&has));
         lanes.map(|(id, _)| *id)
     }
 }
@@ -65,15 +72,20 @@ mod tests {
     fn a_release_has_the_features_of_earlier_ones() {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
+        assert!(!releases.has_behavior_5(ReplicaId(1)));
         for (release, lacking) in [
-            (Release::Voiding, (1, 1)),
-            (Release::Scheduling, (0, 1)),
-            (Release::Behavior4, (0, 0)),
+            (Release::Voiding, (1, [1, 1])),
+            (Release::Scheduling, (0, [1, 1])),
+            (Release::Behavior4, (0, [0, 1])),
+            (Release::Behavior5, (0, [0, 0])),
         ] {
             lane.open(release, Writer::new(tokio::io::sink()));
             lane.close();
             let schedules = releases.without_schedules().count();
-            assert_eq!((schedules, releases.without_behavior_4().count()), lacking);
+            let versions = [4, 5].map(|it| releases.without_behavior(it).count());
+            assert_eq!((schedules, versions), lacking);
+            assert_eq!(releases.has_behavior_5(ReplicaId(1)), versions[1] == 0);
+            assert!(!releases.has_behavior_5(ReplicaId(2)));
             assert!(releases.all_have_voiding());
         }
     }

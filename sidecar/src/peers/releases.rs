@@ -11,16 +11,30 @@ pub(super) enum Release {
     /// It also has schedules.
     Scheduling,
     /// It also has behavior version 4.
-    #[default]
     Behavior4,
+    /// It also has behavior version 5, and can adopt kept files.
+    #[default]
+    Behavior5,
 }
 
 impl Release {
     /// Those with a name, the preferred one first.
-    pub(super) const NAMED: [(Self, &str); 4] = [
+    pub(super) const NAMED: [(Self, &str); 5] = [
+        (Self::Behavior5, "byzantine/6"),
         (Self::Behavior4, "byzantine/5"),
         (Self::Scheduling, "byzantine/4"),
         (Self::Voiding, "byzantine/3"),
         (Self::Reconfiguring, "byzantine/2"),
     ];
+
+    /// The latest behavior version that it is sure to have.
+    pub(super) const fn behavior(self) -> u32 {
+        match self {
+            Self::Unnamed => 1,
+            Self::Reconfiguring => 2,
+            Self::Voiding | Self::Scheduling => 3,
+            Self::Behavior4 => 4,
+            Self::Behavior5 => 5,
+        }
+    }
 }

@@ -146,6 +146,7 @@ mod tests {
             (Behavior::V2, "2\n", "byzantine-data/5\n"),
             (Behavior::V3, "3\n", "byzantine-data/7\n"),
             (Behavior::V4, "4\n", "byzantine-data/9 behavior=4\n"),
+            (Behavior::V5, "5\n", "byzantine-data/10 behavior=5\n"),
         ] {
             let replica = Replica::of_service(Some(behavior));
             let read = |name| fs::read_to_string(replica.path(name)).unwrap();
@@ -166,8 +167,8 @@ mod tests {
         let replica = Replica::of_service(None);
         fs::write(replica.path(RECORD), "\u{feff}2\r\n").unwrap();
         assert_eq!(replica.behavior().unwrap(), Behavior::V2);
-        fs::write(replica.path(RECORD), "5\n").unwrap();
+        fs::write(replica.path(RECORD), "99\n").unwrap();
         let message = replica.behavior().unwrap_err().to_string();
-        assert!(message.contains("it says \"5\""), "{message}");
+        assert!(message.contains("it says \"99\""), "{message}");
     }
 }

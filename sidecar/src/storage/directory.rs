@@ -5,6 +5,7 @@ mod raising;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use crate::config::Behavior;
@@ -34,18 +35,27 @@ const FORMAT_FILE: &str = "FORMAT";
 /// Each format, and the behavior versions that a service in it can have been created with; in the
 /// order of the releases. All have the same files. The name keeps a release from opening a history
 /// that it would replay differently.
-const FORMATS: [(u32, &[Behavior]); 6] = [
-    (4, &[Behavior::V1]),
-    (5, &[Behavior::V2]),
-    (6, &[Behavior::V1]),
-    (7, &[Behavior::V3]),
-    (8, &[Behavior::V1, Behavior::V2, Behavior::V3]),
-    (9, &[Behavior::V1, Behavior::V2, Behavior::V3, Behavior::V4]),
+const FORMATS: &[(u32, RangeInclusive<u32>)] = &[
+    (4, 1..=1),
+    (5, 2..=2),
+    (6, 1..=1),
+    (7, 3..=3),
+    (8, 1..=3),
+    (9, 1..=4),
+    (10, 1..=5),
 ];
 
 fn formats() -> impl Iterator<Item = (u32, Behavior)> {
-    let pairs = |(format, all): (u32, &'static [Behavior])| all.iter().map(move |it| (format, *it));
-    FORMATS.into_iter().flat_map(pairs)
+    FORMATS.iter().flat_map(|(format, versions)| {
+        let versions = versions.clone().filter_map(Behavior::from_number);
+        versions.map(|it| (*format, it))
+    })
+}
+
+/// The format of the release that introduced a behavior version.
+fn first_format(behavior: u32) -> u32 {
+    let oldest = FORMATS.iter().find(|(_, all)| all.contains(&behavior));
+    oldest.expect("every behavior version has a format").0
 }
 
 /// The content of [`FORMAT_FILE`].
@@ -108,9 +118,7 @@ pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarErro
         TryLockError::Error(source) => failed(source),
     })?;
     if !has_data(path) {
-        let oldest = formats().find(|(_, it)| *it == behavior);
-        let (format, _) = oldest.expect("every behavior version has a format");
-        let named = name(format, behavior);
+        let named = name(first_format(behavior.number()), behavior);
         byzantine_files::write_atomically(&path.join(FORMAT_FILE), named.as_bytes())
             .map_err(failed)?;
     }

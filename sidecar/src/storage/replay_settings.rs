@@ -192,11 +192,9 @@ impl ReplaySettings {
 
     /// The behavior version that the service was created with.
     pub const fn behavior(&self) -> Behavior {
-        match self.behavior {
-            1 => Behavior::V1,
-            2 => Behavior::V2,
-            3 => Behavior::V3,
-            _ => Behavior::V4,
+        match Behavior::from_number(self.behavior) {
+            Some(known) => known,
+            None => Behavior::LATEST,
         }
     }
 
@@ -275,7 +273,8 @@ mod tests {
     fn settings_that_no_sidecar_accepts_are_refused() {
         assert!(LedgerDescription::parse(DOCUMENT.as_bytes()).is_ok());
         for (from, to, cause) in [
-            ("\"behavior\":2", "\"behavior\":5", "version 5 is unknown"),
+            ("\"behavior\":2", "\"behavior\":0", "version 0 is unknown"),
+            ("\"behavior\":2", "\"behavior\":99", "version 99 is unknown"),
             ("\"restartEvery\":10", "\"restartEvery\":0", "restartEvery"),
             ("\"restartEvery\":10", "\"restartEvery\":null", "Directory"),
             (":10,", ":10,\"restartAtMost\":9,", "restartAtMost"),

@@ -40,7 +40,7 @@ impl Counter {
         });
         let service = Service::apply(namespace.cluster(), &manifest);
         service.full_strength();
-        assert_eq!(service.object()["status"]["behavior"], 4);
+        assert_eq!(service.object()["status"]["behavior"], 5);
         Self {
             client: Follower::of(&service),
             service,

@@ -111,7 +111,7 @@ fn table(behavior: Behavior) -> &'static [&'static str] {
     match behavior {
         Behavior::V1 => &[],
         Behavior::V2 => &NAMES[..VERSION_2_NAMES],
-        Behavior::V3 | Behavior::V4 => &NAMES,
+        _ => &NAMES,
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use byzantine_proof::Configuration;
 
-use super::{FORMAT_FILE, allow_reconfiguration, name, parse, unusable};
+use super::{FORMAT_FILE, allow_reconfiguration, first_format, name, parse, unusable};
 use crate::error::SidecarError;
 
 /// Rule 55: called before a configuration is stored, as a batch or as a proof.
@@ -14,8 +14,9 @@ pub(crate) fn allow(path: &Path, configuration: &Configuration) -> Result<(), Si
     if configuration.number() > 0 {
         allow_reconfiguration(path)?;
     }
-    if configuration.http().behavior >= 4 {
-        raise(path, 9)
+    let behavior = configuration.http().behavior;
+    if behavior >= 4 {
+        raise(path, first_format(behavior))
     } else if configuration.schedules().is_empty() {
         Ok(())
     } else {
@@ -48,7 +49,7 @@ mod tests {
             fs::write(&file, format!("byzantine-data/{earlier}\n")).unwrap();
             fs::write(path.join(LEDGER), "").unwrap();
             let before = behavior(path);
-            for (needed, format) in [(8, 8), (8, 8), (9, 9), (8, 9)] {
+            for (needed, format) in [(8, 8), (8, 8), (9, 9), (8, 9), (10, 10), (9, 10)] {
                 raise(path, needed).unwrap();
                 allow_reconfiguration(path).unwrap();
                 let expected = format!("byzantine-data/{format} behavior={version}\n");
