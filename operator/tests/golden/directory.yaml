@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 6eaa7de0c8
+    byzantine.dev/applied: 26c5c4feaf
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine

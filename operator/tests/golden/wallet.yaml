@@ -117,7 +117,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 4b361edf49
+    byzantine.dev/applied: 9e681d709f
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
