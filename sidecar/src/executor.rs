@@ -37,7 +37,7 @@ use crate::runtime::interposer::Interposer;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::{IDLE_RECORD, REPLAY_MISMATCH};
+use crate::storage::versions::IDLE_RECORD;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -59,8 +59,6 @@ use reads::ReadQueue;
 use recovery::Recovery;
 use recovery::data_marks::{DataMarks, EarlyMark};
 use recovery::idle_record::IdleRecord;
-use replay::check::ReplayChecker;
-use replay::skipped_calls::SkippedCalls;
 use replay::{Replayer, Voids};
 use snapshot_schedule::SnapshotSchedule;
 
@@ -112,7 +110,7 @@ pub struct ExecutorParts {
     pub instance_record: PathBuf,
     /// Another one: the outcomes of batches that are not certified yet.
     pub outcome_log: PathBuf,
-    /// A third one: the calls that replays leave out.
+    /// A third one: the calls that replays skip.
     pub left_out: PathBuf,
     /// How long the app may take for one call before its state counts as unknown: [`LATE_TIMEOUT`].
     pub late_timeout: Duration,
@@ -148,21 +146,17 @@ impl Executor {
     /// An executor that has not looked at the app yet.
     pub fn new(parts: ExecutorParts) -> Self {
         let behavior = parts.responder.rules().behavior();
-        let mode = match behavior {
-            Behavior::V1 => ReplayCheck::Report,
-            _ => ReplayCheck::Strict,
-        };
-        let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let kind = parts.app.state.kind;
         let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
-        let replayer = Replayer::new(
+        let mut replayer = Replayer::new(
             Arc::clone(&parts.history),
             Arc::clone(&parts.blobs),
             Arc::clone(&parts.snapshots),
-            ReplayChecker::new(mode, kind, marker),
-            SkippedCalls::open(parts.left_out),
+            kind,
+            parts.left_out,
         );
+        replayer.plan(|it| it.set_strict(behavior != Behavior::V1));
         let client = AppClient::new(
             parts.app.address.clone(),
             parts.host,

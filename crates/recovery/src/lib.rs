@@ -5,6 +5,7 @@
 //! [`Rebuild`] orders restores and replays, and a [`RestartSchedule`] places restart points. The sidecar
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 //!
+//! A [`replay::Planner`] decides which calls a replay sends.
 //! [`key_expiry`] and an [`AnchorSearch`] decide where a bounded ledger begins.
 
 mod anchors;
@@ -14,6 +15,7 @@ mod downloader;
 mod horizon;
 mod offers;
 mod rebuild;
+pub mod replay;
 mod restarts;
 mod restore;
 mod retention;

@@ -14,7 +14,7 @@ pub const MAX_VOTED_CALLS: usize = 64;
 const MAX_LIVE_VOTES: usize = 32;
 
 /// Where a request stands in the log. It is written `SEQUENCE.INDEX`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     sequence: u64,
     index: u32,

@@ -164,9 +164,6 @@ pub(crate) const VOTE_LIFETIME_MS: u64 = 60_000;
 /// The most calls that are remembered for having the votes of f+1 members, but not of a quorum.
 pub(crate) const REMEMBERED_VOTED_CALLS: usize = 256;
 
-/// The most replayed writes with a certified 502 that are remembered as possible causes of a mismatch.
-pub(crate) const REMEMBERED_502_WRITES: usize = 4096;
-
 /// The most void requests of each ground on the page `/voids`.
 pub(crate) const LISTED_VOIDS: usize = 256;
 

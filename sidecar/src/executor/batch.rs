@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome};
 use byzantine_proof::{RequestBase, ResponseLeaf};
+use byzantine_recovery::replay::MAX_ATTEMPTS;
 
 use super::Executor;
 use super::app::caller::{CallResult, OrderedCall};
@@ -15,7 +16,6 @@ use super::app::pass::{Prepared, Sent};
 use super::app::stamp::ordinal;
 use super::determinism::Occasion;
 use super::outcome_log::OutcomeLog;
-use super::replay::MAX_ATTEMPTS;
 use super::replay::check::{is_failure, is_write};
 use super::tentative::Tentative;
 use crate::config::StateKind;

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Execution, Sequence};
+use byzantine_recovery::replay::Event;
 
 use super::app::app_state::AppState;
 use super::app::caller::Caller;
@@ -84,8 +85,9 @@ impl Recovery {
         self.tracker.restarter = Restarter::Sidecar;
     }
 
-    pub(super) const fn set_replay_check(&mut self, mode: ReplayCheck) {
-        self.tracker.replayer.set_mode(mode);
+    pub(super) fn set_replay_check(&mut self, mode: ReplayCheck) {
+        let is_strict = mode == ReplayCheck::Strict;
+        self.tracker.replayer.plan(|it| it.set_strict(is_strict));
     }
 
     /// Replays may now reach up to this batch.
@@ -117,10 +119,8 @@ impl Recovery {
 
     pub(super) fn set_applied(&mut self, instance: Instance, ordinal: u64) {
         self.tracker.hung_since = None;
-        self.tracker
-            .replayer
-            .suspects()
-            .responded(&instance, ordinal, None);
+        let replayer = &mut self.tracker.replayer;
+        replayer.plan(|it| it.responded(&instance, ordinal, None));
         self.tracker.state.set_applied(instance, ordinal);
     }
 
@@ -138,9 +138,9 @@ impl Recovery {
 
     /// The same, and replays skip it too.
     pub(super) fn abandon(&mut self, ordinal: u64) {
-        self.tracker.replayer.skip_from_now_on(ordinal);
+        self.tracker.replayer.observe(Event::Abandoned(ordinal));
         if self.applied().is_some_and(|it| it + 1 == ordinal) {
-            self.tracker.replayer.witness_skip(ordinal);
+            self.tracker.replayer.observe(Event::Passed(ordinal));
         }
         self.tracker.state.skip(ordinal);
     }

@@ -1,19 +1,22 @@
 //! Sends an app the calls that its state lacks, and checks its responses.
+//!
+//! The [`Planner`] decides. This module reads the log, calls the app and stores the markers for it.
 
 pub(super) mod check;
-mod failed_writes;
-mod omissions;
-pub(super) mod skipped_calls;
-pub(super) mod suspects;
+mod markers;
 mod voids;
 mod waiting;
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
+use byzantine_recovery::replay::{
+    Call, Difference, End, Event, Kind, Planner, Reason, Remedy, Step,
+};
 
 use super::app::app_state::AppState;
 use super::app::caller::{Caller, OrderedCall};
@@ -23,35 +26,26 @@ use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
 use super::app::stamp::ordinal;
 use super::determinism::Occasion;
-use crate::config::ReplayCheck;
+use crate::config::StateKind;
 use crate::error::LedgerError;
 use crate::message::legacy::migrated::migrated_base;
 use crate::message::void_vote::is_vote;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::BlobStore;
 use crate::storage::ledger::History;
-use crate::storage::snapshots::Snapshots;
+use crate::storage::snapshots::{Snapshots, Stored};
+use crate::storage::void_log::position;
 use crate::submission::AppHealth;
-use crate::telemetry::status::ReplayProgress;
+use crate::telemetry::status::{ReplayDifferences, ReplayProgress};
 
-use check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write, recorded};
-use failed_writes::{Certified, FailedWrites};
-use omissions::Omissions;
-use skipped_calls::SkippedCalls;
-use suspects::{End, Suspects};
+use check::{Expected, Finding, certified, difference, is_failure, is_write};
+use markers::Markers;
 pub(super) use voids::Voids;
 pub(super) use waiting::Waited;
-
-/// How often a call that the app does not survive is sent. Once may be an accident; each further
-/// attempt costs every replica a restart of its app.
-pub(super) const MAX_ATTEMPTS: usize = 2;
 
 /// Batches read from the ledger at a time. One has 1 MiB of requests, or a single longer one: 8 MiB
 /// of memory with the default `http.maxBodyBytes`, 72 MiB with the largest.
 const REPLAYED_BATCHES: usize = 8;
-
-/// How often a write with a certified response is replayed to an app that does not survive it.
-const MAX_REPLAY_ATTEMPTS: usize = 3;
 
 /// How long an app may take to exit after it has dropped a connection.
 const SLOW_EXIT: Duration = Duration::from_secs(3);
@@ -68,22 +62,18 @@ struct Reported {
     published: Option<Instant>,
 }
 
-/// Replays calls, and remembers those that the app does not survive.
+/// Replays calls.
 pub(super) struct Replayer {
     history: Arc<dyn History>,
     blobs: Arc<BlobStore>,
     snapshots: Arc<Snapshots>,
-    checker: ReplayChecker,
-    skipped: SkippedCalls,
-    /// The last call that failed, and how many times in a row.
-    failures: (u64, usize),
-    /// The call whose connection the previous instance dropped last. It may have ended it.
-    suspect: Option<u64>,
-    suspects: Suspects,
-    failed_writes: FailedWrites,
-    /// The last call whose replay differed in the running instance.
-    last_difference: u64,
-    omissions: Omissions,
+    kind: StateKind,
+    planner: Planner<Instance>,
+    /// The moment from which the planner's time counts.
+    began: Instant,
+    markers: Markers,
+    /// The differences of the running instance that have not stopped it.
+    differences: Option<ReplayDifferences>,
     /// Without it, no call is void.
     voids: Option<Voids>,
 }
@@ -101,69 +91,86 @@ pub(super) struct Replay<'a> {
     pub(super) due: u64,
 }
 
+/// A call of a replay.
+#[derive(Clone, Copy)]
+struct Replayed<'a> {
+    ordered: OrderedCall<'a>,
+    planned: Call,
+    expected: Option<&'a Expected<'a>>,
+}
+
 impl Replayer {
+    /// `skipped` is the file of the skipped calls.
     pub(super) fn new(
         history: Arc<dyn History>,
         blobs: Arc<BlobStore>,
         snapshots: Arc<Snapshots>,
-        checker: ReplayChecker,
-        skipped: SkippedCalls,
+        kind: StateKind,
+        skipped: PathBuf,
     ) -> Self {
+        let markers = Markers::new(skipped);
         Self {
             history,
             blobs,
             snapshots,
-            checker,
-            skipped,
-            failures: (0, 0),
-            suspect: None,
-            suspects: Suspects::default(),
-            failed_writes: FailedWrites::default(),
-            last_difference: 0,
-            omissions: Omissions::default(),
+            kind,
+            planner: Planner::new(!kind.is_replayed(), markers.skipped()),
+            began: Instant::now(),
+            markers,
+            differences: None,
             voids: None,
         }
     }
 
-    pub(super) const fn set_mode(&mut self, mode: ReplayCheck) {
-        self.checker.set_mode(mode);
+    pub(super) const fn planner(&self) -> &Planner<Instance> {
+        &self.planner
     }
 
-    pub(super) const fn check_as_new_version(&mut self, on: bool) {
-        self.checker.check_as_new_version(on);
+    /// Lets the planner decide, and stores what the next process must know of that.
+    pub(super) fn plan<T>(&mut self, decide: impl FnOnce(&mut Planner<Instance>) -> T) -> T {
+        let decision = decide(&mut self.planner);
+        if let Some(ordinal) = self.planner.take_abandoned() {
+            tracing::warn!(
+                ordinal,
+                "the app crashed on a call or did not respond to it; replays will skip it"
+            );
+        }
+        if let Some(skipped) = self.planner.take_unstored() {
+            self.markers.set_skipped(skipped);
+        }
+        decision
+    }
+
+    pub(super) fn observe(&mut self, event: Event) {
+        let now = self.began.elapsed();
+        self.plan(|it| it.observe(event, now));
     }
 
     /// Forgets the differences of earlier replays: a new instance starts from the beginning.
     pub(super) fn start_over(&mut self, health: &mut Health) {
-        self.checker.start_over();
-        self.failed_writes.start_over();
-        self.skipped.start_over();
-        self.last_difference = 0;
-        self.omissions.start_over();
-        health.set_differences(self.checker.reported());
-    }
-
-    pub(super) const fn suspects(&mut self) -> &mut Suspects {
-        &mut self.suspects
-    }
-
-    pub(super) const fn failed_writes(&mut self) -> &mut FailedWrites {
-        &mut self.failed_writes
+        self.observe(Event::Rebuilding);
+        self.differences = None;
+        health.set_differences(None);
     }
 
     /// The mismatch of an earlier replay, if a durable app has stored that call.
     pub(super) fn stored_mismatch(&self, applied: u64) -> Option<String> {
-        self.checker.stored_mismatch(applied)
+        let mismatch = self.markers.mismatch()?;
+        if self.planner.is_strict() && applied >= mismatch.0 {
+            return Some(mismatch.1);
+        }
+        self.markers.clear_mismatch();
+        None
     }
 
     /// Another mark keeps that data out of use now.
     pub(super) fn forget_stored_mismatch(&self) {
-        self.checker.unmark();
+        self.markers.clear_mismatch();
     }
 
     /// Sends the calls, and records in the state how far that went.
     pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), ReplayError> {
-        self.omissions.begin_replay();
+        self.observe(Event::Replaying);
         if replay.calls.is_empty() {
             return Ok(());
         }
@@ -192,41 +199,33 @@ impl Replayer {
         batch: &Execution,
         reported: &mut Reported,
     ) -> Result<(), ReplayError> {
-        let positions = 0..batch.items.len();
-        let certified: Vec<_> = positions.map(|it| Expected::of(batch, it)).collect();
+        let indices = 0..batch.items.len();
+        let responses: Vec<_> = indices.map(|it| Expected::of(batch, it)).collect();
         let (mut prepared, has_watcher) = (Prepared::default(), replay.app.has_watcher());
         let occasion = Occasion::of(batch, &*self.history);
-        for (position, item) in batch.items.iter().enumerate() {
+        for (index, item) in batch.items.iter().enumerate() {
             let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
                 continue;
             };
-            let is_void = self.is_void(item);
-            if is_void || is_vote(&item.request) {
-                self.skipped.add_void(is_void.then_some(ordinal));
-                replay.state.set_applied(replay.instance.clone(), ordinal);
-                self.pause_after(replay, item, ordinal).await?;
-                continue;
-            }
-            let expected = certified[position].as_ref();
-            if expected.is_some() && self.checker.is_strict_about(item) {
-                self.insist_on(replay.health, item, ordinal)?;
-            }
-            let call = OrderedCall {
-                batch,
-                item,
-                ordinal,
+            let expected = responses[index].as_ref();
+            let certified = certified(replay.app, batch, index, expected);
+            let call = Replayed {
+                ordered: OrderedCall {
+                    batch,
+                    item,
+                    ordinal,
+                },
+                planned: Call::new(ordinal, position(item), self.kind_of(item), certified),
+                expected,
             };
-            if !self.skips(replay.health, call, expected.is_some())?
-                && !self.omits(replay.app, (batch, position), expected, ordinal)
-                && !self.omits_on_trial(batch, position, ordinal)
-            {
+            if self.sends(replay.health, call)? {
                 replay.report_progress(ordinal, reported);
                 // If any call is prepared, this one is the first.
-                prepared.fill(replay.app, batch, position);
+                prepared.fill(replay.app, batch, index);
                 let sent = prepared.send_next(replay.app, occasion, replay.instance, has_watcher);
                 match sent.await {
-                    Some((_, sent)) => self.check(replay, call, expected, sent).await?,
-                    None => self.replay_call(replay, call, expected).await?,
+                    Some((_, sent)) => self.check(replay, call, sent).await?,
+                    None => self.replay_call(replay, call).await?,
                 }
             }
             replay.state.set_applied(replay.instance.clone(), ordinal);
@@ -235,62 +234,34 @@ impl Replayer {
         Ok(())
     }
 
-    /// Whether a call is left out because the app does not survive it.
-    fn skips(
-        &mut self,
-        health: &mut Health,
-        OrderedCall {
-            batch,
-            item,
-            ordinal,
-        }: OrderedCall<'_>,
-        is_expected: bool,
-    ) -> Result<bool, ReplayError> {
-        let is_convicted = self.suspects.convicts(ordinal);
-        if is_convicted {
-            // A response that is not certified yet may be on its way to the client.
-            if is_write(item) && (is_expected || batch.recorded.is_none()) {
-                let how = "made the app exit or hang after its response, each time";
-                self.did_not_survive(health, item, ordinal, how)?;
-            }
-            self.skip_from_now_on(ordinal);
+    fn kind_of(&self, item: &ExecutionItem) -> Kind {
+        match item {
+            _ if self.is_void(item) => Kind::Void,
+            _ if is_vote(&item.request) => Kind::Vote,
+            _ if is_write(item) => Kind::Write,
+            _ => Kind::Read,
         }
-        if !self.skipped.contains(ordinal) {
-            return Ok(false);
-        }
-        self.skipped.witness(ordinal);
-        if is_write(item) && batch.recorded.is_none() {
-            self.skipped.await_confirmation(ordinal, batch.sequence);
-        } else if is_write(item) && is_expected && !is_convicted {
-            let how = "was skipped, because the app crashes or hangs on it";
-            self.differed(health, item, ordinal, how)?;
-        }
-        Ok(true)
     }
 
-    fn omits(
-        &mut self,
-        app: &Caller,
-        (batch, position): (&Execution, usize),
-        expected: Option<&Expected<'_>>,
-        ordinal: u64,
-    ) -> bool {
-        let item = &batch.items[position];
-        let was_dropped = || {
-            let dropped = (app.rules(item.place).responder).dropped(item.place, &item.request);
-            recorded(batch, position).is_some_and(|it| it.leaf == dropped.leaf)
-        };
-        let outcome = || match expected {
-            Some(expected) if expected.is_failure() => Certified::Failure,
-            None if was_dropped() => Certified::Dropped,
-            None if has_failed(batch, position) => Certified::Unknown,
-            _ => Certified::Success,
-        };
-        let omits = is_write(item) && self.failed_writes.omits(ordinal, outcome());
-        if omits {
-            tracing::warn!(ordinal, "the replay omits a write that had failed");
+    /// Asks the planner whether the app gets this call.
+    fn sends(&mut self, health: &mut Health, call: Replayed<'_>) -> Result<bool, ReplayError> {
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        let (snapshots, counts_votes) = (Arc::clone(&self.snapshots), self.voids.is_some());
+        // A replica that loads a snapshot with the write would keep it.
+        let is_older = |it: &Stored| it.manifest.ordinal < ordinal;
+        let may_be_voided = || counts_votes && snapshots.newest_first().iter().all(is_older);
+        let step = self.plan(|it| it.next(&call.planned, may_be_voided));
+        match step {
+            Step::Stop(harm, remedy) => {
+                self.found(health, item, check::harm(harm), Some(remedy))?
+            }
+            Step::Skip(Reason::Lost(harm)) => self.found(health, item, check::harm(harm), None)?,
+            Step::Skip(Reason::Failed) => {
+                tracing::warn!(ordinal, "the replay omits a write that had failed");
+            }
+            _ => {}
         }
-        omits
+        Ok(step == Step::Send)
     }
 
     /// Gives the app time to exit or hang, if this call is among the suspects.
@@ -300,7 +271,7 @@ impl Replayer {
         item: &ExecutionItem,
         ordinal: u64,
     ) -> Result<(), ReplayError> {
-        let Some((pause, end)) = self.suspects.pause_after(ordinal) else {
+        let Some((pause, end)) = self.planner.pause_after(ordinal) else {
             return Ok(());
         };
         let (app, place) = (&*replay.app, item.place);
@@ -317,92 +288,59 @@ impl Replayer {
         if end == End::Hang && app.prober().hangs().await {
             return Err(CallFailure::Hung.into());
         }
-        self.suspects.survived(pause);
+        self.observe(Event::Survived(pause));
         Ok(())
     }
 
-    /// A difference that omitting a failed write may cure, or may have caused.
-    fn responded_differently(
-        &mut self,
-        health: &mut Health,
-        item: &ExecutionItem,
-        ordinal: u64,
-        how: &str,
-    ) -> Result<(), ReplayError> {
-        if self.is_excused(item, ordinal) {
-            self.checker.excused(item, how);
-            self.last_difference = ordinal;
-            health.set_differences(self.checker.reported());
-            return Ok(());
+    const fn finding<'a>(&self, item: &'a ExecutionItem, how: &'a str) -> Finding<'a> {
+        let is_new_version = self.planner.is_new_version();
+        Finding {
+            item,
+            how,
+            is_new_version,
         }
-        let mut verdict = self.differed(health, item, ordinal, how);
-        if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
-            verdict = Err(ReplayError::Mismatch(how.to_owned()));
-        }
-        if verdict.is_err() && !self.checker.is_new_version() {
-            self.failed_writes.note_difference(ordinal);
-            self.omissions.note_difference(ordinal);
-        }
-        verdict
     }
 
-    /// A write with a certified response cannot be skipped: the state would lack it.
-    fn insist_on(
+    /// Makes known that the replay of a call went as `how` says. With a remedy, the replay ends.
+    fn found(
         &mut self,
         health: &mut Health,
         item: &ExecutionItem,
-        ordinal: u64,
-    ) -> Result<(), ReplayError> {
-        self.skipped.remove(ordinal);
-        if self.failures.0 != ordinal || self.failures.1 < MAX_REPLAY_ATTEMPTS {
-            return Ok(());
-        }
-        self.failures = (0, 0);
-        let how = "got no response: the app closed the connection, exited or hung each time";
-        self.did_not_survive(health, item, ordinal, how)
-    }
-
-    fn did_not_survive(
-        &mut self,
-        health: &mut Health,
-        item: &ExecutionItem,
-        ordinal: u64,
         how: &str,
+        remedy: Option<Remedy>,
     ) -> Result<(), ReplayError> {
-        if self.offer_void(item, ordinal) {
-            return Err(ReplayError::Mismatch(ReplayChecker::blocked(item, how)));
-        }
-        self.differed(health, item, ordinal, how)
-    }
-
-    fn differed(
-        &mut self,
-        health: &mut Health,
-        item: &ExecutionItem,
-        ordinal: u64,
-        how: &str,
-    ) -> Result<(), ReplayError> {
-        let verdict = match self.trial_before(ordinal) {
-            // All data that lacks the write is wrong, even if the app has not stored this call.
-            Some(omitted) => Err(self.checker.reject(item, omitted, how)),
-            None => self.checker.differed(item, ordinal, how),
+        let finding = self.finding(item, how);
+        let detail = match remedy {
+            Some(Remedy::Void) => {
+                self.offer_void(item);
+                finding.blocked()
+            }
+            Some(Remedy::Repair(first)) => {
+                let detail = finding.rejected(self.kind);
+                if self.kind == StateKind::Durable {
+                    self.markers.set_mismatch(first, &detail);
+                }
+                detail
+            }
+            _ => {
+                self.report(health, finding.explained());
+                how.to_owned()
+            }
         };
-        self.last_difference = ordinal;
-        health.set_differences(self.checker.reported());
-        verdict.map_err(ReplayError::Mismatch)
+        remedy.map_or(Ok(()), |_| Err(ReplayError::Mismatch(detail)))
+    }
+
+    fn report(&mut self, health: &mut Health, found: String) {
+        check::report(&mut self.differences, found);
+        health.set_differences(self.differences.clone());
     }
 
     async fn replay_call(
         &mut self,
         replay: &mut Replay<'_>,
-        call: OrderedCall<'_>,
-        expected: Option<&Expected<'_>>,
+        call: Replayed<'_>,
     ) -> Result<(), ReplayError> {
-        let OrderedCall {
-            batch,
-            item,
-            ordinal,
-        } = call;
+        let (batch, item, expected) = (call.ordered.batch, call.ordered.item, call.expected);
         let responder = &replay.app.rules(item.place).responder;
         let admitted = || responder.admit(item.place, &item.request);
         let base = match migrated_base(batch, item).map_or_else(admitted, Ok) {
@@ -411,62 +349,54 @@ impl Replayer {
             Err(_) => {
                 let how = "was refused by this sidecar, whose `http` settings differ from the \
                            other replicas'";
-                return self.differed(replay.health, item, ordinal, how);
+                let remedy = self.plan(|it| it.judge(&call.planned, Difference::Refused));
+                return self.found(replay.health, item, how, remedy);
             }
         };
         let (app, occasion) = (&mut replay.app, Occasion::of(batch, &*self.history));
-        let request = app.begin_when_readable(call, occasion, replay.health).await;
+        let request = app
+            .begin_when_readable(call.ordered, occasion, replay.health)
+            .await;
         let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
         };
-        let result = replay.app.call(request, replay.instance, ordinal).await;
-        self.check(replay, call, expected, Sent { base, result })
-            .await
+        let result = app
+            .call(request, replay.instance, call.ordered.ordinal)
+            .await;
+        self.check(replay, call, Sent { base, result }).await
     }
 
-    /// Compares what came of a replayed call with the certified response.
+    /// Tells the planner what came of a replayed call.
     async fn check(
         &mut self,
         replay: &mut Replay<'_>,
-        OrderedCall {
-            batch,
-            item,
-            ordinal,
-        }: OrderedCall<'_>,
-        expected: Option<&Expected<'_>>,
+        call: Replayed<'_>,
         Sent { base, result }: Sent,
     ) -> Result<(), ReplayError> {
+        let OrderedCall { item, ordinal, .. } = call.ordered;
         self.snapshots.note_replayed();
-        let is_needed = expected.is_some() || batch.recorded.is_none();
         let result = match result {
             Err(CallFailure::Late) => self.wait_for(replay, item).await?,
-            // This does not count against the call: the next replay sends it on a new connection.
-            Err(failure) if replay.app.has_failed_on_reuse() => {
-                if is_needed {
-                    return Err(failure.into());
-                }
-                self.failed_writes.note_failure_on_reuse();
-                Err(failure)
+            Err(failure)
+                if replay.app.has_failed_on_reuse()
+                    && !self.planner.tolerates_failure_on_reuse(&call.planned) =>
+            {
+                return Err(failure.into());
             }
             result => result,
         };
-        // It may be an accident, such as a worker process that died, so it is tried again.
-        let required = expected.is_some() && self.checker.is_strict_about(item);
-        if required && matches!(result, Err(CallFailure::Dropped)) {
-            self.note_failure(ordinal, &CallFailure::Dropped);
-            return Err(CallFailure::Dropped.into());
-        }
-        match replay.app.answer(item, &base, ordinal, result) {
+        let answer = match result {
+            // It may be an accident, such as a worker process that died, so it is tried again.
+            Err(CallFailure::Dropped) if self.planner.requires(&call.planned) => {
+                Err(CallFailure::Dropped)
+            }
+            result => replay.app.answer(item, &base, ordinal, result),
+        };
+        match answer {
             Ok(answer) => {
-                let now = Some(Instant::now());
-                self.suspects.responded(replay.instance, ordinal, now);
-                if let Some(expected) = expected.filter(|it| !it.is_met_by(&answer)) {
-                    if !is_failure(&answer) {
-                        self.failed_writes.note_success(ordinal);
-                    }
-                    let how = difference(&answer, &self.with_content(expected.answer));
-                    self.responded_differently(replay.health, item, ordinal, &how)?;
-                }
+                let now = Some(self.began.elapsed());
+                self.planner.responded(replay.instance, ordinal, now);
+                self.compare(replay.health, call, &answer)?;
                 self.watch_for_exit(replay, ordinal).await
             }
             Err(CallFailure::Late) => Ok(()),
@@ -475,6 +405,30 @@ impl Replayer {
                 Err(failure.into())
             }
         }
+    }
+
+    fn compare(
+        &mut self,
+        health: &mut Health,
+        call: Replayed<'_>,
+        answer: &Answer,
+    ) -> Result<(), ReplayError> {
+        let Some(expected) = call.expected.filter(|it| !it.is_met_by(answer)) else {
+            return Ok(());
+        };
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        let how = difference(answer, &self.with_content(expected.answer));
+        let difference = match answer {
+            _ if self.is_excused(item, ordinal) => Difference::Excused,
+            _ if is_failure(answer) => Difference::Failure,
+            _ => Difference::Success,
+        };
+        let remedy = self.plan(|it| it.judge(&call.planned, difference));
+        if difference == Difference::Excused {
+            self.report(health, self.finding(item, &how).excused());
+            return Ok(());
+        }
+        self.found(health, item, &how, remedy)
     }
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.
@@ -489,87 +443,53 @@ impl Replayer {
 
     /// Records the call whose connection an instance dropped last before it was replaced.
     pub(super) fn suspect(&mut self, dropped: Option<u64>) {
-        self.suspect = dropped.or(self.suspect);
+        if let Some(call) = dropped {
+            self.observe(Event::Dropped(call));
+        }
     }
 
-    /// An app may drop a connection and take a while to exit. If the previous instance ended after
-    /// this call, and this one does too, the call is skipped: the next one would be blamed for it.
+    /// An app may drop a connection and take a while to exit.
     async fn watch_for_exit(
         &mut self,
         replay: &Replay<'_>,
         ordinal: u64,
     ) -> Result<(), ReplayError> {
         let (app, instance) = (&*replay.app, replay.instance);
-        if !app.has_dropped(ordinal) || self.suspect.take_if(|it| *it == ordinal).is_none() {
+        if !app.has_dropped(ordinal) || !self.planner.expects_exit(ordinal) {
             return Ok(());
         }
         let survives = app.client().survives(app.instances(), instance, SLOW_EXIT);
         if survives.await {
             return Ok(());
         }
-        self.skip_from_now_on(ordinal);
+        self.observe(Event::Abandoned(ordinal));
         Err(CallFailure::Dropped.into())
     }
 
     /// A call that the app does not survive is skipped, or every rebuild would end there.
     pub(super) fn note_failure(&mut self, ordinal: u64, failure: &CallFailure) {
-        if !matches!(
+        if matches!(
             failure,
             CallFailure::Broken(_)
                 | CallFailure::Dropped
                 | CallFailure::TimedOut
                 | CallFailure::Hung
         ) {
-            return;
+            self.observe(Event::Failed(ordinal));
         }
-        let again = self.failures.0 == ordinal;
-        self.failures = (ordinal, if again { self.failures.1 + 1 } else { 1 });
-        if self.failures.1 >= MAX_ATTEMPTS {
-            self.skip_from_now_on(ordinal);
-        }
-    }
-
-    /// This app will not be sent the call again.
-    pub(super) fn skip_from_now_on(&mut self, ordinal: u64) {
-        tracing::warn!(
-            ordinal,
-            "the app crashed on a call or did not respond to it; replays will skip it"
-        );
-        self.skipped.add(ordinal);
-        self.suspects.explained();
-    }
-
-    /// The app's state goes past this skipped call without it.
-    pub(super) fn witness_skip(&mut self, ordinal: u64) {
-        self.skipped.witness(ordinal);
-    }
-
-    /// A durable app has stored this call, although it never responded.
-    pub(super) fn note_stored(&mut self, ordinal: u64) {
-        self.skipped.remove(ordinal);
-    }
-
-    pub(super) fn forget_skipped(&mut self) {
-        self.skipped.clear();
-        self.failed_writes = FailedWrites::default();
-    }
-
-    /// The state that lacked those writes is given up.
-    pub(super) fn forget_unconfirmed(&mut self) {
-        self.skipped.clear_unconfirmed();
     }
 
     /// Whether the app lacks a write that the others may still acknowledge.
     pub(super) fn has_unconfirmed(&self) -> bool {
-        self.skipped.first_unconfirmed().is_some()
+        self.planner.first_unconfirmed().is_some()
     }
 
     /// The first write that was skipped before its certification, and has been acknowledged since.
     pub(super) async fn wrongly_skipped(&mut self) -> Option<u64> {
-        while let Some((call, sequence)) = self.skipped.first_unconfirmed()
-            && sequence <= self.history.last_certified()
+        while let Some((call, sequence)) = self.planner.first_unconfirmed()
+            && sequence <= self.history.last_certified().0
         {
-            let is_acknowledged = match self.read_history(sequence, 1).await {
+            let is_acknowledged = match self.read_history(Sequence(sequence), 1).await {
                 Ok(batches) => {
                     let batch = batches.first().filter(|it| it.recorded.is_some())?;
                     let position = batch.items.iter().position(|it| ordinal(it) == Some(call));
@@ -582,7 +502,7 @@ impl Replayer {
             if is_acknowledged {
                 return Some(call);
             }
-            self.skipped.confirm(call);
+            self.observe(Event::Unacknowledged(call));
         }
         None
     }

@@ -11,6 +11,7 @@ use byzantine_consensus::limits::{
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
 use byzantine_proof::MAX_SCHEDULES;
+use byzantine_recovery::replay::REMEMBERED_502_WRITES;
 use byzantine_recovery::{CERTIFIED_SNAPSHOTS, MAX_VOTED_CALLS, UNCERTIFIED_SNAPSHOTS};
 
 use super::*;

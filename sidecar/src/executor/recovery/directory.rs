@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::replay::Event;
 
 use super::tracker::Tracker;
 use crate::error::LedgerError;
@@ -145,7 +146,7 @@ impl Directory {
         }
         let passed = self.points.pass(point, app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {
-            tracker.replayer.suspects().stopped();
+            tracker.replayer.observe(Event::Stopped);
         }
         match passed {
             Ok(instance) => tracker.state.set_applied(instance, applied),

@@ -1,6 +1,8 @@
 //! Recovery of a `Durable` app. It reports what it has applied and continues there, after a
 //! snapshot if it has lost its data.
 
+use byzantine_recovery::replay::Event;
+
 use super::LOG_TARGET;
 use super::restoring::Rebuilder;
 use super::tracker::Tracker;
@@ -38,7 +40,7 @@ impl Durable {
         };
         tracker.hung_since = None;
         app.instances().mark_used(&instance);
-        tracker.replayer.note_stored(applied);
+        tracker.replayer.observe(Event::Stored(applied));
         if let Some(detail) = tracker.replayer.stored_mismatch(applied) {
             return tracker.halt(instance, detail);
         }
@@ -66,8 +68,8 @@ impl Durable {
             }
             _ => {
                 marks.clear_diverged();
-                let failed_writes = tracker.replayer.failed_writes();
-                failed_writes.resume(marks.last_failed(), marks.failed_writes());
+                let (last_failed, culprits) = (marks.last_failed(), marks.failed_writes());
+                tracker.replayer.plan(|it| it.resume(last_failed, culprits));
                 tracker.state.set_applied(instance.clone(), applied);
                 self.rebuilder.rebuild(tracker, app, &instance, end).await;
             }

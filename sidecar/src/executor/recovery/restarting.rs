@@ -3,6 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_recovery::replay::{End, Event};
+
 use super::tracker::{Restarter, Tracker};
 use crate::config::StateKind;
 use crate::executor::app::app_state::AppState;
@@ -11,7 +13,6 @@ use crate::executor::app::failure::{CallFailure, ReplayError};
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::replay::Waited;
-use crate::executor::replay::suspects::End;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 
@@ -135,22 +136,17 @@ impl Tracker {
     }
 
     pub(super) async fn restart_hung(&mut self, app: &mut Caller, instance: Instance) {
-        self.replayer.suspects().ended(End::Hang, Instant::now());
+        self.replayer.observe(Event::Ended(End::Hang));
         self.restart(app, instance, HUNG).await;
     }
 
-    /// A replay has differed: tries another without failed writes, or else stays unready. A
-    /// restart does not take a write out of a `Durable` app's data.
-    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, mut detail: String) {
-        if app.kind().is_replayed() {
-            match self.replayer.failed_writes().omit_more(detail, self.due) {
-                Ok(()) => return self.restart(app, old, WITHOUT_FAILED_WRITES).await,
-                Err(original) => detail = original,
-            }
-        }
-        self.replayer.await_votes();
-        self.omission = self.replayer.next_trial(app.kind());
-        if self.omission.is_some() {
+    /// A replay has differed: tries another without failed writes, or else stays unready.
+    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
+        let Err(detail) = self.replayer.plan(|it| it.retry(detail, self.due)) else {
+            return self.restart(app, old, WITHOUT_FAILED_WRITES).await;
+        };
+        self.trial = self.replayer.next_trial();
+        if self.trial.is_some() {
             self.state = AppState::Invalid { instance: old };
         } else {
             self.halt(old, detail);
@@ -158,7 +154,7 @@ impl Tracker {
     }
 
     pub(super) async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
-        self.replayer.suspects().stopped();
+        self.replayer.observe(Event::Stopped);
         if self.restarter == Restarter::Sidecar {
             tracing::warn!(detail, "restarting the app");
             return self.forget_state();
@@ -174,14 +170,14 @@ impl Tracker {
     /// Tells the replayer if the instance that responded last is gone.
     pub(super) fn note_exit(&mut self, app: &Caller) {
         let present = app.instances().current();
-        let last = self.replayer.suspects().last();
-        if last.is_none_or(|(it, _)| Some(it) == present.as_ref()) {
+        let last = self.replayer.planner().last_instance();
+        if last.is_none_or(|it| Some(it) == present.as_ref()) {
             return;
         }
         if matches!(self.state, AppState::Invalid { .. }) {
-            self.replayer.suspects().stopped();
+            self.replayer.observe(Event::Stopped);
         } else {
-            self.replayer.suspects().ended(End::Exit, Instant::now());
+            self.replayer.observe(Event::Ended(End::Exit));
         }
     }
 }

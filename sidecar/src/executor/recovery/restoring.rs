@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::replay::Planner;
 use byzantine_recovery::{Progress, Rebuild};
 
 use super::tracker::Tracker;
@@ -134,7 +135,7 @@ impl Rebuilder {
     /// If a write that had failed has succeeded in the replay, the data is wrong from there on, and
     /// the next rebuild omits that write. Returns whether that is so.
     fn gives_up_failed_write(&mut self, tracker: &mut Tracker) -> bool {
-        let culprit = tracker.replayer.failed_writes().take_culprit();
+        let culprit = tracker.replayer.plan(Planner::take_culprit);
         let Some(call) = culprit.filter(|it| self.marks.add_failed_write(*it)) else {
             return false;
         };

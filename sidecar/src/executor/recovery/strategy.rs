@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::replay::Event;
 
 use super::directory::Directory;
 use super::durable::Durable;
@@ -108,10 +109,6 @@ impl Strategy {
             }
             _ => false,
         };
-        // The others may have executed a call that was skipped here.
-        tracker.replayer.forget_skipped();
-        if is_gone {
-            tracker.replayer.forget_unconfirmed();
-        }
+        tracker.replayer.observe(Event::Diverged { is_gone });
     }
 }

@@ -45,8 +45,8 @@ pub(super) struct Tracker {
     pub(super) mismatch: Option<String>,
     /// An instance that may have executed a void write, and that write. Its strategy discards it.
     pub(super) void_write: Option<(Instance, u64)>,
-    /// A write that the next rebuild omits. Its strategy gives up the state that has it.
-    pub(super) omission: Option<u64>,
+    /// A write that the next rebuild skips. Its strategy gives up the state that has it.
+    pub(super) trial: Option<u64>,
     /// Since when an instance has reacted to no probe.
     pub(super) hung_since: Option<(Instance, Instant)>,
     /// A divergence before this batch concerned an earlier instance of the app.
@@ -66,7 +66,7 @@ impl Tracker {
             starting: true,
             mismatch: None,
             void_write: None,
-            omission: None,
+            trial: None,
             hung_since: None,
             rebuilt_from: Sequence(0),
         }

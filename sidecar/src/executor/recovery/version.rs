@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::replay::Event;
 
 use super::Recovery;
 use super::strategy::Strategy;
@@ -48,8 +49,8 @@ impl Recovery {
     }
 
     /// Rule 44: while this is on, every differing write ends the replay.
-    pub(in crate::executor) const fn check_as_new_version(&mut self, on: bool) {
-        self.tracker.replayer.check_as_new_version(on);
+    pub(in crate::executor) fn check_as_new_version(&mut self, on: bool) {
+        self.tracker.replayer.plan(|it| it.set_new_version(on));
     }
 
     /// Why a replay has stopped at a differing write.
@@ -120,7 +121,7 @@ impl Recovery {
             return Err(NOT_A_DIRECTORY.to_owned());
         };
         self.tracker.state = AppState::Unknown;
-        self.tracker.replayer.suspects().stopped();
+        self.tracker.replayer.observe(Event::Stopped);
         let points = directory.points();
         points
             .rehearse(scratch, point, app, &self.tracker.health)

@@ -1,6 +1,7 @@
 //! Rule 61: what happens to an app when a call becomes void, or other replicas vote for that.
 
 use byzantine_consensus::Execution;
+use byzantine_recovery::replay::Event;
 
 use super::Recovery;
 use super::restarting::WITHOUT_FAILED_WRITES;
@@ -40,7 +41,7 @@ impl Recovery {
     ) {
         let mut executed = counted.map(|()| None);
         // A void write may be why the last replay has differed.
-        let stopped = || self.tracker.replayer.last_equal_call();
+        let stopped = || self.tracker.replayer.planner().last_equal_call();
         if let (Ok(_), Some(applied)) = (&executed, self.tracker.applied().or_else(stopped)) {
             executed = self.tracker.replayer.executed_void(applied).await;
         }
@@ -77,7 +78,7 @@ impl Recovery {
         self.strategy
             .discard(&mut self.tracker, app, Some(instance), ordinal)
             .await;
-        self.tracker.replayer.note_without(ordinal);
+        self.tracker.replayer.plan(|it| it.note_void([ordinal]));
     }
 
     /// Replays again once the write that stopped the last replay is void, or votes name a write
@@ -89,7 +90,7 @@ impl Recovery {
         {
             let instance = instance.clone();
             self.tracker.mismatch = None;
-            self.tracker.replayer.suspects().explained();
+            self.tracker.replayer.observe(Event::Unblocked);
             self.tracker.health.rebuilding(UNBLOCKED);
             self.tracker.restart(app, instance, UNBLOCKED).await;
         }
@@ -97,24 +98,25 @@ impl Recovery {
 
     async fn rebuild_without_voted_write(&mut self, app: &mut Caller) {
         let tracker = &mut self.tracker;
-        let omission = tracker.omission.take();
+        let trial = tracker.trial.take();
         let AppState::Invalid { instance } = &tracker.state else {
             return;
         };
         let instance = instance.clone();
-        let Some(ordinal) = omission.or_else(|| tracker.replayer.next_trial(app.kind())) else {
+        let Some(ordinal) = trial.or_else(|| tracker.replayer.next_trial()) else {
             return;
         };
         tracing::warn!(
             ordinal,
             "other replicas have done without a write that got a 502; the next rebuild omits it"
         );
-        tracker.mismatch = None;
         if let Strategy::Durable(durable) = &mut self.strategy {
             durable.rebuilder().give_up_from(tracker, ordinal);
-            tracker.replayer.begin_trial(ordinal, &mut tracker.health);
+            tracker.replayer.observe(Event::Trial(ordinal));
+            tracker.forget_mismatch();
         } else {
-            tracker.replayer.begin_trial(ordinal, &mut tracker.health);
+            tracker.replayer.observe(Event::Trial(ordinal));
+            tracker.forget_mismatch();
             tracker.health.rebuilding(WITHOUT_FAILED_WRITES);
             tracker.restart(app, instance, WITHOUT_FAILED_WRITES).await;
         }

@@ -1,27 +1,27 @@
-//! Compares replayed responses with the certified ones, and keeps the result.
+//! Compares replayed responses with the certified ones, and says what differed.
 //!
 //! An app whose replayed write gives another response is in another state than the one that
 //! clients were shown. Serving from it would certify a rewritten history.
 
-use std::path::PathBuf;
-
 use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_proof::{LeafKind, ResponseLeaf};
+use byzantine_recovery::replay::{Certified, Harm};
 
-use crate::config::{ReplayCheck, StateKind};
+use crate::config::StateKind;
+use crate::executor::app::caller::Caller;
 use crate::executor::app::stamp::{shown, summary};
 use crate::message::diff::{differences, leaf};
 use crate::storage::void_log::position;
 use crate::telemetry::status::ReplayDifferences;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
+pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
 
 /// The methods that IANA registers as safe and that a gateway forwards.
 const READS: [&str; 7] = [
     "GET", "HEAD", "OPTIONS", "PROPFIND", "QUERY", "REPORT", "SEARCH",
 ];
 
-const CAUSES: &str = "Likely causes: the app's code or settings changed; it found data from an \
+const CAUSES: &str = " Likely causes: the app's code or settings changed; it found data from an \
     earlier run outside its own directory; or it depends on timers, on work after a response or \
     on other services.";
 
@@ -70,6 +70,28 @@ pub(in crate::executor) fn has_failed(batch: &Execution, position: usize) -> boo
     certified.is_some_and(|it| it.status >= 500 && it.index == index)
 }
 
+/// What the log says about the response to an item, given what is `expected` of it.
+pub(super) fn certified(
+    app: &Caller,
+    batch: &Execution,
+    position: usize,
+    expected: Option<&Expected<'_>>,
+) -> Certified {
+    let item = &batch.items[position];
+    let was_dropped = || {
+        let dropped = (app.rules(item.place).responder).dropped(item.place, &item.request);
+        recorded(batch, position).is_some_and(|it| it.leaf == dropped.leaf)
+    };
+    match expected {
+        Some(expected) if expected.is_failure() => Certified::Failure,
+        Some(_) => Certified::Success,
+        None if batch.recorded.is_none() => Certified::Pending,
+        None if was_dropped() => Certified::Dropped,
+        None if has_failed(batch, position) => Certified::Unknown,
+        None => Certified::Other,
+    }
+}
+
 /// Whether a response is a 5xx.
 pub(in crate::executor) fn is_failure(answer: &Answer) -> bool {
     leaf(answer).is_some_and(|it| it.status >= 500)
@@ -89,136 +111,61 @@ pub(in crate::executor) fn difference(replayed: &Answer, certified: &Answer) -> 
     }
 }
 
-fn finding(item: &ExecutionItem, how: &str) -> String {
-    let (summary, request) = (summary(item), position(item));
-    format!("The replay of {summary} (request {request}) {how}.")
+/// Says what a call does to the app.
+pub(super) const fn harm(harm: Harm) -> &'static str {
+    match harm {
+        Harm::NoResponse => {
+            "got no response: the app closed the connection, exited or hung each time"
+        }
+        Harm::EndsAfterResponse => "made the app exit or hang after its response, each time",
+        _ => "was skipped, because the app crashes or hangs on it",
+    }
 }
 
-/// What replays found, and what follows from it.
-pub(in crate::executor) struct ReplayChecker {
-    mode: ReplayCheck,
-    /// Whether the app is a new version that is not approved yet, which is always checked strictly.
-    is_new_version: bool,
-    kind: StateKind,
-    /// Names the call at which a durable app's replay went wrong. That app has stored the call, so
-    /// no later replay would find the difference again.
-    marker: PathBuf,
-    reported: Option<ReplayDifferences>,
+/// What went wrong in the replay of a call, in words for the operator.
+pub(super) struct Finding<'a> {
+    pub(super) item: &'a ExecutionItem,
+    pub(super) how: &'a str,
+    pub(super) is_new_version: bool,
 }
 
-impl ReplayChecker {
-    pub(in crate::executor) const fn new(
-        mode: ReplayCheck,
-        kind: StateKind,
-        marker: PathBuf,
-    ) -> Self {
-        Self {
-            mode,
-            is_new_version: false,
-            kind,
-            marker,
-            reported: None,
-        }
+impl Finding<'_> {
+    fn followed_by(&self, more: &str) -> String {
+        let (summary, request, how) = (summary(self.item), position(self.item), self.how);
+        format!("The replay of {summary} (request {request}) {how}.{more}")
     }
 
-    pub(in crate::executor) const fn set_mode(&mut self, mode: ReplayCheck) {
-        self.mode = mode;
+    pub(super) fn explained(&self) -> String {
+        self.followed_by(if self.is_new_version { "" } else { CAUSES })
     }
 
-    pub(in crate::executor) const fn check_as_new_version(&mut self, on: bool) {
-        self.is_new_version = on;
+    /// For a difference that a void write explains.
+    pub(super) fn excused(&self) -> String {
+        self.followed_by(" It followed a write that is now void.")
     }
 
-    fn is_strict(&self) -> bool {
-        self.mode == ReplayCheck::Strict || self.is_new_version
-    }
-
-    /// Whether a difference in this call makes the replica unready.
-    pub(in crate::executor) fn is_strict_about(&self, item: &ExecutionItem) -> bool {
-        self.is_strict() && is_write(item)
-    }
-
-    pub(in crate::executor) const fn is_new_version(&self) -> bool {
-        self.is_new_version
-    }
-
-    /// Records that the replay of a call went as `how` says.
-    ///
-    /// # Errors
-    /// The message for the operator, if the app must not be used.
-    pub(in crate::executor) fn differed(
-        &mut self,
-        item: &ExecutionItem,
-        ordinal: u64,
-        how: &str,
-    ) -> Result<(), String> {
-        if self.is_strict_about(item) {
-            return Err(self.reject(item, ordinal, how));
-        }
-        self.report(self.explained(item, how));
-        Ok(())
-    }
-
-    /// Records that a state with the call `ordinal` must not be used, and returns the message for
-    /// the operator.
-    pub(in crate::executor) fn reject(
-        &self,
-        item: &ExecutionItem,
-        ordinal: u64,
-        how: &str,
-    ) -> String {
-        let message = format!("{} {}", self.explained(item, how), self.ways_forward());
-        self.mark(ordinal, &message);
-        message
-    }
-
-    fn explained(&self, item: &ExecutionItem, how: &str) -> String {
-        let found = finding(item, how);
-        if self.is_new_version {
-            found
-        } else {
-            format!("{found} {CAUSES}")
-        }
-    }
-
-    /// The message for a write that the app does not survive, and that an administrator may void.
-    /// `byz status` and the operator match its second sentence.
-    pub(in crate::executor) fn blocked(item: &ExecutionItem, how: &str) -> String {
-        let (found, request) = (finding(item, how), position(item));
-        format!(
-            "{found} If the app cannot be corrected, `byz void {request}` gives up this write. \
+    /// For a write that the app does not survive, and that an administrator may void. `byz status`
+    /// and the operator match its second sentence.
+    pub(super) fn blocked(&self) -> String {
+        let request = position(self.item);
+        self.followed_by(&format!(
+            " If the app cannot be corrected, `byz void {request}` gives up this write. \
              Next: correct the app, or restore it as it was, and restart it."
-        )
+        ))
     }
 
-    /// Records a difference that a void write explains.
-    pub(in crate::executor) fn excused(&mut self, item: &ExecutionItem, how: &str) {
-        let found = finding(item, how);
-        self.report(format!("{found} It followed a write that is now void."));
+    /// For a state that must not be used.
+    pub(super) fn rejected(&self, kind: StateKind) -> String {
+        format!("{} {}", self.explained(), self.ways_forward(kind))
     }
 
-    fn report(&mut self, found: String) {
-        if self.reported.is_none() {
-            tracing::error!(
-                target: LOG_TARGET,
-                detail = found,
-                "a replayed response differs from the certified one"
-            );
-        }
-        let reported = self.reported.get_or_insert_default();
-        reported.count += 1;
-        if reported.count == 1 {
-            reported.first = found;
-        }
-    }
-
-    fn ways_forward(&self) -> String {
+    fn ways_forward(&self, kind: StateKind) -> String {
         if self.is_new_version {
             return "A new version must repeat the response to every earlier write. To change \
                     those, first release a version with app.state.snapshotPath."
                 .to_owned();
         }
-        let restart = match self.kind {
+        let restart = match kind {
             StateKind::Durable => "remove the data that this replay wrote, and restart it",
             StateKind::Directory => {
                 "check that no state.exclude pattern (--state-exclude) matches its data, and restart it"
@@ -231,43 +178,18 @@ impl ReplayChecker {
              with `byz run --fresh`, which deletes all data."
         )
     }
+}
 
-    fn mark(&self, ordinal: u64, message: &str) {
-        if self.kind == StateKind::Durable
-            && let Err(error) = byzantine_files::write_atomically(
-                &self.marker,
-                format!("{ordinal}\n{message}").as_bytes(),
-            )
-        {
-            let file = self.marker.display();
-            tracing::error!(target: LOG_TARGET, %error, %file, "cannot record the replay mismatch; remove the app's \
-                data before you restart this replica");
-        }
-    }
-
-    /// The mismatch of an earlier replay, if a durable app that has applied this call still holds
-    /// its result.
-    pub(in crate::executor) fn stored_mismatch(&self, applied: u64) -> Option<String> {
-        let text = std::fs::read_to_string(&self.marker).ok()?;
-        let (ordinal, message) = text.split_once('\n')?;
-        if self.is_strict() && applied >= ordinal.parse().ok()? {
-            return Some(message.to_owned());
-        }
-        self.unmark();
-        None
-    }
-
-    pub(in crate::executor) fn unmark(&self) {
-        // If it stays, it stops the app again later, which errs on the safe side.
-        let _ = std::fs::remove_file(&self.marker);
-    }
-
-    /// Forgets the differences of an app whose state is gone.
-    pub(in crate::executor) fn start_over(&mut self) {
-        self.reported = None;
-    }
-
-    pub(in crate::executor) fn reported(&self) -> Option<ReplayDifferences> {
-        self.reported.clone()
+/// Counts a difference that does not stop the replica, and logs the first.
+pub(super) fn report(reported: &mut Option<ReplayDifferences>, found: String) {
+    let reported = reported.get_or_insert_default();
+    reported.count += 1;
+    if reported.count == 1 {
+        tracing::error!(
+            target: LOG_TARGET,
+            detail = found,
+            "a replayed response differs from the certified one"
+        );
+        reported.first = found;
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use byzantine_consensus::{Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
 use byzantine_recovery::Position;
+use byzantine_recovery::replay::Event;
 use tokio::sync::watch;
 
 use super::Replayer;
@@ -26,7 +27,7 @@ pub(in crate::executor) struct Voids {
     log: VoidLog,
     chain: watch::Receiver<Chain>,
     view: watch::Sender<VoidView>,
-    /// The calls that were left out, each with its position if it is a read or has failed.
+    /// The calls that were skipped, each with its position if it is a read or has failed.
     judged: BTreeMap<u64, Option<Position>>,
     /// The write at which the last replay has stopped.
     blocker: Option<Blocker>,
@@ -44,11 +45,6 @@ impl Voids {
             judged: BTreeMap::new(),
             blocker: None,
         }
-    }
-
-    /// Whether a correct member has voted for this call.
-    pub(super) fn is_voted(&self, call: Position) -> bool {
-        self.log.done_without().contains(&call) || self.log.voids().contains_key(&call)
     }
 
     fn publish_log(&self) {
@@ -146,13 +142,13 @@ impl Replayer {
             let Some(number) = ordinal(item).filter(|it| *it <= applied) else {
                 break;
             };
-            if is_write(item) && !self.has_left_out(number) {
+            if is_write(item) && !self.planner.has_skipped(number) {
                 executed = Some(number);
                 break;
             }
             lacking.push(number);
         }
-        self.skipped.add_void(lacking);
+        self.plan(|it| it.note_void(lacking));
         Ok(executed)
     }
 
@@ -170,16 +166,14 @@ impl Replayer {
         Ok(self.voids.as_ref().is_some_and(had))
     }
 
-    fn has_left_out(&self, call: u64) -> bool {
-        self.skipped.contains(call)
-            || self.skipped.has_done_without(call)
-            || self.failed_writes.omitted().contains(&call)
-            || self.has_omitted_on_trial(call)
-    }
-
-    /// The state that had this void write is given up.
-    pub(in crate::executor) fn note_without(&mut self, call: u64) {
-        self.skipped.add_void([call]);
+    /// The write that the next rebuild skips on trial. A correct member has voted for it.
+    pub(in crate::executor) fn next_trial(&mut self) -> Option<u64> {
+        let voids = self.voids.take()?;
+        let log = &voids.log;
+        let is_voted = |it| log.done_without().contains(&it) || log.voids().contains_key(&it);
+        let trial = self.plan(|it| it.next_trial(is_voted));
+        self.voids = Some(voids);
+        trial
     }
 
     pub(super) fn is_void(&self, item: &ExecutionItem) -> bool {
@@ -216,23 +210,12 @@ impl Replayer {
         self.voids.as_ref().is_some_and(excuses)
     }
 
-    /// The app does not survive this write. Returns whether an administrator may void it: not if a
-    /// snapshot has it, because a replica that loads that snapshot would keep the write. Nor
-    /// during a trial, whose omission may be the cause.
-    pub(super) fn offer_void(&mut self, item: &ExecutionItem, ordinal: u64) -> bool {
-        let mut snapshots = self.snapshots.newest_first().into_iter();
-        let is_possible = self.checker.is_strict_about(item)
-            && !self.checker.is_new_version()
-            && self.trial_before(ordinal).is_none()
-            && snapshots.all(|it| it.manifest.ordinal < ordinal);
-        let Some(voids) = self.voids.as_mut().filter(|_| is_possible) else {
-            return false;
-        };
-        voids.blocker = Some(Blocker {
-            call: position(item),
-            summary: summary(item),
-        });
-        true
+    /// The replay has stopped at this write, which an administrator may void.
+    pub(super) fn offer_void(&mut self, item: &ExecutionItem) {
+        if let Some(voids) = &mut self.voids {
+            let (call, summary) = (position(item), summary(item));
+            voids.blocker = Some(Blocker { call, summary });
+        }
     }
 
     /// Whether the write at which the last replay stopped has become void. It is reported once.
@@ -247,7 +230,7 @@ impl Replayer {
     pub(in crate::executor) async fn publish_stance(&mut self, is_up_to_date: bool, stopped: bool) {
         let mut dispensable = BTreeSet::new();
         if is_up_to_date {
-            self.end_trial();
+            self.observe(Event::UpToDate);
             dispensable = self.dispensable().await;
         }
         if let Some(voids) = &self.voids {
@@ -263,10 +246,7 @@ impl Replayer {
         let Some(voids) = &mut self.voids else {
             return BTreeSet::new();
         };
-        let omitted = self.failed_writes.omitted().iter().copied();
-        let calls = self.skipped.witnessed().chain(omitted);
-        let is_open = |it: &u64| *it > self.last_difference && !self.skipped.has_done_without(*it);
-        let calls: BTreeSet<u64> = calls.filter(is_open).collect();
+        let calls = self.planner.unmissed();
         voids.judged.retain(|call, _| calls.contains(call));
         let unjudged = calls.iter().filter(|it| !voids.judged.contains_key(it));
         let mut judged = Vec::new();
@@ -304,7 +284,7 @@ impl Replayer {
     }
 }
 
-/// What the log says about a call that was left out.
+/// What the log says about a call that was skipped.
 enum Judged {
     Uncertified,
     Dispensable(Position),

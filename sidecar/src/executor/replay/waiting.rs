@@ -1,6 +1,7 @@
 //! Waits for the late call, in a replay or outside one, unless a void call is what blocks the app.
 
 use byzantine_consensus::ExecutionItem;
+use byzantine_recovery::replay::Event;
 
 use super::{Replay, Replayer};
 use crate::config::StateKind;
@@ -36,12 +37,12 @@ impl Replayer {
                 tracing::warn!(?calls, "a void request blocks the app");
                 drop(finishing);
                 app.forget_blocking_calls();
-                self.suspects.stopped();
+                self.observe(Event::Stopped);
                 return Some(Waited::BlockedByVoid(instance));
             }
         };
         for ordinal in &late.abandoned {
-            self.skip_from_now_on(*ordinal);
+            self.observe(Event::Abandoned(*ordinal));
         }
         Some(Waited::Finished(Box::new(late)))
     }

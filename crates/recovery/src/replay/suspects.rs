@@ -1,12 +1,12 @@
-//! Finds the call that ends or hangs the app after its response, without any I/O.
+//! Finds the call that ends or hangs the app after its response.
 //!
 //! The call in flight at such a crash is innocent. So when replays keep ending, the next one pauses
 //! after some calls. Each pause that the app survives clears the calls before it.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::executor::app::instance::Instance;
+use super::End;
 
 /// The only pause after a first exit, which is usually an accident.
 const GLANCE: Duration = Duration::from_millis(100);
@@ -23,33 +23,26 @@ const RECENT: Duration = Duration::from_secs(15);
 /// The parts into which one replay divides the suspected calls.
 const PARTS: u64 = 8;
 
-/// How an instance ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::executor) enum End {
-    Exit,
-    Hang,
-}
-
 /// What the ends of the last instances say about the calls that they responded to.
-#[derive(Debug, Default)]
-pub(in crate::executor) struct Suspects {
-    run: Option<Run>,
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Suspects<I> {
+    run: Option<Run<I>>,
     search: Option<Search>,
     guilty: Option<u64>,
 }
 
 /// The calls that one instance has responded to.
-#[derive(Debug)]
-struct Run {
-    instance: Instance,
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Run<I> {
+    instance: I,
     /// The first one since the last pause that it survived.
     first: Option<u64>,
     last: u64,
     has_survived: bool,
-    replayed: Option<Instant>,
+    replayed: Option<Duration>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Search {
     /// The calls after which the next replay pauses.
     points: BTreeSet<u64>,
@@ -58,14 +51,17 @@ struct Search {
     end: End,
 }
 
-impl Suspects {
+impl<I: Clone + PartialEq> Suspects<I> {
+    pub(super) const fn new() -> Self {
+        Self {
+            run: None,
+            search: None,
+            guilty: None,
+        }
+    }
+
     /// Records a response. `replayed` is its time, if it was part of a replay.
-    pub(in crate::executor) fn responded(
-        &mut self,
-        instance: &Instance,
-        call: u64,
-        replayed: Option<Instant>,
-    ) {
+    pub(super) fn responded(&mut self, instance: &I, call: u64, replayed: Option<Duration>) {
         self.run.take_if(|run| run.instance != *instance);
         let run = self.run.get_or_insert_with(|| Run {
             instance: instance.clone(),
@@ -79,13 +75,13 @@ impl Suspects {
         run.replayed = replayed.or(run.replayed);
     }
 
-    /// The instance that responded last, and its last call.
-    pub(in crate::executor) fn last(&self) -> Option<(&Instance, u64)> {
-        self.run.as_ref().map(|run| (&run.instance, run.last))
+    /// The instance that responded last.
+    pub(super) fn last(&self) -> Option<&I> {
+        self.run.as_ref().map(|run| &run.instance)
     }
 
     /// How long a replay must pause after this call, and what it looks for. Each pause is made once.
-    pub(in crate::executor) fn pause_after(&mut self, call: u64) -> Option<(Duration, End)> {
+    pub(super) fn pause_after(&mut self, call: u64) -> Option<(Duration, End)> {
         let search = self.search.as_mut()?;
         search
             .points
@@ -94,26 +90,28 @@ impl Suspects {
     }
 
     /// The instance has survived a pause.
-    pub(in crate::executor) fn survived(&mut self, pause: Duration) {
+    pub(super) fn survived(&mut self, pause: Duration) {
         if let Some(run) = self.run.as_mut().filter(|_| pause >= SEARCH) {
             (run.first, run.has_survived) = (None, true);
         }
     }
 
     /// The instance was stopped on purpose.
-    pub(in crate::executor) fn stopped(&mut self) {
+    pub(super) fn stopped(&mut self) {
         self.run = None;
     }
 
     /// Another call explains the ends so far.
-    pub(in crate::executor) fn explained(&mut self) {
+    pub(super) fn explained(&mut self) {
         self.search = None;
     }
 
     /// The instance has ended by itself. Plans the pauses of the next replay.
-    pub(in crate::executor) fn ended(&mut self, end: End, now: Instant) {
+    pub(super) fn ended(&mut self, end: End, now: Duration) {
         let Some(run) = self.run.take() else { return };
-        let is_recent = run.replayed.is_some_and(|at| now - at < RECENT);
+        let is_recent = run
+            .replayed
+            .is_some_and(|at| now.saturating_sub(at) < RECENT);
         let Some(before) = self.search.take().filter(|_| is_recent) else {
             self.search = Some(Search {
                 points: BTreeSet::from([run.last]),
@@ -146,7 +144,7 @@ impl Suspects {
     }
 
     /// Whether this call was found guilty. It is reported once.
-    pub(in crate::executor) fn convicts(&mut self, call: u64) -> bool {
+    pub(super) fn convicts(&mut self, call: u64) -> bool {
         self.guilty.take_if(|guilty| *guilty == call).is_some()
     }
 }
@@ -174,9 +172,9 @@ mod tests {
 
     /// Replays to an app that exits `delay` after `poison`. Returns the verdict, and the starts.
     fn search(calls: u64, poison: u64, delay: Duration) -> (u64, u64) {
-        let (mut suspects, mut now) = (Suspects::default(), Instant::now());
+        let (mut suspects, mut now) = (Suspects::new(), Duration::ZERO);
         for start in 1..100 {
-            let (instance, mut exit) = (Instance::Supervised(start), None);
+            let (instance, mut exit) = (start, None);
             for call in 1..=calls {
                 if suspects.convicts(call) {
                     return (call, start);
@@ -218,10 +216,10 @@ mod tests {
 
     #[test]
     fn exits_long_after_a_replay_accuse_nobody() {
-        let (mut suspects, mut now) = (Suspects::default(), Instant::now());
+        let (mut suspects, mut now) = (Suspects::new(), Duration::ZERO);
         for start in 0..10 {
             assert!(!suspects.convicts(1));
-            suspects.responded(&Instance::Supervised(start), 1, Some(now));
+            suspects.responded(&start, 1, Some(now));
             now += RECENT;
             suspects.ended(End::Exit, now);
             assert_eq!(suspects.pause_after(1), Some((GLANCE, End::Exit)));

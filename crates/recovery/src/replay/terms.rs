@@ -1,0 +1,177 @@
+//! What a [`Planner`](super::Planner) is told, and what it decides. Calls are named by their ordinals.
+
+use std::time::Duration;
+
+use crate::Position;
+
+/// A call of the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Call {
+    pub(super) ordinal: u64,
+    pub(super) position: Position,
+    pub(super) kind: Kind,
+    pub(super) certified: Certified,
+}
+
+impl Call {
+    /// The call with this ordinal.
+    pub const fn new(ordinal: u64, position: Position, kind: Kind, certified: Certified) -> Self {
+        Self {
+            ordinal,
+            position,
+            kind,
+            certified,
+        }
+    }
+
+    pub(super) const fn has_response(&self) -> bool {
+        matches!(self.certified, Certified::Success | Certified::Failure)
+    }
+}
+
+/// What a call is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Kind {
+    /// It has a safe method.
+    Read,
+    /// It is meant to change the app's state.
+    Write,
+    /// It is meant for the sidecars.
+    Vote,
+    /// A quorum has voided it.
+    Void,
+}
+
+/// What the log says about the response to a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Certified {
+    /// Nothing yet.
+    Pending,
+    /// A response of the app below 500.
+    Success,
+    /// A 5xx of the app.
+    Failure,
+    /// The 502 for a dropped connection.
+    Dropped,
+    /// Another 502. The app has often executed such a call.
+    Unknown,
+    /// Neither a response of the app nor a 5xx.
+    Other,
+}
+
+/// What a replay does with a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Step {
+    /// The app gets it.
+    Send,
+    /// The replay goes on without it.
+    Skip(Reason),
+    /// The replay ends, and the app must not serve.
+    Stop(Harm, Remedy),
+}
+
+/// Why a call is not sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Reason {
+    /// It is a vote, or void.
+    Agreed,
+    /// The app does not survive it.
+    Harmful,
+    /// The same for a write that a client may rely on, which must be reported. Never when strict.
+    Lost(Harm),
+    /// It had failed, and a replay with it has differed.
+    Failed,
+    /// It got a 502, other replicas have skipped it, and a replay with it has differed.
+    Trial,
+}
+
+/// How the app does not survive a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Harm {
+    /// It closed the connection, exited or hung each time.
+    NoResponse,
+    /// It exited or hung after its response each time.
+    EndsAfterResponse,
+    /// The call was given up before this replay came to it.
+    Earlier,
+}
+
+/// What a replayed call got in place of its certified response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Difference {
+    /// A response below 500.
+    Success,
+    /// A 5xx.
+    Failure,
+    /// Any response, where the certified one may have depended on a void write.
+    Excused,
+    /// A refusal of the sidecar.
+    Refused,
+}
+
+/// What can help after a replay has stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Remedy {
+    /// Skipping other failed writes. The difference alone would only be reported.
+    Retry,
+    /// Another state: every one that has reached this call is wrong.
+    Repair(u64),
+    /// A corrected app, or else voiding the write.
+    Void,
+}
+
+/// How an instance of the app ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum End {
+    /// Its process is gone.
+    Exit,
+    /// It responds to nothing.
+    Hang,
+}
+
+/// What has happened to the app.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// Another state is being built.
+    Rebuilding,
+    /// A replay begins.
+    Replaying,
+    /// It lacks no call.
+    UpToDate,
+    /// It dropped this call's connection, exited or hung before its response.
+    Failed(u64),
+    /// It is not to be sent this call again.
+    Abandoned(u64),
+    /// Its state goes past this abandoned call outside a replay.
+    Passed(u64),
+    /// A `Durable` app has stored this call, even if it never responded.
+    Stored(u64),
+    /// This skipped write is certified, and nobody was told that it took effect.
+    Unacknowledged(u64),
+    /// The previous instance dropped this call's connection last.
+    Dropped(u64),
+    /// It has survived a pause of this length.
+    Survived(Duration),
+    /// The instance has ended by itself.
+    Ended(End),
+    /// The instance was stopped on purpose.
+    Stopped,
+    /// The write that stopped the last replay is void.
+    Unblocked,
+    /// The next rebuild skips this write on trial.
+    Trial(u64),
+    /// Its state differs from that of the others, who may have executed a skipped call.
+    Diverged {
+        /// Whether no process can use that state again.
+        is_gone: bool,
+    },
+}
