@@ -29,9 +29,14 @@ pub(super) struct AdditionOptions {
     #[arg(long, conflicts_with = "archive")]
     no_archive: bool,
     /// With --state directory: let a snapshot that is due wait for an idle moment, until N requests
-    /// have passed since the last one [default: it does not wait]
+    /// have passed since the last one [default: 50000 for a new service without --restart-every;
+    /// otherwise it does not wait]
     #[arg(long, value_name = "N")]
     pub(super) restart_at_most: Option<u64>,
+    /// With a manifest's snapshotPath: declare that the app keeps no random numbers and no seeded
+    /// generator between requests, so that its snapshots may replace the earlier requests
+    #[arg(long)]
+    exact_snapshots: bool,
     /// Increase to replace the secret from which the app's random numbers are derived, by a switch
     /// [default: 0]
     #[arg(long, value_name = "N")]
@@ -98,6 +103,7 @@ impl AdditionOptions {
             ));
         }
         additions.restart_at_most = self.restart_at_most.or(additions.restart_at_most);
+        additions.exact_snapshots |= self.exact_snapshots;
         if let Some(generation) = self.secret_generation {
             additions.secret_generation = generation;
         }

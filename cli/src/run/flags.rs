@@ -95,6 +95,7 @@ fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliErro
 fn explain_addition(problem: &Problem) -> Option<CliError> {
     let (given, next) = (problem.given.as_str(), problem.next_step.as_str());
     let (option, given, next) = match problem.path.as_str() {
+        "spec.app.state.exactSnapshots" => ("--exact-snapshots", given, next),
         "spec.app.secretGeneration" => ("--secret-generation", given, next),
         path if path.starts_with("spec.rollout.comparePaths") => ("--compare-path", given, next),
         "spec.outbound.replays" => (

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_resource::{
     Application, ByzantineService, CONFIRM_CONVERSION_ANNOTATION, CRASH_SAFE_ANNOTATION,
-    DurationText, Http, Replay, STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
+    Determinism, DurationText, Http, Replay, STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION,
+    StateType,
 };
 use byzantine_switch::Settings;
 
@@ -21,6 +22,12 @@ use crate::executable;
 use crate::manifest;
 use crate::paths::DEFAULT_PARENT;
 use crate::project::ProjectArguments;
+
+const INEXACT_SNAPSHOTS: &str = "a snapshot lacks the random numbers that a runtime has drawn \
+    ahead, as for randomUUID() and Math.random(), so a replay from it can differ. A ledger that \
+    has every request therefore prunes none\n  \
+    next: if the app keeps no random numbers and no seeded generator between requests, add \
+    --exact-snapshots (spec.app.state.exactSnapshots)";
 
 /// A run that makes sense.
 #[derive(Clone)]
@@ -152,6 +159,13 @@ impl Plan {
         }
         if !app.files.is_empty() {
             warnings.push("spec.app.files requires Kubernetes and is ignored".to_owned());
+        }
+        if app.state.kind == StateType::Memory
+            && app.state.snapshot_path.is_some()
+            && app.determinism() == Determinism::Provided
+            && !self.service.additions().exact_snapshots
+        {
+            warnings.push(INEXACT_SNAPSHOTS.to_owned());
         }
         warnings
     }

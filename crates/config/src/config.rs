@@ -58,6 +58,10 @@ pub struct Config {
     /// What happens when a replayed write gives another response than the certified one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<ReplayCheck>,
+    /// Whether the snapshots of a `Memory` app with provided randomness hold all of its state, so
+    /// that they may replace the requests before them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exact_snapshots: bool,
     /// The files of a `Directory` app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<StateDirectory>,
@@ -107,6 +111,7 @@ impl Config {
             ledger: Ledger::default(),
             outbound: Outbound::default(),
             replay: None,
+            exact_snapshots: false,
             directory: None,
             launcher: None,
             log: Log::default(),

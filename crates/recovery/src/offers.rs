@@ -90,6 +90,14 @@ impl<M: Snapshot> Offers<M> {
             .cloned()
     }
 
+    /// The one at exactly this sequence, on the same terms.
+    pub fn agreed_at(&self, sequence: Sequence, here: &[M]) -> Option<M> {
+        let mut useful = self.useful(sequence, here).map(|(_, it)| it);
+        useful
+            .find(|it| it.sequence() == sequence && self.is_agreed(it))
+            .cloned()
+    }
+
     /// The offers of single peers, in the order in which to try them once none is agreed. One may be
     /// fetched only if a certified leaf names its state. `elapsed` is the age of the search.
     pub fn candidates(

@@ -4,6 +4,51 @@ use byzantine_consensus::Sequence;
 
 use crate::Floor;
 
+/// What the *origin* is to an app: its initial state or the floor, with every call since.
+///
+/// No snapshot holds the random numbers that a runtime has drawn ahead, or the state of a generator
+/// that it has seeded. A replay is certain to repeat them only if it starts where the running apps
+/// did. One that passes from a later snapshot proves nothing about the next call.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Origin {
+    /// Any snapshot is as good, or calls after the origin are pruned.
+    #[default]
+    Unneeded,
+    /// It is tried if a replay from a snapshot differs, for as long as nothing is pruned.
+    Fallback,
+    /// The same, and nothing after it is pruned.
+    Kept,
+    /// It is kept, and tried first. Apps that all started from a snapshot would continue with other
+    /// random numbers, and only that snapshot would reproduce their later responses.
+    Preferred,
+}
+
+impl Origin {
+    /// Whether the calls after it must stay.
+    pub const fn is_kept(self) -> bool {
+        matches!(self, Self::Kept | Self::Preferred)
+    }
+
+    /// How far bodies may be pruned if snapshots allow it up to `covered`. A replica that follows
+    /// without bodies passes the pruned ones by up to a `window`, and must not pass the floor.
+    pub fn limit(self, covered: Sequence, floor: Option<Floor>, window: u64) -> Option<Sequence> {
+        if !self.is_kept() {
+            return Some(covered);
+        }
+        Some(covered.min(Sequence(floor?.sequence.0.checked_sub(window)?)))
+    }
+}
+
+/// The start whose replay has differed last.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Differed {
+    #[default]
+    Neither,
+    Snapshot,
+    Origin,
+}
+
 /// Decides when a rebuild uses a snapshot, and when it replays. It lasts as long as the process.
 #[derive(Debug, Default)]
 pub struct Rebuild {
@@ -12,6 +57,10 @@ pub struct Rebuild {
     /// After a divergence, a snapshot is used only if bodies are pruned: even a certified one lacks
     /// whatever every replica's app omits from it.
     prefers_replay: bool,
+    /// Whether the running instance is rebuilt from the origin, because a snapshot may be inexact.
+    is_from_origin: bool,
+    /// It outlasts a finished rebuild: the replay of later batches can still differ.
+    differed: Differed,
 }
 
 /// What is known about the app at one moment of a rebuild.
@@ -42,12 +91,50 @@ pub struct Restore {
 impl Rebuild {
     /// Another instance of the app is to be rebuilt.
     pub const fn begin(&mut self) {
+        self.begin_with(Origin::Unneeded);
+    }
+
+    /// The same for an app that may need its origin.
+    pub const fn begin_with(&mut self, origin: Origin) {
         self.has_chosen = false;
+        self.is_from_origin = match (origin, self.differed) {
+            (Origin::Unneeded, _) => false,
+            (_, Differed::Origin) => {
+                self.prefers_replay = false;
+                false
+            }
+            (Origin::Preferred, _) | (_, Differed::Snapshot) => true,
+            _ => self.prefers_replay,
+        };
+    }
+
+    /// Whether a restore takes the floor, if that will do, instead of the newest snapshot.
+    pub const fn is_from_origin(&self) -> bool {
+        self.is_from_origin
+    }
+
+    /// Whether another start is left to try if this instance's replay differs. `has_both` says
+    /// that the origin and a later snapshot are at hand. The snapshot comes last, even if it came
+    /// first: the call at which its replay stops is the one to report.
+    pub fn has_other_start(&self, has_both: bool) -> bool {
+        has_both && self.differed != Differed::Origin
+    }
+
+    /// This instance's replay has differed. Without another start, the next rebuild begins anew.
+    pub fn differed(&mut self, has_both: bool) {
+        self.differed = match (self.has_other_start(has_both), self.is_from_origin) {
+            (false, _) => Differed::Neither,
+            (true, true) => Differed::Origin,
+            (true, false) => Differed::Snapshot,
+        };
     }
 
     /// The app's state was outvoted.
     pub const fn diverged(&mut self) {
         self.prefers_replay = true;
+        if matches!(self.differed, Differed::Origin) {
+            self.differed = Differed::Neither;
+        }
     }
 
     /// The app has all calls again.
@@ -58,7 +145,8 @@ impl Rebuild {
     /// The next restore; ask again after it. `None` once the app holds a state of the service, and
     /// the calls that it lacks can be replayed.
     pub fn step(&mut self, app: &Progress) -> Option<Restore> {
-        let may_skip_ahead = !std::mem::replace(&mut self.has_chosen, true) && !self.prefers_replay;
+        let is_first = !std::mem::replace(&mut self.has_chosen, true);
+        let may_skip_ahead = is_first && !self.prefers_replay && !self.is_from_origin;
         let next = app.applied.saturating_add(1);
         let (ordinal, required) = if let Some(floor) = app.unmet_floor {
             (floor.ordinal, Some(floor.sequence))
@@ -121,6 +209,72 @@ mod tests {
         rebuild.finish();
         rebuild.begin();
         assert_eq!(rebuild.step(&at(0)), Some(tried(1)));
+    }
+
+    /// Where each rebuild starts while all replays differ, until the replica halts.
+    fn starts(rebuild: &mut Rebuild, origin: Origin) -> String {
+        let (mut starts, has_both) = (Vec::new(), origin != Origin::Unneeded);
+        for _ in 0..10 {
+            rebuild.begin_with(origin);
+            starts.push(rebuild.step(&at(0)).map_or("origin", |_| "snapshot"));
+            // The difference may lie in a batch that arrives later.
+            rebuild.finish();
+            let goes_on = rebuild.has_other_start(has_both);
+            rebuild.differed(has_both);
+            if !goes_on {
+                break;
+            }
+        }
+        starts.join(" ")
+    }
+
+    #[test]
+    fn both_starts_are_tried_before_a_replica_halts_and_again_afterwards() {
+        for (origin, expected, once_outvoted) in [
+            (Origin::Unneeded, "snapshot", "origin"),
+            (
+                Origin::Fallback,
+                "snapshot origin snapshot",
+                "origin snapshot",
+            ),
+            (Origin::Kept, "snapshot origin snapshot", "origin snapshot"),
+            (Origin::Preferred, "origin snapshot", "origin snapshot"),
+        ] {
+            let mut rebuild = Rebuild::default();
+            for _ in 0..2 {
+                assert_eq!(starts(&mut rebuild, origin), expected, "{origin:?}");
+            }
+            rebuild.diverged();
+            assert_eq!(starts(&mut rebuild, origin), once_outvoted, "{origin:?}");
+        }
+    }
+
+    #[test]
+    fn the_start_that_has_worked_is_used_for_later_instances() {
+        for (origin, is_from_origin) in [(Origin::Kept, true), (Origin::Preferred, false)] {
+            let mut rebuild = Rebuild::default();
+            rebuild.begin_with(origin);
+            rebuild.differed(true);
+            for _ in 0..2 {
+                rebuild.begin_with(origin);
+                assert_eq!(rebuild.is_from_origin(), is_from_origin);
+                rebuild.finish();
+            }
+        }
+    }
+
+    #[test]
+    fn a_kept_origin_allows_pruning_only_a_window_below_the_floor() {
+        let limit = |origin: Origin, floor: Option<u64>| {
+            let floor = floor.map(|it| Floor::new(Sequence(it), it, Digest::of(b"floor")));
+            origin.limit(Sequence(500), floor, 64).map(|it| it.0)
+        };
+        assert_eq!(limit(Origin::Fallback, None), Some(500));
+        assert_eq!(limit(Origin::Unneeded, Some(200)), Some(500));
+        for kept in [Origin::Kept, Origin::Preferred] {
+            let limits = [None, Some(63), Some(200), Some(900)].map(|it| limit(kept, it));
+            assert_eq!(limits, [None, None, Some(136), Some(500)]);
+        }
     }
 
     #[test]

@@ -12,7 +12,8 @@
 //! | `Directory` | The two newest certified snapshots, a few others that are not older, and each that a peer is fetching. A chunk stays while a snapshot uses it. | [`DirectoryRetention::keeps`] |
 //!
 //! A new snapshot also replaces one at its own sequence, unless that is
-//! [verified](crate::Catalog::is_verified_at).
+//! [verified](crate::Catalog::is_verified_at). Snapshots that may lack random numbers replace no
+//! bodies: see [`Origin::limit`](crate::Origin::limit).
 //!
 //! # It must not be used
 //!

@@ -19,6 +19,14 @@ pub struct Additions {
     #[serde(rename = "app.secretGeneration", skip_serializing_if = "is_default")]
     #[schemars(range(min = 0, max = 1_000_000))]
     pub secret_generation: u64,
+    /// Declares that a `Memory` app with `Provided` determinism keeps no random numbers and no
+    /// seeded generator between requests, other than in its snapshots. Without it, the requests
+    /// before a snapshot are not pruned. Requires `snapshotPath`.
+    #[serde(
+        rename = "app.state.exactSnapshots",
+        skip_serializing_if = "is_default"
+    )]
+    pub exact_snapshots: bool,
     /// If set, a restart point that is due after `restartEvery` calls waits for an idle moment, but
     /// for no more than this number of calls in all. Only for `Directory` state.
     #[serde(rename = "app.state.restartAtMost", skip_serializing_if = "is_default")]

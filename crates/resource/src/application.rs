@@ -174,9 +174,9 @@ pub struct FileMount {
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct State {
     /// `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-    /// requests. `Directory`: the app keeps its state in one directory, which is
-    /// snapshotted at restart points. `Durable`: the app stores its state on a volume, together
-    /// with the ordinal of the last request applied.
+    /// requests; that replay is its only copy. `Directory`: the app keeps its state in one
+    /// directory, which is snapshotted at restart points. `Durable`: the app stores its state on a
+    /// volume, together with the ordinal of the last request applied.
     #[serde(rename = "type")]
     pub kind: StateType,
     /// Path that returns `{"ordinal": N}`, the last request whose effect is stored. Required for

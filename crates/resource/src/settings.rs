@@ -38,6 +38,7 @@ impl Spec {
         config.storage.keep_bodies = duration(&self.storage.ledger.keep_bodies);
         config.ledger.history = additions.history.into();
         config.outbound = (&additions.outbound).into();
+        config.exact_snapshots = additions.exact_snapshots;
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
         config.directory = has_directory.then(|| directory(state, additions, annotations));

@@ -108,8 +108,9 @@ mod tests {
     #[test]
     fn additions_are_read_from_their_sections_and_written_back_there() {
         let ledger = json!({"history": "Bounded", "archive": {"claimName": "old"}, "size": "1Gi"});
+        let state = json!({"restartAtMost": 70, "exactSnapshots": true});
         let given = json!({
-            "app": {"image": "a", "secretGeneration": 2, "state": {"restartAtMost": 70}},
+            "app": {"image": "a", "secretGeneration": 2, "state": state},
             "rollout": {"comparePaths": ["/rows"]},
             "outbound": {"replays": "Block", "databasePorts": [5433]},
             "schedules": [{"name": "a", "cron": "0 3 * * *", "path": "/a"}],
@@ -118,6 +119,7 @@ mod tests {
         let whole: WholeSpec = serde_json::from_value(given).unwrap();
         let expected = Additions {
             secret_generation: 2,
+            exact_snapshots: true,
             restart_at_most: Some(70),
             compare_paths: vec!["/rows".to_owned()],
             schedules: vec![Schedule::new("a", "0 3 * * *", "/a")],

@@ -90,7 +90,7 @@ async fn one_command_voids_a_fatal_write() {
 #[ignore = "long"]
 async fn a_refused_snapshot_loses_nothing() {
     let namespace = Namespace::new("e2e-refused-snapshot");
-    let state = json!({"type": "Memory", "snapshotPath": "/snapshot"});
+    let state = json!({"type": "Memory", "snapshotPath": "/snapshot", "exactSnapshots": true});
     let (mut counter, node) = (Counter::start(&namespace, &state), Node::enter());
     let service = counter.service.clone();
     counter.add(2 * SNAPSHOT_INTERVAL + 1).await;

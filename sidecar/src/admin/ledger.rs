@@ -49,7 +49,8 @@ impl LedgerReporter {
         let mut status = LedgerStatus::default();
         status.horizon = ledger.horizon().0;
         status.oldest_provable_size = ledger.oldest_provable_size();
-        status.not_pruning = (self.settled.clone())
+        status.not_pruning = (self.inexact_snapshots(snapshots))
+            .or_else(|| self.settled.clone())
             .or_else(|| is_unconfirmed.then(awaiting_switch))
             .or_else(|| ledger.archive_error().map(|it| archive_failing(&it)))
             .or_else(|| self.missing_snapshot(ledger, snapshots));
@@ -58,6 +59,19 @@ impl LedgerReporter {
         space.free = space.free.saturating_add(ledger.spare());
         status.full_in_seconds = full_in(space, &status);
         status
+    }
+
+    /// It keeps bodies whatever the history is, so it comes first.
+    fn inexact_snapshots(&self, snapshots: &Snapshots) -> Option<NotPruning> {
+        let cause = "a snapshot may lack random numbers that the app has drawn ahead, so a replay \
+                     needs every request since this version began";
+        let next = "if the app keeps no random numbers and no seeded generator between requests, \
+                    set spec.app.state.exactSnapshots (byz run --exact-snapshots); otherwise raise \
+                    spec.app.secretGeneration from time to time, since the requests before a \
+                    switch are pruned, or enlarge the volume";
+        let reason = PruningObstacle::NoSnapshots;
+        (self.needs_snapshot && snapshots.origin().is_kept())
+            .then(|| NotPruning::new(reason, cause.to_owned(), next.to_owned()))
     }
 
     fn missing_snapshot(&self, ledger: &Ledger, snapshots: &Snapshots) -> Option<NotPruning> {

@@ -194,6 +194,7 @@ impl Driver {
             return Ok(());
         }
         let executed = self.replica.standing().executed;
+        let snapshot = snapshot.and_then(|it| self.retained.snapshots.sparing_origin(it));
         let upto = match (self.retained.replays, snapshot) {
             (Replays::Never, _) => executed,
             (Replays::FromSnapshots, Some(snapshot)) => snapshot.min(executed),

@@ -3,13 +3,42 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_config::Config;
+use byzantine_consensus::Sequence;
+use byzantine_proof::Configuration;
+use byzantine_recovery::Origin;
 use tokio::sync::mpsc;
 
+use super::Stores;
 use super::configuration::Seat;
-use crate::config::StateKind;
+use crate::config::{Behavior, StateKind};
 use crate::driver::{Replays, Retained};
 use crate::storage::snapshots::SnapshotError;
 use crate::transfer::{Command, Delivered, Transfer, TransferParts};
+
+impl Stores {
+    /// Tells the snapshots whether the app needs its origin in this configuration.
+    pub(super) fn note_origin(&self, config: &Config, configuration: &Configuration) {
+        let app = &config.app;
+        let may_lack_numbers = app.state.kind == StateKind::Memory
+            && app.state.snapshot_path.is_some()
+            && app.determinism.is_some();
+        let origin = if !may_lack_numbers {
+            Origin::Unneeded
+        } else if config.exact_snapshots {
+            Origin::Fallback
+        } else if configuration.http().behavior < Behavior::V5.number() {
+            // Its apps may have been changed in place, which only their snapshots conceal.
+            Origin::Kept
+        } else {
+            Origin::Preferred
+        };
+        // The snapshots must not keep the ledger's file open.
+        let ledger = Arc::downgrade(&self.ledger);
+        let first_bodies = move || ledger.upgrade().map_or(Sequence(0), |it| it.first_bodies());
+        self.snapshots.set_origin(origin, first_bodies);
+    }
+}
 
 impl Seat<'_> {
     pub(super) fn transfer(
@@ -49,6 +78,13 @@ impl Seat<'_> {
 
     pub(super) fn retained(&self) -> Retained {
         let stores = &self.foundation.stores;
+        stores.note_origin(&self.foundation.config, self.configuration());
+        if stores.snapshots.origin().is_kept() {
+            tracing::info!(
+                "the app's snapshots may lack random numbers, so the requests of this version are \
+                 not pruned; see exactSnapshots"
+            );
+        }
         Retained {
             snapshots: Arc::clone(&stores.snapshots),
             replays: self.replays(),

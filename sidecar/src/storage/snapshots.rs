@@ -4,6 +4,7 @@
 //! get their names. `crates/recovery/src/retention.rs` says when one may be deleted.
 
 mod manifest;
+mod origin;
 mod part;
 mod trust;
 mod writer;
@@ -17,7 +18,7 @@ use std::sync::{Arc, Mutex};
 use byzantine_consensus::Sequence;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_proof::Digest;
-use byzantine_recovery::{Catalog, Trust};
+use byzantine_recovery::{Catalog, Retention, Trust};
 use tokio::sync::watch;
 
 use super::directory_snapshots::DirectorySnapshots;
@@ -94,6 +95,8 @@ struct State {
     /// Counts how often all were given up, so that one that is being written then is not kept.
     generation: u64,
     report: SnapshotReport,
+    /// Absent until the sidecar has said what the app needs.
+    origin: Option<origin::Need>,
 }
 
 impl Snapshots {
@@ -188,37 +191,30 @@ impl Snapshots {
     /// The sequence up to which no replay needs bodies: that of the older one of two. The newer one
     /// may be damaged, and peers may not have it yet. It is never beyond the newest verified one.
     pub fn covered(&self) -> Option<Sequence> {
-        if let Some(directories) = &self.directories {
-            return directories.covered();
-        }
-        lock(&self.state).catalog.retention().covered()
+        self.retention().covered()
     }
 
     /// How far bodies may be pruned: what is covered, less what a lagging peer may still need.
     pub(crate) fn prunable(&self, certified: Sequence) -> Option<Sequence> {
-        if self.directories.is_some() {
-            return self.covered();
-        }
-        let retention = lock(&self.state).catalog.retention();
-        retention.prunable(certified, WINDOW)
+        self.retention().prunable(certified, WINDOW)
     }
 
     /// The sequence below which a lagging peer can do without bodies, if they begin at `first` here.
     pub(crate) fn assured(&self, first: Sequence, certified: Sequence) -> Sequence {
-        if self.directories.is_some() {
-            return first;
-        }
-        let retention = lock(&self.state).catalog.retention();
-        retention.assured(first, certified, WINDOW)
+        self.retention().assured(first, certified, WINDOW)
     }
 
     /// The sequence of the newest one that a rebuild would use. Unless it is a directory's, it may
     /// be unverified.
     pub fn newest(&self) -> Option<Sequence> {
-        if let Some(directories) = &self.directories {
-            return directories.certified();
+        self.retention().newest()
+    }
+
+    fn retention(&self) -> Retention<Sequence> {
+        match &self.directories {
+            Some(directories) => directories.retention(),
+            None => lock(&self.state).catalog.retention(),
         }
-        lock(&self.state).catalog.retention().newest()
     }
 
     /// Begins one.

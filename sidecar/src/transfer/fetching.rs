@@ -64,7 +64,10 @@ impl Transfer {
     /// The newest snapshot that may be believed, where another one is being fetched or none.
     async fn choose(&mut self, wanted: Sequence, since: Instant) -> Result<(), Ended> {
         let here = self.parts.snapshots.offered();
-        let agreed = self.offers.agreed(wanted, &here);
+        let floor = self.parts.snapshots.needed_floor();
+        let floor = floor.filter(|it| *it >= wanted);
+        let agreed = floor.and_then(|it| self.offers.agreed_at(it, &here));
+        let agreed = agreed.or_else(|| self.offers.agreed(wanted, &here));
         if let Some(mut current) = self.fetching.current.take() {
             current.sources = self.offers.sources(current.snapshot);
             // One that still comes in gives way only if a single peer vouches for it.

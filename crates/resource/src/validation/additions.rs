@@ -10,6 +10,11 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
     if let Some(most) = additions.restart_at_most {
         restart_at_most(findings, &spec.app.state, most);
     }
+    if additions.exact_snapshots && spec.app.state.snapshot_path.is_none() {
+        let why = "it describes the snapshots at app.state.snapshotPath, which is not set";
+        let next = "remove it, or set spec.app.state.snapshotPath in a manifest";
+        findings.add("spec.app.state.exactSnapshots", true, why, next);
+    }
     if additions.outbound.replays == OutboundReplays::Block {
         blocked_replays(findings, spec);
     }

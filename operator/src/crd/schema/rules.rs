@@ -255,6 +255,12 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app.state",
+        "!has(self.exactSnapshots) || !self.exactSnapshots || has(self.snapshotPath)",
+        "app.state.exactSnapshots: it describes the snapshots at snapshotPath; set that, or remove \
+         it",
+    ),
+    (
+        "spec.app.state",
         "self.type != 'None' || !has(self.snapshotPath)",
         "app.state.snapshotPath: a stateless app has no state to snapshot; remove it, or \
          choose Memory",

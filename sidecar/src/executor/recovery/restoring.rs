@@ -21,6 +21,9 @@ const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \
     app data.";
 
+const FROM_OTHER_START: &str = "The replay differs, perhaps because a snapshot lacks random \
+    numbers. Restart the app: it is rebuilt from another starting point.";
+
 pub(super) struct Rebuilder {
     marks: DataMarks,
     order: Rebuild,
@@ -51,7 +54,7 @@ impl Rebuilder {
         instance: &Instance,
         end: u64,
     ) {
-        self.order.begin();
+        self.order.begin_with(tracker.snapshots.origin());
         let mut progress = Progress::default();
         progress.unmet_floor = tracker.unmet_floor();
         self.prepare(tracker, app, instance, progress).await;
@@ -124,12 +127,47 @@ impl Rebuilder {
                 self.prepare(tracker, app, instance, progress).await;
             }
             Err(ReplayError::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}
-            Err(error) => {
-                tracker
-                    .handle_replay_error(app, instance.clone(), error)
-                    .await;
-            }
+            Err(error) => self.handle_error(tracker, app, instance, error).await,
         }
+    }
+
+    /// A replica halts only when the replays from a snapshot and from the origin have both differed.
+    async fn handle_error(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: &Instance,
+        error: ReplayError,
+    ) {
+        let has_both = tracker.snapshots.has_both_starts();
+        let earlier = tracker.mismatch.take();
+        tracker.has_other_start = self.order.has_other_start(has_both);
+        tracker
+            .handle_replay_error(app, instance.clone(), error)
+            .await;
+        let has_other_start = std::mem::take(&mut tracker.has_other_start);
+        if tracker.mismatch.is_none() {
+            tracker.mismatch = earlier;
+            return;
+        }
+        self.order.differed(has_both);
+        if let Some(detail) = tracker.mismatch.take_if(|_| has_other_start) {
+            tracing::info!(target: LOG_TARGET, detail, "trying another starting point");
+            tracker
+                .restart(app, instance.clone(), FROM_OTHER_START)
+                .await;
+        }
+    }
+
+    /// The snapshots in the order in which to try them for the call `ordinal`.
+    fn choices(&self, tracker: &Tracker, ordinal: u64) -> Vec<Stored> {
+        let mut all = tracker.snapshots.newest_first();
+        let floor = tracker.snapshots.floor();
+        if let Some(floor) = floor.filter(|it| self.order.is_from_origin() && it.ordinal >= ordinal)
+        {
+            all.sort_by_key(|it| it.manifest.sequence != floor.sequence);
+        }
+        all
     }
 
     /// If a write that had failed has succeeded in the replay, the data is wrong from there on, and
@@ -202,7 +240,7 @@ impl Rebuilder {
         instance: &Instance,
         ordinal: u64,
     ) -> bool {
-        for stored in tracker.snapshots.newest_first() {
+        for stored in self.choices(tracker, ordinal) {
             let manifest = &stored.manifest;
             if manifest.ordinal < ordinal || app.snapshot_path().is_none() || tracker.is_unknown() {
                 break;

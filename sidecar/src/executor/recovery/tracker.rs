@@ -43,6 +43,8 @@ pub(super) struct Tracker {
     pub(super) starting: bool,
     /// Why a replay last stopped at a differing write.
     pub(super) mismatch: Option<String>,
+    /// Set while the strategy can answer a halt by a rebuild from another starting point.
+    pub(super) has_other_start: bool,
     /// An instance that may have executed a void write, and that write. Its strategy discards it.
     pub(super) void_write: Option<(Instance, u64)>,
     /// A write that the next rebuild skips. Its strategy gives up the state that has it.
@@ -65,6 +67,7 @@ impl Tracker {
             due: 0,
             starting: true,
             mismatch: None,
+            has_other_start: false,
             void_write: None,
             trial: None,
             hung_since: None,
@@ -171,9 +174,12 @@ impl Tracker {
     /// The replay did not reproduce the certified history. Restarting the same app would not help,
     /// so no restart is requested; another instance gets another replay.
     pub(super) fn halt(&mut self, instance: Instance, detail: String) {
-        tracing::error!(target: LOG_TARGET, detail, "replay mismatch: this replica stays unready");
         self.mismatch = Some(detail.clone());
         self.state = AppState::Invalid { instance };
+        if self.has_other_start {
+            return;
+        }
+        tracing::error!(target: LOG_TARGET, detail, "replay mismatch: this replica stays unready");
         self.health.publish(AppHealth {
             replay_mismatch: true,
             detail,
