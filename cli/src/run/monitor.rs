@@ -1,9 +1,10 @@
 //! Keeps one process of a replica alive until that replica is to stop.
 
 use std::convert::Infallible;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_adversary::Fault;
@@ -29,7 +30,7 @@ use crate::app::transcript::Transcript;
 use crate::error::CliError;
 use crate::files::is_empty;
 use crate::http_client::parse_url;
-use crate::output::summary;
+use crate::output::{printable, summary};
 use crate::project::ProjectCopy;
 
 /// How long a sidecar may take to answer what it accepted.
@@ -376,7 +377,8 @@ impl ProcessMonitor {
         let conflicts = match &app.copy {
             None => Vec::new(),
             Some(copy) if app.state == StateType::Memory => {
-                block_in_place(|| copy.reset())?;
+                self.mention_files(copy, &app.instance).await;
+                block_in_place(|| copy.reset_for_replay())?;
                 Vec::new()
             }
             Some(copy) if app.state == StateType::Directory => {
@@ -392,6 +394,24 @@ impl ProcessMonitor {
             self.shared.console.warn(text).await;
         }
         Ok(renew_instance(&app.instance)?)
+    }
+
+    /// Says once in a run that a `Memory` app has written files, which are about to be reset.
+    async fn mention_files(&self, copy: &ProjectCopy, instance: &Path) {
+        let told = &self.shared.has_mentioned_files;
+        if !told.load(Ordering::Relaxed)
+            && let Some(file) = block_in_place(|| copy.written_after(instance))
+            && !told.swap(true, Ordering::Relaxed)
+        {
+            let text = format!(
+                "the app has written files, such as {}, which --state memory resets at every \
+                 start; the earlier ones are kept in {}\n  next: if they hold its state, use \
+                 --state directory; `byz doctor` checks that, and --switch converts this service",
+                printable(file.display()),
+                copy.directory().display(),
+            );
+            self.shared.console.announce(text).await;
+        }
     }
 
     /// Waits until the sidecar of an app wants it stopped or restarted.

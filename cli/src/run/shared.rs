@@ -34,6 +34,8 @@ pub(super) struct Shared {
     pub(super) phase: Arc<watch::Sender<Phase>>,
     /// Whether the service has been ready in this run.
     pub(super) ready: watch::Receiver<bool>,
+    /// Whether this run has said that its `Memory` app writes files.
+    pub(super) has_mentioned_files: AtomicBool,
     members: watch::Receiver<Membership>,
     crashes: Mutex<BTreeMap<usize, Crash>>,
     expects_crashes: AtomicBool,
@@ -53,6 +55,7 @@ impl Shared {
             phase,
             ready,
             members,
+            has_mentioned_files: AtomicBool::new(false),
             crashes: Mutex::default(),
             expects_crashes: AtomicBool::new(false),
             has_failed: AtomicBool::new(false),

@@ -102,6 +102,14 @@ impl Instances {
         }
     }
 
+    /// The instance file, if there is one.
+    pub(in crate::executor) const fn file(&self) -> Option<&PathBuf> {
+        match &self.sign {
+            Sign::InstanceFile(file) => Some(file),
+            _ => None,
+        }
+    }
+
     /// The present instance; `None` while it cannot be known.
     pub(in crate::executor) fn current(&self) -> Option<Instance> {
         let instance = match &self.sign {

@@ -1,10 +1,11 @@
-//! Recovery of a `Memory` app. It is rebuilt in a fresh process, from the newest snapshot if there
-//! is one, by replaying the later calls. A process whose state is in doubt is never used again.
+//! Recovery of a `Memory` app. It is rebuilt in a fresh process, from a snapshot or its initial
+//! state, by replaying the later calls. A process whose state is in doubt is never used again.
 
 use std::io;
 
 use super::LOG_TARGET;
 use super::restoring::Rebuilder;
+use super::served;
 use super::tracker::{MAX_AHEAD, Tracker};
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -23,6 +24,8 @@ pub(super) struct Memory {
     idle: IdleRecord,
     /// Whether the next instance that is found must be restarted before its use.
     distrusts_instance: bool,
+    /// The last instance that is recorded as having had every call.
+    served: Option<Instance>,
 }
 
 impl Memory {
@@ -31,6 +34,7 @@ impl Memory {
             rebuilder,
             idle,
             distrusts_instance: false,
+            served: None,
         }
     }
 
@@ -85,9 +89,23 @@ impl Memory {
             AppState::Current { instance, applied }
                 if *applied >= tracker.due && !app.has_late_call() =>
             {
+                self.note_served(tracker, app, instance);
                 self.idle.set(instance, *applied)
             }
             _ => self.idle.clear(),
+        }
+    }
+
+    fn note_served(&mut self, tracker: &Tracker, app: &Caller, instance: &Instance) {
+        let (instances, is_new) = (app.instances(), self.served.as_ref() != Some(instance));
+        if let Some(file) = instances.file()
+            && is_new
+            && instances.current().as_ref() == Some(instance)
+        {
+            self.served = Some(instance.clone());
+            if let Err(error) = served::record(file, tracker.health.has_differences()) {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot record that the app serves; check the disk");
+            }
         }
     }
 
