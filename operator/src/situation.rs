@@ -5,6 +5,7 @@ mod claims;
 mod desired;
 mod fingerprints;
 mod incarnations;
+mod last_copies;
 mod legacy;
 mod recording;
 mod remote;

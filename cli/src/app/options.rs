@@ -8,7 +8,7 @@ use clap::ValueEnum;
 pub(crate) enum StateOption {
     /// The app is stateless
     None,
-    /// In memory: requests are replayed to a restarted app
+    /// In memory: requests are replayed to a restarted app, and that replay is the only copy
     Memory,
     /// In files: a restarted app gets the last snapshot and the later requests
     Directory,

@@ -1,0 +1,34 @@
+//! The running `Memory` apps are the last copies of the state while a replica's replay differs: the
+//! replay after their restart would probably differ too.
+//!
+//! One report is enough. A faulty replica can hold up a rollout anyway, by not becoming ready.
+
+use byzantine_resource::StateType;
+
+use super::Situation;
+use crate::pod::Trouble;
+
+impl Situation<'_> {
+    /// The replicas whose pods must stay. A switch has its own rules: a new version's replay says
+    /// nothing about the one that serves.
+    pub(crate) fn last_copies(&self) -> Vec<u32> {
+        let reports = &self.observed.reports;
+        let differs = |it: &u32| reports.get(it).is_some_and(|it| it.app.replay_mismatch);
+        if self.desired.settings.old.state.kind != StateType::Memory
+            || !reports.keys().any(differs)
+            || self.is_changing_versions()
+        {
+            return Vec::new();
+        }
+        // An app can have the state although its pod is not ready.
+        let copies = self.pods.iter().filter(|(ordinal, pod)| {
+            let is_rebuilt = matches!(pod.trouble, Some(Trouble::Replaying { .. }));
+            (pod.ready || pod.running) && !pod.going && !is_rebuilt && !differs(ordinal)
+        });
+        copies.map(|(ordinal, _)| *ordinal).collect()
+    }
+
+    pub(super) fn is_last_copy(&self, ordinal: u32) -> bool {
+        self.last_copies().contains(&ordinal)
+    }
+}
