@@ -9,6 +9,7 @@ mod agreed;
 mod call;
 mod choice;
 mod comparison;
+mod crash_safety;
 mod diagnosis;
 mod examination;
 mod finding;

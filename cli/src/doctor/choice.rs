@@ -22,7 +22,7 @@ impl Choice {
         let memory = |reason| (StateOption::Memory, reason);
         let (state, reason) = match &examination.restart_point {
             _ if settings.is_state_given => (settings.state, "given with --state"),
-            _ if !pair.has_data_files => memory("the app wrote no files, or only logs"),
+            _ if pair.storage.is_empty() => memory("the app wrote no files, or only logs"),
             None => memory("no restart point could be tried"),
             Some(effects) if effects.has_unclean_stop => memory(
                 "the app has files, but --state directory needs it to exit cleanly on SIGTERM",

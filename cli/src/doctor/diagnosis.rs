@@ -9,6 +9,7 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::choice::Choice;
 use super::comparison::Comparison;
+use super::crash_safety::CrashSafety;
 use super::examination::{Examination, Pair};
 use super::finding::{Finding, Kind};
 use super::instances::{Activity, HOME_PREFIX, Series};
@@ -38,6 +39,8 @@ pub(super) struct Diagnosis {
     /// What an idle period changes, if one was tried.
     pub(super) idle: Option<Vec<Finding>>,
     pub(super) choice: Choice,
+    /// Only for a `Directory` app.
+    pub(super) crash_safety: Option<CrashSafety>,
     /// All that would fail under `byz run`.
     pub(super) findings: Vec<Finding>,
     pub(super) warnings: Vec<Warning>,
@@ -99,6 +102,7 @@ impl Diagnosis {
             restart_point: None,
             idle: None,
             choice: Choice::new(settings, examination),
+            crash_safety: None,
             findings,
             warnings: warnings(settings, examination),
             files: pair.written.clone(),
@@ -111,8 +115,13 @@ impl Diagnosis {
         }
         diagnosis.add_outbound(&exchanges[0], examination);
         diagnosis.add_idle_period(pair, examination);
-        diagnosis.add_restart_point(examination);
+        diagnosis.add_restart_point(pair, examination);
         diagnosis
+    }
+
+    /// Whether the app is shown to be crash-safe.
+    pub(super) fn is_crash_safe(&self) -> bool {
+        self.crash_safety.as_ref().is_some_and(|it| it.is_shown)
     }
 
     fn add_generators(&mut self, pair: &Pair) {
@@ -162,7 +171,7 @@ impl Diagnosis {
     }
 
     /// Its effects are problems only for a `Directory` app.
-    fn add_restart_point(&mut self, examination: &Examination) {
+    fn add_restart_point(&mut self, pair: &Pair, examination: &Examination) {
         let Some(effects) = &examination.restart_point else {
             return;
         };
@@ -175,6 +184,7 @@ impl Diagnosis {
             let unclean = effects.has_unclean_stop.then(Warning::unclean_stop);
             self.warnings.extend(redrawn.chain(unclean));
             self.findings.extend(losses);
+            self.crash_safety = Some(CrashSafety::new(&pair.storage, examination.survives_kill));
         }
         self.restart_point = (!effects.has_unclean_stop).then(|| effects.losses.clone());
     }

@@ -14,10 +14,11 @@ use std::time::Duration;
 use byzantine_resource::Determinism;
 
 use super::call::Outcome;
+use super::crash_safety::Storage;
 use super::finding::Kind;
 use super::generators::Code;
 use super::host;
-use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
+use super::instances::{Pace, ROUNDS, Series, Subject, differing, log_patterns};
 use super::linkage::{self, Unreached};
 use super::orphans::Orphans;
 use super::outbound;
@@ -48,6 +49,8 @@ pub(super) struct Examination {
     pub(super) paused_replay: Option<Series>,
     /// Absent if none was tried.
     pub(super) restart_point: Option<Effects>,
+    /// Whether the app responds after a kill as after that point; absent if it was not killed.
+    pub(super) survives_kill: Option<bool>,
     /// Absent if none was tried.
     pub(super) idle: Option<Idled>,
     /// The other services to which the app connected.
@@ -68,8 +71,8 @@ pub(super) struct Pair {
     pub(super) left_outside: Vec<PathBuf>,
     /// Files that the first wrote in its private directory.
     pub(super) written: Vec<PathBuf>,
-    /// Whether they wrote other files than logs, perhaps only as they stopped.
-    pub(super) has_data_files: bool,
+    /// The files other than logs that they wrote, perhaps only as they stopped.
+    pub(super) storage: Storage,
     /// Written files whose content differs between the two.
     pub(super) differing: Vec<PathBuf>,
     /// The patterns that cover the logs among them.
@@ -133,6 +136,7 @@ pub(super) async fn examine(
         replay: None,
         paused_replay: None,
         restart_point: None,
+        survives_kill: None,
         idle: None,
         destinations: Vec::new(),
         blocked: Vec::new(),
@@ -190,7 +194,7 @@ async fn trials(
     let has_restart_point = if settings.is_state_given {
         settings.state == StateOption::Directory && !replay.has_unclean_stop
     } else {
-        examination.replicas(settings).has_data_files
+        !examination.replicas(settings).storage.is_empty()
     };
     if !has_restart_point && settings.idle.is_zero() {
         return Ok(());
@@ -205,7 +209,11 @@ async fn trials(
     if has_restart_point {
         next_step(orphans, "trying a restart point");
         let effects = restart_point::examine(settings, copy, &expected, &replay.outcomes);
-        examination.restart_point = Some(effects.await?);
+        let effects = effects.await?;
+        orphans.end();
+        let storage = &examination.replicas(settings).storage;
+        examination.survives_kill = storage.survives_kill(settings, copy, &effects).await?;
+        examination.restart_point = Some(effects);
     }
     Ok(())
 }
@@ -248,11 +256,11 @@ async fn pair(
     if let Some(second) = second {
         written.extend(second.finish().await);
     }
-    let has_data_files = written.iter().any(|name| !is_log(&copies[0], name));
+    let storage = Storage::of(&copies[0], &written);
     let (differing, pair) = (differing(copies, written), pair?);
     Ok(Pair {
         shared,
-        has_data_files,
+        storage,
         logs: log_patterns(&copies[0], &pair.written, &differing),
         differing,
         left_outside: after.changed_since(&before),

@@ -383,6 +383,14 @@ impl<'a> Subject<'a> {
         self.instance.terminate(control.wait_for_exit()).await && control.settle_files()
     }
 
+    /// Ends a `Directory` app as a crash does.
+    pub(super) async fn kill(self) {
+        let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
+        self.instance.kill().await;
+        // What this cannot settle shows in the responses after the next start.
+        control.settle_files();
+    }
+
     /// What the app does during one pause.
     async fn watch(&self) -> Vec<Activity> {
         sleep(GRACE.min(self.settings.pause)).await;
@@ -481,7 +489,7 @@ pub(super) fn is_log(copy: &ProjectCopy, name: &Path) -> bool {
 }
 
 /// The directory that holds a file of [`listing`], and its path there.
-fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
+pub(super) fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
     match [DATA_PREFIX, HOME_PREFIX].map(|it| name.strip_prefix(it)) {
         [Ok(inside), _] => (copy.data_directory(), inside),
         [_, Ok(inside)] => (copy.home_layer(), inside),

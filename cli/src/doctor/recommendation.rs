@@ -3,7 +3,8 @@
 //! Both are made from one list, [`service_settings`].
 
 use byzantine_resource::{
-    Application, Http, LOCAL_COMMAND_ANNOTATION, STATE_LOGS_ANNOTATION, StateType,
+    Application, CRASH_SAFE_ANNOTATION, Http, LOCAL_COMMAND_ANNOTATION, STATE_LOGS_ANNOTATION,
+    StateType,
 };
 use serde_json::{Value, json};
 
@@ -71,6 +72,11 @@ fn service_settings(
         let logs = Setting::annotation(STATE_LOGS_ANNOTATION, patterns.join(", "));
         let patterns = patterns.into_iter();
         all.push(patterns.fold(logs, |logs, it| logs.flag("--state-logs", it)));
+    }
+    if diagnosis.is_crash_safe() {
+        let mut setting = Setting::annotation(CRASH_SAFE_ANNOTATION, "true".to_owned());
+        setting.flags.push("--crash-safe".to_owned());
+        all.push(setting);
     }
     for (name, value) in settings.timing.variables() {
         let mut setting = Setting::new("spec.app.env", json!([{"name": name, "value": value}]));

@@ -32,6 +32,8 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "idle": diagnosis.idle.as_deref().map(findings),
         "state": diagnosis.choice.name(),
         "stateReason": diagnosis.choice.reason,
+        "crashSafe": diagnosis.is_crash_safe(),
+        "crashSafeReason": diagnosis.crash_safety.as_ref().map(|it| &it.reason),
         "command": recommended.and_then(|it| it.command.as_ref().ok()),
         "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
         "destinations": diagnosis.destinations,
@@ -127,6 +129,8 @@ fn recommendation(Recommendation { command, manifest }: &Recommendation) -> Vec<
 fn state(diagnosis: &Diagnosis) -> Vec<String> {
     let choice = &diagnosis.choice;
     let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
+    let safety = diagnosis.crash_safety.as_ref();
+    lines.extend(safety.map(|it| format!("crash-safe {}", it.reason)));
     if choice.state != StateOption::Directory {
         let losses = diagnosis.restart_point.as_deref().unwrap_or_default();
         lines.extend(findings("only with --state directory", losses));

@@ -21,6 +21,17 @@ pub(super) struct Effects {
     pub(super) losses: Vec<Finding>,
     /// The requests whose responses only follow the time or the random numbers of the start.
     pub(super) redrawn: Vec<String>,
+    /// The sequel of the first trial.
+    outcomes: Vec<Outcome>,
+}
+
+impl Effects {
+    /// Whether these outcomes of the sequel are those after a clean stop.
+    pub(super) fn is_repeated_by(&self, settings: &Settings, outcomes: &[Outcome]) -> bool {
+        let (sequel, both) = (trial::sequel(settings), [&self.outcomes[..], outcomes]);
+        outcomes.len() == sequel.len()
+            && settings.comparison.findings(KIND, &sequel, both).is_empty()
+    }
 }
 
 /// `expected` are the outcomes of a trial without an interruption, and `first_round` begins with those
@@ -51,11 +62,15 @@ pub(super) async fn examine(
         let both = [expected, &outcomes];
         let changes = settings.comparison.findings(KIND, &sequel, both);
         if variant == 0 && changes.is_empty() {
-            return Ok(Effects::default());
+            return Ok(Effects {
+                outcomes,
+                ..Effects::default()
+            });
         }
         trials.push(outcomes);
     }
     let mut effects = effects(settings, expected, [&trials[0], &trials[1]]);
+    effects.outcomes = trials.swap_remove(0);
     if effects.losses.is_empty() {
         let lost = lost_login(settings, copy, &effects.redrawn, first_round).await?;
         effects.losses.extend(lost);

@@ -74,6 +74,20 @@ pub(super) async fn with_restart_point(
     )
 }
 
+/// The sequel after a restart point at which the app is killed; `None` if it does not start again.
+pub(super) async fn with_kill(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Option<Vec<Outcome>>, CliError> {
+    let mut subject = begin(settings, copy).await?;
+    let point = subject.reach_restart_point()?;
+    subject.kill().await;
+    match resume(settings, copy, point).await? {
+        Ok(subject) => Ok(Some(finish(settings, subject).await?)),
+        Err(_) => Ok(None),
+    }
+}
+
 /// The outcomes of a first round that has a restart point after `count` requests. They end there if
 /// the app does not pass it.
 pub(super) async fn with_point_after(
@@ -104,6 +118,14 @@ async fn pass_point<'a>(
     if !subject.terminate().await {
         return Ok(Err(Restarted::UncleanStop));
     }
+    resume(settings, copy, point).await
+}
+
+async fn resume<'a>(
+    settings: &'a Settings,
+    copy: &'a ProjectCopy,
+    point: RestartPoint,
+) -> Result<Result<Subject<'a>, Restarted>, CliError> {
     copy.discard_layers()?;
     match Subject::start_at(settings, copy, point).await {
         Ok(subject) => Ok(Ok(subject)),

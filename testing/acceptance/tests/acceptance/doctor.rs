@@ -265,3 +265,40 @@ fn a_request_that_waits_is_named_as_long_polling() {
     assert_eq!(kinds(&report["warnings"]), ["slow-request GET /2000"]);
     assert!(printed.contains("long polling") && printed.contains("unorderedPaths"));
 }
+
+/// The JSON report on one of the test apps, after a write and a read.
+fn report_on(app: &str, argument: &str) -> Value {
+    let project = Project::new();
+    let app = repository().join("testing/acceptance/apps").join(app);
+    std::fs::copy(app, project.directory.path().join("app.py")).unwrap();
+    let options = [
+        NO_PAUSE,
+        "--output=json",
+        "--request=POST / {}",
+        "--request=GET /",
+    ];
+    let (_, printed) = project.doctor(&options, &["python3", "app.py", argument]);
+    serde_json::from_str(&printed).unwrap()
+}
+
+#[test]
+fn crash_safe_is_recommended_only_for_a_journaled_database_that_survives_a_kill() {
+    for (app, argument, is_safe, reason) in [
+        ("committing.py", "prompt", true, "yes: "),
+        ("committing.py", "late", false, "no: after SIGKILL"),
+        (
+            "projects/sqlite/app.py",
+            "-",
+            false,
+            "the app writes uploads/",
+        ),
+    ] {
+        let report = report_on(app, argument);
+        assert_eq!(report["state"], "directory", "{report:#}");
+        assert_eq!(report["crashSafe"], is_safe, "{report:#}");
+        let has = |field: &str, text| report[field].as_str().unwrap().contains(text);
+        assert!(has("crashSafeReason", reason), "{report:#}");
+        assert_eq!(has("command", " --crash-safe "), is_safe);
+        assert_eq!(has("manifest", "byzantine.dev/crash-safe"), is_safe);
+    }
+}
