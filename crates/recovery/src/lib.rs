@@ -10,26 +10,32 @@
 
 mod anchors;
 mod catalog;
+mod copies;
 mod disclosure;
 mod downloader;
 mod horizon;
 mod offers;
+mod points;
 mod rebuild;
 pub mod replay;
 mod restarts;
 mod restore;
 mod retention;
 mod schedule;
+mod skips;
 mod switch;
 mod voids;
+mod wishes;
 
 pub use anchors::AnchorSearch;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
+pub use copies::{ChosenCopy, KeptCopy, choose_copy};
 pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};
 pub use offers::Offers;
-pub use rebuild::{Progress, Rebuild, Restore};
+pub use points::{PointCause, PointFinder, PointRequest};
+pub use rebuild::{Origin, Progress, Rebuild, Restore};
 pub use restarts::{RestartPlace, RestartSchedule};
 pub use restore::RestoreFailure;
 pub use retention::{
@@ -37,5 +43,7 @@ pub use retention::{
     UNCERTIFIED_SNAPSHOTS,
 };
 pub use schedule::{is_pruned_by_peers, snapshot_due};
+pub use skips::{SkipStance, Skips};
 pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
 pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};
+pub use wishes::{LastPoint, REPAIR_INTERVAL_MS, Wish, Wisher};

@@ -38,6 +38,21 @@ enum Seen {
     Point(RestartPlace),
 }
 
+impl RestartPlace {
+    /// Rule 82: the place directly after a request, which is one of the calls of this sequence.
+    pub fn after_request(
+        ordinal: u64,
+        (sequence, time, calls): (Sequence, UnixMillis, &Range<u64>),
+    ) -> Self {
+        let is_last = ordinal + 1 == calls.end;
+        Self {
+            ordinal,
+            sequence: if is_last { sequence } else { sequence.previous() },
+            time,
+        }
+    }
+}
+
 impl RestartSchedule {
     /// A point is due `every` calls after the call `origin`, and forced `at_most` calls after it.
     /// Unless `at_most` is the larger number, the rule is exact.
@@ -163,6 +178,11 @@ impl RestartSchedule {
         } else {
             Seen::Candidate(place(last, sequence))
         };
+    }
+
+    /// Rule 75: the calls before the first point ran in a single process.
+    pub(crate) const fn allows_point_after(&self, call: u64) -> bool {
+        call > self.first
     }
 
     const fn forced(&self) -> u64 {

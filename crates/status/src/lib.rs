@@ -9,7 +9,9 @@ mod directory;
 mod evidence;
 mod ledger;
 mod outbound;
+mod points;
 mod recovery;
+mod remedies;
 mod schedule;
 mod version;
 mod void;
@@ -24,6 +26,9 @@ pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use outbound::{OutboundDestination, OutboundStatus};
+pub use points::{
+    FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
+};
 pub use recovery::{RecoveryPlan, RecoveryRequest};
 pub use schedule::ScheduleStatus;
 pub use version::{AppVersionStatus, VersionPhase};

@@ -1,0 +1,168 @@
+//! Finds the next restart point of any kind: a scheduled one, or one that a request makes.
+
+use std::ops::Range;
+
+use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_proof::Digest;
+
+use crate::restarts::{RestartPlace, RestartSchedule};
+use crate::wishes::{LastPoint, Wish};
+
+/// What an ordered call is, as far as restart points are concerned. Signatures are checked already.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PointRequest {
+    /// It has the form of a member's request, and asks for no point.
+    Nothing,
+    /// The wishes of distinct members, and f+1 in their configuration.
+    Wishes(Vec<Wish>, usize),
+    /// A quorum continues from the kept files with this digest.
+    Adoption(Digest),
+}
+
+/// Why there is a restart point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PointCause {
+    /// The number of calls.
+    Schedule,
+    /// The wishes of f+1 members.
+    Wishes,
+    /// The kept files with this digest take the place of the app's.
+    Adoption(Digest),
+}
+
+/// Finds the next restart point from the committed order alone. Any call may be a request for one,
+/// so it vouches only for the calls that it was shown without a gap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PointFinder {
+    schedule: RestartSchedule,
+    last_point: LastPoint,
+    seen: u64,
+    last_app_call: u64,
+    requested: Option<(RestartPlace, PointCause)>,
+}
+
+impl PointFinder {
+    /// One that has seen nothing after the schedule's origin.
+    pub const fn new(schedule: RestartSchedule) -> Self {
+        let origin = schedule.origin();
+        Self {
+            schedule,
+            last_point: LastPoint::new(origin, 0),
+            seen: origin,
+            last_app_call: origin,
+            requested: None,
+        }
+    }
+
+    /// Counts from this point.
+    pub const fn count_from(&mut self, point: LastPoint) {
+        self.schedule.count_from(point.ordinal());
+        *self = Self {
+            last_point: point,
+            ..Self::new(self.schedule)
+        };
+    }
+
+    /// Rule 75: puts the first point exactly after this call. True if that is news.
+    pub const fn begin_after(&mut self, call: u64) -> bool {
+        let is_new = self.schedule.begin_after(call);
+        if is_new {
+            self.count_from(self.last_point);
+        }
+        is_new
+    }
+
+    /// The scheduled points.
+    pub const fn schedule(&self) -> &RestartSchedule {
+        &self.schedule
+    }
+
+    /// The point from which it counts, or the requested one after that, once it is certain.
+    pub fn last_point(&self) -> LastPoint {
+        let requested = self.certain_request();
+        requested.map_or(self.last_point, |(it, _)| {
+            LastPoint::new(it.ordinal, it.time.0)
+        })
+    }
+
+    /// The last call that it has seen, and that is meant for the app.
+    pub const fn last_app_call(&self) -> u64 {
+        self.last_app_call
+    }
+
+    /// The call whose batch it must be shown next, unless it has found a request.
+    pub fn needed_call(&self) -> Option<u64> {
+        self.requested.is_none().then(|| self.seen.saturating_add(1))
+    }
+
+    /// The next point, once it is known. Of two after the same call, the requested one counts.
+    pub fn point(&self) -> Option<(RestartPlace, PointCause)> {
+        let scheduled = self.schedule.point().filter(|it| it.ordinal <= self.seen);
+        self.certain_request()
+            .or_else(|| Some((scheduled?, PointCause::Schedule)))
+    }
+
+    /// The last call that is known to precede the next point.
+    pub fn last_call(&self) -> u64 {
+        self.schedule.last_call().min(self.seen)
+    }
+
+    /// Whether no requested point lies at or before this call.
+    pub fn is_clear_through(&self, call: u64) -> bool {
+        call < self.seen || (call == self.seen && self.requested.is_none())
+    }
+
+    /// Takes note of a committed sequence whose requests are not at hand; see [`RestartSchedule::observe`].
+    pub fn observe_calls(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
+        self.schedule.observe(sequence, time, calls);
+    }
+
+    /// Rule 82: takes note of all calls of a committed sequence. `request` is `None` for a call that
+    /// is meant for the app.
+    pub fn observe(
+        &mut self,
+        (sequence, time, calls): (Sequence, UnixMillis, Range<u64>),
+        mut request: impl FnMut(u64) -> Option<PointRequest>,
+    ) {
+        self.observe_calls(sequence, time, &calls);
+        while let Some(ordinal) = self.needed_call().filter(|it| calls.contains(it)) {
+            self.seen = ordinal;
+            let cause = match request(ordinal) {
+                None => {
+                    self.last_app_call = ordinal;
+                    continue;
+                }
+                Some(_) if !self.schedule.allows_point_after(ordinal) => continue,
+                Some(PointRequest::Adoption(digest)) => PointCause::Adoption(digest),
+                Some(PointRequest::Wishes(mut wishes, weak_quorum))
+                    if self.last_app_call > self.last_point.ordinal() =>
+                {
+                    // A wish that this point would not fulfil could cause any number of them.
+                    wishes.retain(|it| it.covering() <= ordinal);
+                    if !self.last_point.yields_to(&wishes, weak_quorum, time.0) {
+                        continue;
+                    }
+                    PointCause::Wishes
+                }
+                Some(_) => continue,
+            };
+            let place = RestartPlace::after_request(ordinal, (sequence, time, &calls));
+            self.requested = Some((place, cause));
+        }
+    }
+
+    /// The history has no call between the last one that it has seen and this one.
+    pub fn skip_to(&mut self, call: u64) {
+        if self.requested.is_none() {
+            self.seen = self.seen.max(call.saturating_sub(1));
+        }
+    }
+
+    /// A scheduled point before a request changes what that request means.
+    fn certain_request(&self) -> Option<(RestartPlace, PointCause)> {
+        self.requested
+            .filter(|(it, _)| it.ordinal <= self.schedule.last_call())
+    }
+}

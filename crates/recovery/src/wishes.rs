@@ -1,0 +1,103 @@
+//! Rules 81 and 82: when a member wishes for a restart point, and when wishes make one.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+
+/// The agreed time, in milliseconds, that must lie between a restart point and a later one for a repair.
+pub const REPAIR_INTERVAL_MS: u64 = 120_000;
+
+/// A member's statement that it wants a restart point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Wish {
+    covering: u64,
+    is_repair: bool,
+}
+
+/// The last restart point, whether it was taken or skipped. The default is the start of the log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LastPoint {
+    ordinal: u64,
+    time: u64,
+}
+
+/// What a member knows when it decides on its wish.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Wisher {
+    /// The last restart point that its app has reached.
+    pub last_point: LastPoint,
+    /// The last call that is meant for the app.
+    pub last_call: u64,
+    /// The call that its administrator, or a stop of the whole service, wants in a snapshot.
+    pub demanded: Option<u64>,
+    /// The call at which its replay has differed.
+    pub differs_at: Option<u64>,
+    /// Whether its app is up to date.
+    pub is_serving: bool,
+    /// Whether its settings declare the app crash-safe, so that no stop can fail.
+    pub is_crash_safe: bool,
+}
+
+impl Wish {
+    /// That of an administrator, or of a stop of the whole service, for a point at or after a call.
+    pub const fn demand(covering: u64) -> Self {
+        Self {
+            covering,
+            is_repair: false,
+        }
+    }
+
+    /// That of a sidecar by itself.
+    pub const fn repair(covering: u64) -> Self {
+        Self {
+            covering,
+            is_repair: true,
+        }
+    }
+
+    /// Any point at or after this call fulfils it, so it can cause only one.
+    pub const fn covering(self) -> u64 {
+        self.covering
+    }
+}
+
+impl LastPoint {
+    /// The point after this call, at this agreed time in milliseconds.
+    pub const fn new(ordinal: u64, time: u64) -> Self {
+        Self { ordinal, time }
+    }
+
+    /// The last call before it.
+    pub const fn ordinal(self) -> u64 {
+        self.ordinal
+    }
+
+    /// Rule 82: whether the wishes of distinct members make the next point at this agreed time.
+    pub fn yields_to(self, wishes: &[Wish], weak_quorum: usize, time: u64) -> bool {
+        let open = wishes.iter().filter(|it| it.covering > self.ordinal);
+        let counts = |it: &&Wish| !it.is_repair || self.allows_repair(time);
+        open.filter(counts).count() >= weak_quorum
+    }
+
+    const fn allows_repair(self, time: u64) -> bool {
+        self.ordinal == 0 || time >= self.time.saturating_add(REPAIR_INTERVAL_MS)
+    }
+}
+
+impl Wisher {
+    /// Rule 81: its wish at this time, given those of the other members.
+    pub fn wish(&self, others: &[Wish], now: u64) -> Option<Wish> {
+        let last = self.last_point.ordinal;
+        if let Some(covering) = self.demanded.filter(|it| *it > last) {
+            return Some(Wish::demand(covering));
+        }
+        // After a failed stop the healthy replicas would replay too, and meet the same difference.
+        if !self.is_crash_safe {
+            return None;
+        }
+        let is_open = |it: &Wish| (last + 1..=self.last_call).contains(&it.covering);
+        let seconds =
+            self.is_serving && self.last_point.allows_repair(now) && others.iter().any(is_open);
+        let covering = self.differs_at.or(seconds.then_some(last + 1));
+        covering.map(Wish::repair)
+    }
+}

@@ -1,0 +1,109 @@
+//! Requested restart points, and the ways on for a `Directory` app whose replay differs.
+
+use serde::{Deserialize, Serialize};
+
+/// The file in a sidecar's data directory that has its [`KeptFiles`] as JSON, from the time that its
+/// replay differs until its app serves again.
+pub const KEPT_FILES_FILE: &str = "kept-files.json";
+
+/// What a member of a `Directory` service knows about restart points and kept files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct PointStatus {
+    /// Whether the service's behavior version lets members request a restart point.
+    pub can_request: bool,
+    /// Whether this replica's settings declare the app crash-safe.
+    pub crash_safe: bool,
+    /// A snapshot at or after this call has all that the app was sent.
+    pub last_call: u64,
+    /// The last restart point that was skipped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped_ordinal: Option<u64>,
+    /// Present while this replica's replay differs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Remedy>,
+    /// With a remedy: the kept files of this replica, and those that the others report.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<KeptFiles>,
+    /// With a remedy: the others' newest snapshots, where they have the call that differs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub snapshots: Vec<PeerSnapshot>,
+    /// Present while this replica's administrator has approved files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<FilesApprovalStatus>,
+}
+
+/// The best way on for a replica whose replay differs. All but the last keep every acknowledged write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Remedy {
+    /// It is fetching a later snapshot.
+    Fetch,
+    /// It has asked the serving replicas for a snapshot. `byz snapshot` ends the wait between two repairs.
+    Repair,
+    /// `byz snapshot`, since the app is not declared crash-safe.
+    Snapshot,
+    /// The service must adopt behavior version 5 first, or reach its next restart point.
+    Upgrade,
+    /// `byz recover --from-files`, which trusts one replica's snapshot, since theirs differ.
+    TrustSnapshot,
+    /// `byz recover --from-files`, since a quorum's replays differ.
+    KeptFiles,
+    /// Too few replicas have finished their replays to tell.
+    Wait,
+    /// No replica has the state. Only a corrected app helps, or giving up writes.
+    #[serde(other)]
+    NoCopy,
+}
+
+/// The files that a replica's app had when it last served.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct KeptFiles {
+    /// The replica.
+    pub replica: u8,
+    /// Equal files have equal digests.
+    pub digest: String,
+    /// Their size.
+    pub bytes: u64,
+    /// They have every write up to this call.
+    pub finished: u64,
+    /// They have no write after this call. Absent if that is unknown, as after a reboot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub begun: Option<u64>,
+    /// The first acknowledged write after `finished`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lacks: Option<u64>,
+    /// Whether the app is declared crash-safe. It was killed, or failed to stop.
+    pub crash_safe: bool,
+    /// Whether the app had given a response that the others did not.
+    pub outvoted: bool,
+}
+
+/// A snapshot that another replica reports.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct PeerSnapshot {
+    /// The replica.
+    pub replica: u8,
+    /// Names the snapshot.
+    pub digest: String,
+    /// Its last call.
+    pub ordinal: u64,
+}
+
+/// What has come of an administrator's approval.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct FilesApprovalStatus {
+    /// The approved files or snapshot.
+    pub digest: String,
+    /// Whether this replica will not continue from them.
+    pub refused: bool,
+    /// What it is doing, or why it refuses.
+    pub detail: String,
+}
