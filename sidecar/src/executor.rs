@@ -7,6 +7,7 @@
 //! `Caller` talks to the app, `Recovery` tracks and repairs its state with the help of `Replayer`,
 //! and `SnapshotSchedule` takes snapshots. Each owns its state and uses only those before it.
 
+mod acknowledged;
 mod app;
 mod batch;
 pub mod determinism;
@@ -36,12 +37,14 @@ use crate::message::rules::RulesHistory;
 use crate::runtime::interposer::Interposer;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
+use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::IDLE_RECORD;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
 
+pub(crate) use acknowledged::AcknowledgedWrites;
 use app::caller::{Caller, CallerParts};
 use app::client::AppClient;
 use app::health::Health;
@@ -67,6 +70,8 @@ pub use app::idleness::{Idleness, wait_until_idle};
 pub use app::supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub use recovery::OUTVOTED_IN_MEMORY;
 pub use recovery::rebuild_backoff::RebuildBackoff;
+#[doc(hidden)]
+pub use recovery::served::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 pub use rerun::{HandedOver, Rerun};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub(crate) use snapshots::restart_points::{Placing, RestartPoints};
@@ -225,8 +230,12 @@ impl Executor {
 
     /// Lets the executor stop and start a `Directory` app, which needs this.
     #[must_use]
-    pub(crate) fn with_restart_points(mut self, points: Option<RestartPoints>) -> Self {
-        if let Some(points) = points {
+    pub(crate) fn with_restart_points(
+        mut self,
+        points: Option<(RestartPoints, ServingRecord)>,
+    ) -> Self {
+        if let Some((points, record)) = points {
+            *self.app.serving() = record;
             self.recovery.set_restart_points(points);
         }
         self

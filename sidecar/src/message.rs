@@ -3,6 +3,7 @@
 pub mod diff;
 pub mod idempotency;
 pub(crate) mod legacy;
+pub mod point_request;
 pub mod problem;
 pub mod request;
 pub mod response;

@@ -11,13 +11,15 @@ mod fingerprint;
 mod full_disk;
 mod history;
 mod identity;
+mod order_tool;
+mod points;
 pub mod program;
 mod recover_tool;
+mod relay;
 mod retention;
 mod state_roots;
 mod successor;
 mod switching;
-mod void_tool;
 mod volume_tool;
 mod volumes;
 mod vote_recovery;
@@ -62,6 +64,7 @@ use crate::storage::quarantine;
 use crate::storage::replay_settings::ReplaySettings;
 use crate::storage::restart_record;
 use crate::storage::scrub;
+use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
@@ -276,6 +279,7 @@ impl Foundation {
             _lock: lock,
         };
         restart_record::pin_rule(&foundation.config)?;
+        (foundation.stores).note_origin(&foundation.config, chain.current());
         Ok((foundation, chain))
     }
 
@@ -369,20 +373,25 @@ impl Foundation {
         }
     }
 
-    fn restart_points(&self, shared: &Shared) -> Result<Option<RestartPoints>, SidecarError> {
+    fn restart_points(
+        &self,
+        shared: &Shared,
+    ) -> Result<Option<(RestartPoints, ServingRecord)>, SidecarError> {
         let (stores, settings) = (&self.stores, restart_record::settings(&self.config)?);
         let (Some(settings), Some(store)) = (settings, stores.snapshots.directories()) else {
             return Ok(None);
         };
-        RestartPoints::open(
+        let (order, due) = (shared.chain.subscribe(), shared.due_point.clone());
+        let points = RestartPoints::open(
             &settings,
-            Placing::new(&settings, stores.history.clone(), shared.due_point.clone()),
-            self.behavior,
+            Placing::new(&settings, (stores.history.clone(), order), Arc::clone(store), due),
+            (self.behavior, self.config.replay_check()),
             Arc::clone(store),
             Arc::clone(&stores.snapshots),
             Arc::clone(&stores.telemetry),
-        )
-        .map(Some)
+        )?;
+        let record = ServingRecord::open(&self.config.data, self.config.app.label());
+        Ok(Some((points, record)))
     }
 
     fn executor(
@@ -513,13 +522,30 @@ impl Running {
         stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), SidecarError> {
         let draining = self.stop_driver.clone();
+        let store = foundation.stores.snapshots.directories();
+        let last_point = store.map(|store| points::LastPointTaker {
+            store: Arc::clone(store),
+            chain: self.shared.chain.subscribe(),
+            health: self.shared.health.clone(),
+            is_in_pod: foundation.config.enrolment.is_some(),
+        });
+        let (taker, (signal, signaled)) = (last_point.clone(), tokio::sync::oneshot::channel());
         let stop = async move {
             stop.await;
+            taker.iter().for_each(points::LastPointTaker::begin);
+            // The receiver is gone only if the sidecar has failed.
+            let _ = signal.send(std::time::Instant::now());
             // The channel has room for this one message, unless the driver has failed.
             let _ = draining.try_send(());
             drop(draining);
         };
         let gateway = self.gateway.serve(self.http, stop, DRAIN);
+        let gateway = async move {
+            gateway.await;
+            if let (Some(last_point), Ok(signaled)) = (last_point, signaled.await) {
+                last_point.finish(signaled).await;
+            }
+        };
         let (mut active, mut executor) = (self.active, self.executor);
         let drivers = async move {
             while let Some(next) = active.next(foundation, &self.shared).await? {

@@ -13,6 +13,7 @@ mod horizon;
 mod lookahead;
 mod message;
 mod old_hashes;
+mod stances;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +36,7 @@ use following::Following;
 use horizon::HorizonMessage;
 use lookahead::Lookahead;
 use old_hashes::HashFetching;
+use stances::Stances;
 
 pub use directory::DirectoryMessage;
 pub(crate) use horizon::HorizonCommand;
@@ -96,6 +98,7 @@ pub struct Transfer {
     fetching: Fetching,
     /// Takes the place of `fetching` for a `Directory` app.
     directory: Option<Exchange>,
+    stances: Option<Stances>,
 }
 
 /// Why the transfer cannot go on.
@@ -116,6 +119,7 @@ impl Transfer {
         let transfer = Self {
             others: ids.filter(|id| *id != parts.replica).collect(),
             directory: Exchange::new(&parts.snapshots, &parts.membership, parts.replica),
+            stances: Stances::new(&parts),
             offers: Offers::new(&parts.membership, parts.replica),
             parts,
             inbox,
@@ -150,12 +154,19 @@ impl Transfer {
                         self.take(from, message).await?;
                     } else if let Some(message) = HorizonMessage::decode(&bytes) {
                         self.take_horizon(from, message).await?;
+                    } else if let Some(stance) = stances::decode(&bytes) {
+                        self.take_stance(from, stance).await?;
                     } else {
                         tracing::warn!(%from, "cannot decode state transfer message");
                     }
                     drop(permit);
                 }
+                Some(()) = Stances::changed(self.stances.as_mut()) => {
+                    self.tell_stance().await?;
+                    self.exchange(|exchange| exchange.tick(Instant::now())).await?;
+                }
                 _ = ticks.tick() => {
+                    self.tell_stance().await?;
                     self.check_following().await?;
                     self.check_hashes().await?;
                     if self.directory.is_some() {
@@ -180,6 +191,7 @@ impl Transfer {
     async fn serve_guest(&mut self, from: ReplicaId, message: Message) -> Result<(), Ended> {
         match message {
             Message::Directory(DirectoryMessage::Report(_)) => {
+                self.tell_guest_stance(from).await?;
                 self.exchange(move |exchange| exchange.report_to(from))
                     .await
             }

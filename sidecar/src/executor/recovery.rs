@@ -12,6 +12,7 @@ mod reading;
 pub(super) mod rebuild_backoff;
 mod restarting;
 mod restoring;
+pub(super) mod served;
 mod strategy;
 mod tracker;
 mod version;
@@ -239,8 +240,8 @@ impl Recovery {
             return None;
         }
         self.settle_late_call(app).await;
-        self.end_pause_if_due();
         loop {
+            self.review_directory(app).await;
             self.resume_if_unblocked(app).await;
             self.review_skipped(app).await;
             let present = app.instances().recent();
@@ -258,6 +259,9 @@ impl Recovery {
                         continue;
                     }
                     if app.kind() == StateKind::None || applied + 1 == ordinal || sent_again {
+                        if let Strategy::Directory(directory) = &self.strategy {
+                            directory.note_if_serving(&self.tracker, app);
+                        }
                         self.tracker.health.healthy();
                         return Some(instance);
                     }
@@ -323,6 +327,7 @@ impl Recovery {
         }
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.pass_idle_points(&mut self.tracker, app).await;
+            directory.note_if_serving(&self.tracker, app);
         }
         if changed {
             self.tracker.announce_if_up_to_date(app);
@@ -343,7 +348,7 @@ impl Recovery {
             return self.tracker.health.set_blocked(true);
         }
         self.settle_late_call(app).await;
-        self.end_pause_if_due();
+        self.review_directory(app).await;
         self.resume_if_unblocked(app).await;
         self.review_skipped(app).await;
         let present = app.instances().current();
@@ -445,9 +450,12 @@ impl Recovery {
             .is_some_and(|it| it.last_call() < ordinal)
     }
 
-    fn end_pause_if_due(&mut self) {
+    /// Acts on what the other replicas and the administrator have decided meanwhile.
+    async fn review_directory(&mut self, app: &mut Caller) {
         if let Strategy::Directory(directory) = &mut self.strategy {
+            directory.follow_skips(&mut self.tracker, app).await;
             directory.end_pause_if_due(&mut self.tracker);
+            directory.try_files(&mut self.tracker, app).await;
         }
     }
 }

@@ -7,6 +7,7 @@ use byzantine_consensus::{Body, Request};
 use byzantine_proof::{Membership, ReplicaId, SecretKey, Signature};
 use byzantine_recovery::{Position, Vote};
 
+use super::point_request::is_point_request;
 use crate::config::limits::VOTE_LIFETIME_MS;
 
 const METHOD: &str = "TRACE";
@@ -39,8 +40,13 @@ struct Statement {
     calls: Vec<(u64, u32)>,
 }
 
-/// Whether a request has the outer form of a vote. It may still be forged.
+/// Whether a request has the outer form of a vote, or of a request for a restart point. It may
+/// still be forged.
 pub fn is_vote(request: &Request) -> bool {
+    has_form(request) || is_point_request(request)
+}
+
+fn has_form(request: &Request) -> bool {
     request.method == METHOD && request.target == TARGET
 }
 
@@ -68,7 +74,7 @@ impl VoidVote {
 
     /// Rule 58: the vote in a request that was ordered at this time, if a member has signed it.
     pub(crate) fn verify(request: &Request, of: &Membership, time: u64) -> Option<Self> {
-        let (true, Body::Inline(body)) = (is_vote(request), &request.body) else {
+        let (true, Body::Inline(body)) = (has_form(request), &request.body) else {
             return None;
         };
         let (statement, signature): (Statement, Signature) = borsh::from_slice(body).ok()?;

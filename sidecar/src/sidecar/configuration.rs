@@ -11,6 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::identity::{address_of, keys_for};
+use super::points::PointMember;
 use super::successor::{later_chain, watch_successor};
 use super::vote_recovery::Memory;
 use super::voting::Voting;
@@ -21,6 +22,7 @@ use crate::config::limits::buffered_bytes;
 use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
 use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
+use crate::message::point_request::has_requested_points;
 use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
@@ -273,8 +275,28 @@ impl Seat<'_> {
                 health: shared.health.clone(),
             };
             watcher.spawn(voting.run());
+            if let Some(member) = self.point_member(shared, driver) {
+                watcher.spawn(member.run());
+            }
         }
         watcher
+    }
+
+    /// `None` unless this replica has the service's version of a `Directory` app.
+    fn point_member(&self, shared: &Shared, driver: &Driver) -> Option<PointMember> {
+        let Foundation { config, stores, .. } = self.foundation;
+        let is_current = self.configuration().app() == config.app.label();
+        Some(PointMember {
+            member: self.id,
+            key: self.keys.vote.clone(),
+            driver: driver.clone(),
+            ledger: Arc::clone(&stores.ledger),
+            store: Arc::clone(stores.snapshots.directories().filter(|_| is_current)?),
+            health: shared.health.clone(),
+            data: config.data.clone(),
+            can_request: has_requested_points(self.configuration()),
+            is_crash_safe: config.directory.as_ref()?.crash_safe,
+        })
     }
 
     fn authority(&self, membership: &Membership) -> Arc<dyn Authority> {

@@ -8,6 +8,7 @@
 mod anchored_path;
 mod apply;
 mod base;
+mod board;
 mod catalog;
 mod chunks;
 pub(crate) mod copy;
@@ -20,9 +21,11 @@ mod files;
 mod handover;
 mod hashes;
 mod interval;
+mod kept;
 mod listing;
 mod logs;
 mod omitted;
+mod record;
 mod roots;
 mod scan;
 mod shutdown;
@@ -42,7 +45,7 @@ use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
-use byzantine_recovery::CERTIFIED_SNAPSHOTS;
+use byzantine_recovery::{Retention, Standing};
 
 use crate::config::StateDirectory;
 use crate::error::SnapshotError;
@@ -53,15 +56,19 @@ use catalog::Catalog;
 use chunks::Chunks;
 use databases::SetAside;
 use displaced::Displaced;
+use kept::Copies;
 use omitted::Omitted;
+use record::Record;
 use roots::Roots;
 use shutdown::LastShutdown;
 use stops::Origin;
 use warnings::Warnings;
 
+pub(crate) use board::{Board, Condition, Facts, Peers, Stance, Stop};
 pub(crate) use chunks::intact_chunk;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
+pub(crate) use kept::Kept;
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
 pub(crate) use skipped::SkippedPoints;
@@ -103,12 +110,16 @@ pub struct DirectorySnapshots {
     displaced: PathBuf,
     chunks: Arc<Chunks>,
     catalog: Mutex<Catalog>,
+    copies: Mutex<Copies>,
+    board: Board,
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
     has_garbage: AtomicBool,
     difference: Mutex<Option<DirectoryDifference>>,
     last_shutdown: Mutex<LastShutdown>,
     origin: Mutex<Origin>,
     skipped_points: Mutex<SkippedPoints>,
+    /// The restart point that this member wants to skip, until that is decided.
+    gave_up: Mutex<Record<Option<u64>>>,
     /// Whether this replica needs the others' snapshots in place of its own.
     has_missed: AtomicBool,
     /// The calls between this replica's last two restart points, after which it has found none.
@@ -131,11 +142,14 @@ impl DirectorySnapshots {
             displaced: settings.displaced.clone(),
             chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
+            copies: Mutex::new(Copies::load(&store)),
+            board: Board::default(),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
             last_shutdown: Mutex::new(LastShutdown::load(store.join("last-shutdown"))),
             origin: Mutex::default(),
             skipped_points: Mutex::new(SkippedPoints::load(data)),
+            gave_up: Mutex::new(Record::load(store.join("gave-up"))),
             has_missed: AtomicBool::new(false),
             interval: Mutex::default(),
             warnings: Mutex::default(),
@@ -200,6 +214,10 @@ impl DirectorySnapshots {
         lock(&self.catalog).clean().cloned().collect()
     }
 
+    pub(crate) const fn board(&self) -> &Board {
+        &self.board
+    }
+
     pub(crate) fn warn(&self, topic: Topic, text: String) {
         lock(&self.warnings).raise(topic, text);
     }
@@ -221,6 +239,7 @@ impl DirectorySnapshots {
         status.certified_ordinal = offers.iter().find(|offer| offer.certified).map(ordinal);
         status.difference.clone_from(&lock(&self.difference));
         status.warnings = lock(&self.warnings).texts();
+        status.points = self.board.status();
         status
     }
 
@@ -248,12 +267,14 @@ impl DirectorySnapshots {
 
     /// The sequence of the newest certified snapshot.
     pub(crate) fn certified(&self) -> Option<Sequence> {
-        self.nth_certified(0)
+        self.retention().newest()
     }
 
-    /// The sequence up to which no replay needs bodies: that of the oldest certified snapshot kept.
-    pub(crate) fn covered(&self) -> Option<Sequence> {
-        self.nth_certified(CERTIFIED_SNAPSHOTS - 1)
+    /// How far bodies may be pruned. Only certified snapshots count.
+    pub(crate) fn retention(&self) -> Retention<Sequence> {
+        let catalog = lock(&self.catalog);
+        let certified = catalog.usable().filter(|offer| offer.certified);
+        Retention::new(certified.map(|offer| (offer.summary.point.sequence, Standing::Verified)))
     }
 
     /// Records durably that a quorum reported a snapshot, unless it was discarded meanwhile.
@@ -321,7 +342,9 @@ impl DirectorySnapshots {
             return Ok(());
         };
         self.has_garbage.store(false, Ordering::Relaxed);
-        let summaries: Vec<Summary> = lock(&self.catalog).all().cloned().collect();
+        // In this order, a copy that becomes a snapshot meanwhile is not missed.
+        let mut summaries: Vec<Summary> = lock(&self.copies).all().cloned().collect();
+        summaries.extend(lock(&self.catalog).all().cloned());
         let mut used = HashSet::new();
         for summary in summaries {
             used.extend(summary.listing.chunks.iter());
@@ -346,6 +369,23 @@ impl DirectorySnapshots {
         roots: &mut Roots,
         point: RestartPoint,
         shutdown: Shutdown,
+        normalize: bool,
+    ) -> Result<Summary, SnapshotError> {
+        let summary = self.store_roots(roots, point, normalize)?;
+        let offer = Offer {
+            summary: summary.clone(),
+            certified: false,
+        };
+        self.has_garbage.store(true, Ordering::Relaxed);
+        lock(&self.catalog).insert_after(offer, shutdown)?;
+        Ok(summary)
+    }
+
+    /// Makes the listing and its content durable, without a record.
+    fn store_roots(
+        &self,
+        roots: &mut Roots,
+        point: RestartPoint,
         normalize: bool,
     ) -> Result<Summary, SnapshotError> {
         let mut staging = self.chunks.stage("capture");
@@ -377,12 +417,6 @@ impl DirectorySnapshots {
             listing: staging.put_all(&listing.encode_checked()?)?,
         };
         staging.commit()?;
-        let offer = Offer {
-            summary: summary.clone(),
-            certified: false,
-        };
-        self.has_garbage.store(true, Ordering::Relaxed);
-        lock(&self.catalog).insert_after(offer, shutdown)?;
         Ok(summary)
     }
 
@@ -439,12 +473,6 @@ impl DirectorySnapshots {
             Some(name) => Err(SnapshotError::UnknownRoot { name: name.clone() }),
             None => Ok(listing),
         }
-    }
-
-    fn nth_certified(&self, index: usize) -> Option<Sequence> {
-        let catalog = lock(&self.catalog);
-        let offer = catalog.usable().filter(|offer| offer.certified).nth(index);
-        offer.map(|offer| offer.summary.point.sequence)
     }
 }
 

@@ -17,7 +17,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Digest, Membership, ReplicaId};
 
-use crate::storage::directory_snapshots::{DirectorySnapshots, Offer};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Offer, Summary};
 use crate::storage::snapshots::{SnapshotError, Snapshots};
 use comparison::Comparisons;
 use fetch::Fetch;
@@ -216,7 +216,8 @@ impl Exchange {
         }
         self.fetch.take().map_or(Ok(()), Fetch::abandon)?;
         let paused = self.failed.is_some_and(|at| now < at + RETRY_PAUSE);
-        let Some(offer) = self.candidate(now).filter(|_| !paused) else {
+        let offer = self.approved_copy().or_else(|| self.candidate(now));
+        let Some(offer) = offer.filter(|_| !paused) else {
             return Ok(());
         };
         let (snapshot, point) = (offer.summary.digest(), offer.summary.point);
@@ -230,6 +231,28 @@ impl Exchange {
         let begun = Fetch::begin(Arc::clone(&self.store), offer, for_recovery, now);
         self.fetch = Some(begun.inspect_err(|error| self.refuse_if_invalid(snapshot, error))?);
         Ok(())
+    }
+
+    /// Rule 85: the kept files that the administrator has approved, until they are here.
+    fn approved_copy(&self) -> Option<Offer> {
+        let approved = self.store.board().facts().approved?;
+        let is_it = |it: &Summary| it.digest() == approved;
+        if self.store.staged().as_ref().is_some_and(is_it) || self.refused.contains(&approved) {
+            return None;
+        }
+        let peers = self.store.board().peers.borrow().clone();
+        let others = peers.all().filter_map(|(_, it)| Some(it.kept.clone()?.0));
+        let copies = self.store.kept().into_iter().chain(others);
+        let summary = copies.map(|it| it.summary).find(is_it)?;
+        let certified = false;
+        Some(Offer { summary, certified })
+    }
+
+    /// Whether the administrator, or an adoption in the log, vouches for a snapshot.
+    fn is_vouched_for(&self, digest: Digest, summary: &Summary) -> bool {
+        let facts = self.store.board().facts();
+        let is_adopted = |(copy, point)| summary.point == point && summary.as_copy().digest() == copy;
+        facts.approved == Some(digest) || facts.adopted.is_some_and(is_adopted)
     }
 
     /// The newest snapshot that the executor needs, or that was certified in place of a local or
@@ -253,7 +276,9 @@ impl Exchange {
             };
             let certified = self.reports.is_certified(digest, false);
             // A faulty replica can complete a quorum for one peer alone, which then prunes.
-            let trusted = certified || (overdue && self.reports.has_correct_holder(digest));
+            let trusted = certified
+                || (overdue && self.reports.has_correct_holder(digest))
+                || self.is_vouched_for(digest, summary);
             let available = !self.refused.contains(&digest) && !self.sources(digest).is_empty();
             let is_new = own.iter().all(|it| it.summary != *summary);
             (useful && trusted && available && is_new).then(|| Offer {
@@ -302,6 +327,11 @@ impl Exchange {
 
     fn sources(&self, snapshot: Digest) -> Vec<ReplicaId> {
         let holders = self.reports.holders(snapshot).map(|(peer, _)| peer);
-        holders.filter(|peer| !self.faulty.contains(peer)).collect()
+        let peers = self.store.board().peers.borrow();
+        let keepers = peers.all().filter_map(|(peer, stance)| {
+            (stance.kept.as_ref()?.0.summary.digest() == snapshot).then_some(peer)
+        });
+        let all = holders.chain(keepers);
+        all.filter(|peer| !self.faulty.contains(peer)).collect()
     }
 }

@@ -28,6 +28,7 @@ use crate::message::response::{Received, Responder};
 use crate::message::rules::HttpRules;
 use crate::storage::blobs::BlobStore;
 use crate::storage::void_log::position;
+use crate::storage::serving_record::ServingRecord;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
@@ -89,6 +90,7 @@ pub(in crate::executor) struct Caller {
     unanswered: Vec<u64>,
     /// The last call whose body could not be read.
     unreadable: Option<u64>,
+    serving: ServingRecord,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -152,6 +154,7 @@ impl Caller {
             has_failed_on_reuse: false,
             unanswered: Vec::new(),
             unreadable: None,
+            serving: ServingRecord::default(),
         }
     }
 
@@ -177,6 +180,11 @@ impl Caller {
 
     pub(in crate::executor) const fn inputs(&mut self) -> &mut Inputs {
         &mut self.inputs
+    }
+
+    /// Which writes the files of a `Directory` app contain.
+    pub(in crate::executor) const fn serving(&mut self) -> &mut ServingRecord {
+        &mut self.serving
     }
 
     pub(in crate::executor) const fn prober(&self) -> &Prober {
@@ -320,7 +328,13 @@ impl Caller {
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
         let could_reuse = self.client.reuses();
+        if !harmless {
+            self.serving.begin(ordinal);
+        }
         let result = progress.within(self.app.timeout, &mut exchange).await;
+        if !harmless && matches!(result, Ok(Ok(_))) {
+            self.serving.finish(ordinal);
+        }
         self.has_failed_on_reuse = could_reuse && !self.client.reuses();
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {

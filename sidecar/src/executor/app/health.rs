@@ -36,6 +36,11 @@ impl Health {
         self.differences = differences;
     }
 
+    /// Whether the last replay has had a difference that did not stop it.
+    pub(in crate::executor) const fn has_differences(&self) -> bool {
+        self.differences.is_some()
+    }
+
     pub(in crate::executor) fn healthy(&self) {
         self.publish(AppHealth {
             healthy: true,

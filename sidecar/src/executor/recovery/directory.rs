@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::PointCause;
 use byzantine_recovery::replay::Event;
 
 use super::tracker::Tracker;
@@ -16,7 +17,7 @@ use crate::executor::app::failure::ReplayError;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::recovery::rebuild_backoff::RebuildBackoff;
-use crate::executor::snapshots::restart_points::{RestartPoints, StopFailure};
+use crate::executor::snapshots::restart_points::{Passage, RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
 pub(super) struct Directory {
@@ -52,9 +53,12 @@ impl Directory {
     /// Restores the files, starts a new instance, and replays the calls before `end`.
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         app.cancel_late_call();
-        self.has_differed = false;
+        if std::mem::take(&mut self.has_differed) {
+            self.points.set_difference(None);
+            tracker.snapshots.satisfied();
+        }
         tracker.replayer.suspect(app.take_dropped());
-        let (instance, applied) = self.points.restore(app, &tracker.health).await;
+        let (instance, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
         tracing::info!(applied, "restored the app's files and started it");
         tracker.begin_rebuild(instance, applied);
         self.replay(tracker, app, end).await;
@@ -120,7 +124,7 @@ impl Directory {
         {
             let (instance, applied) = (instance.clone(), *applied);
             match self.points.find().await {
-                Ok(Some(point)) if point.ordinal <= applied => {
+                Ok(Some(point)) if point.0.ordinal <= applied => {
                     self.pass(tracker, app, point, applied).await;
                 }
                 Ok(_) => return,
@@ -138,13 +142,21 @@ impl Directory {
         &mut self,
         tracker: &mut Tracker,
         app: &mut Caller,
-        point: RestartPoint,
+        (point, cause): (RestartPoint, PointCause),
         applied: u64,
     ) {
-        if self.points.skip().await {
-            return;
+        if let PointCause::Adoption(digest) = cause {
+            self.points.adopt(digest, point);
+            return self
+                .await_snapshot(tracker, point.ordinal, point.sequence)
+                .await;
         }
-        let passed = self.points.pass(point, app, &tracker.health).await;
+        match self.points.approach(point, &tracker.health).await {
+            Passage::Restart => {}
+            Passage::Skipped => return,
+            Passage::Restore => return tracker.forget_state(),
+        }
+        let passed = self.points.pass((point, cause), app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {
             tracker.replayer.observe(Event::Stopped);
         }
@@ -161,6 +173,10 @@ impl Directory {
         instance: Instance,
         error: ReplayError,
     ) {
+        let next = tracker.applied().unwrap_or_default() + 1;
+        if matches!(error, ReplayError::Mismatch(_)) {
+            app.serving().note_outvoted();
+        }
         match error {
             ReplayError::Mismatch(detail) if self.falls_back().await => {
                 tracing::warn!(detail, "the replay from an uncertified snapshot differs");
@@ -168,11 +184,12 @@ impl Directory {
             }
             ReplayError::Mismatch(_) => {
                 self.has_differed = true;
-                self.points.request_snapshot();
+                self.points.set_difference(Some(next));
                 tracker.handle_replay_error(app, instance, error).await;
             }
             ReplayError::History(LedgerError::Pruned { first, .. }) => {
-                self.await_snapshot(tracker, Sequence(first)).await;
+                self.await_snapshot(tracker, next, Sequence(first.saturating_sub(1)))
+                    .await;
             }
             ReplayError::MissingBody(_) if self.points.newest() > tracker.applied() => {
                 tracker.forget_state();
@@ -185,18 +202,14 @@ impl Directory {
         }
     }
 
-    /// The calls before `first` were pruned. Waits until a snapshot ahead of the app has arrived.
-    async fn await_snapshot(&mut self, tracker: &mut Tracker, first: Sequence) {
+    /// No replay leads to this call. Waits for a snapshot that has it, from this sequence on.
+    async fn await_snapshot(&mut self, tracker: &mut Tracker, call: u64, sequence: Sequence) {
         let mut changes = tracker.snapshots.changes();
-        while let Some(applied) = tracker.applied() {
-            changes.mark_unchanged();
-            if self.points.newest().is_some_and(|newest| newest > applied) {
-                break;
-            }
+        while self.points.newest() < Some(call) {
             tracker
                 .health
                 .rebuilding("Waiting for a snapshot from the other replicas.");
-            tracker.snapshots.want(Sequence(first.0.saturating_sub(1)));
+            tracker.snapshots.want(sequence);
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
         }
@@ -226,6 +239,7 @@ impl Directory {
             );
         }
         tracker.health.rebuilding(detail);
+        app.serving().note_outvoted();
         self.points.discard_uncertified().await;
         app.cancel_late_call();
         tracker.state = AppState::Invalid { instance };
@@ -233,13 +247,41 @@ impl Directory {
     }
 
     /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
-    /// has differed if a later snapshot has been certified.
+    /// has differed if a later snapshot has arrived.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
         if matches!(tracker.state, AppState::Invalid { .. })
             && (self.rebuilds.take_due(Instant::now())
-                || self.has_differed && self.points.has_requested_snapshot())
+                || self.has_differed && self.points.has_later_snapshot())
         {
             tracker.forget_state();
+        }
+    }
+
+    /// Rule 83: gives up an app that was restarted at a point which the members skip.
+    pub(super) async fn follow_skips(&mut self, tracker: &mut Tracker, app: &mut Caller) {
+        if !tracker.is_unknown() && self.points.is_overruled() {
+            tracing::warn!("the other replicas skip the last restart point; rebuilding the app");
+            self.points.discard_uncertified().await;
+            app.cancel_late_call();
+            tracker.forget_state();
+        }
+    }
+
+    /// Rule 84: takes note of an app that lacks no call.
+    pub(super) fn note_if_serving(&self, tracker: &Tracker, app: &mut Caller) {
+        let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
+        if let Some(applied) = tracker.applied().filter(is_up_to_date) {
+            self.points.note_serving(app, &tracker.health, applied);
+        }
+    }
+
+    /// Rule 85: tries the app on the files that the administrator has approved, if its replay differs.
+    pub(super) async fn try_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
+        if self.has_differed
+            && matches!(tracker.state, AppState::Invalid { .. })
+            && let Some(instance) = self.points.try_files(app).await
+        {
+            tracker.state = AppState::Invalid { instance };
         }
     }
 

@@ -4,6 +4,7 @@
 //! differ from the others. Every replica therefore restarts its app after the same calls, and a
 //! replay begins at such a point with the same time and key.
 
+mod keeping;
 mod migration;
 mod placing;
 mod rehearsal;
@@ -14,8 +15,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Execution, Sequence};
+use byzantine_recovery::PointCause;
 
-use crate::config::{Behavior, StateDirectory};
+use crate::config::{Behavior, ReplayCheck, StateDirectory};
 use crate::error::{LedgerError, SidecarError};
 use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
@@ -24,12 +26,14 @@ use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::app::supervisor::{Ending, Stopped, Supervisor};
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Shutdown, Topic};
+use crate::storage::serving_record::Held;
 use crate::storage::snapshots::Snapshots;
 use crate::telemetry::Telemetry;
 use stops::{Occasion, Stops, Verdict};
 
 pub(in crate::executor) use migration::MAX_STARTS;
 pub(crate) use placing::Placing;
+pub(in crate::executor) use skipping::Passage;
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
 
@@ -62,6 +66,8 @@ pub(crate) struct RestartPoints {
     started_after: u64,
     /// The sequence of the point at which it started.
     started_in: Option<Sequence>,
+    /// Whether a write that differs stops a replay.
+    is_replay_strict: bool,
 }
 
 /// Selects the random numbers of a stop after this call. A handover may directly follow an idle
@@ -75,7 +81,7 @@ impl RestartPoints {
     pub(crate) fn open(
         config: &StateDirectory,
         placing: Placing,
-        behavior: Behavior,
+        (behavior, replay): (Behavior, Option<ReplayCheck>),
         store: Arc<DirectorySnapshots>,
         report: Arc<Snapshots>,
         telemetry: Arc<Telemetry>,
@@ -93,29 +99,36 @@ impl RestartPoints {
             placing,
             started_after: 0,
             started_in: None,
+            is_replay_strict: replay.map_or(behavior > Behavior::V1, |it| it == ReplayCheck::Strict),
         })
     }
 
     /// The last call that the running app may be sent, as far as the order is known here.
-    pub(in crate::executor) const fn last_call(&self) -> u64 {
-        self.placing.schedule().last_call()
+    pub(in crate::executor) fn last_call(&self) -> u64 {
+        self.placing.finder().last_call()
     }
 
     /// Whether the running app may be sent this call, if the batch that begins with it commits.
     pub(in crate::executor) fn admits(&self, batch: Sequence, call: u64) -> bool {
         self.placing.schedule().admits(batch, call)
+            && self.placing.finder().is_clear_through(call - 1)
     }
 
     /// Whether the end of this sequence, after so many calls, lies between the running app's start
     /// and its next restart point.
     pub(in crate::executor) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
         let has_started = calls > self.started_after || Some(sequence) > self.started_in;
-        has_started && self.placing.schedule().covers(sequence, calls)
+        has_started
+            && self.placing.schedule().covers(sequence, calls)
+            && self.placing.finder().is_clear_through(calls)
     }
 
     /// Takes note of a committed batch.
     pub(in crate::executor) fn observe(&mut self, execution: &Execution) {
         self.placing.observe(execution);
+        if let Some((digest, point)) = self.placing.adoption_in(execution) {
+            self.adopt(digest, point);
+        }
     }
 
     /// Whether an idle app with so many calls may have reached its next restart point.
@@ -124,8 +137,9 @@ impl RestartPoints {
     }
 
     /// The next restart point, if the history has reached it.
-    pub(in crate::executor) async fn find(&mut self) -> Result<Option<RestartPoint>, LedgerError> {
-        Ok(self.placing.find().await?.map(RestartPoint::from))
+    pub(in crate::executor) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
+        let found = self.placing.find().await?;
+        Ok(found.map(|(place, cause)| (place.into(), cause)))
     }
 
     /// Rule 75: the calls up to this one ran in a single process, and every replay must repeat that.
@@ -136,6 +150,20 @@ impl RestartPoints {
     /// The last call in the newest snapshot.
     pub(in crate::executor) fn newest(&self) -> Option<u64> {
         self.store.newest().map(|point| point.ordinal)
+    }
+
+    /// Rule 81: says at which call the last replay has differed, or that another has begun.
+    pub(in crate::executor) fn set_difference(&self, call: Option<u64>) {
+        self.store.board().post(|it| it.differs_at = call);
+    }
+
+    /// Whether a snapshot beyond the app's start has arrived. Until then it asks for one.
+    pub(in crate::executor) fn has_later_snapshot(&self) -> bool {
+        let has_one = self.newest() > Some(self.started_after);
+        if !has_one {
+            self.report.want(self.started_in.unwrap_or_default());
+        }
+        has_one
     }
 
     /// Discards the snapshots that no quorum has confirmed; true if there were any.
@@ -152,13 +180,18 @@ impl RestartPoints {
     /// Passes a restart point. Returns the new instance.
     pub(in crate::executor) async fn pass(
         &mut self,
-        point: RestartPoint,
+        (point, cause): (RestartPoint, PointCause),
         app: &mut Caller,
         health: &Health,
     ) -> Result<Instance, StopFailure> {
         let began = Instant::now();
         self.note_interval(point.ordinal);
-        let stop = self.stop_for(Occasion::RestartPoint, point, app).await;
+        let occasion = match cause {
+            PointCause::Wishes => Occasion::RequestedPoint,
+            _ if self.placing.are_skips_agreed_at(point) => Occasion::AgreedPoint,
+            _ => Occasion::RestartPoint,
+        };
+        let stop = self.stop_for(occasion, point, app).await;
         let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
         if shutdown == Shutdown::Clean && self.has_unclean_origin() {
             self.store.warn(Topic::Shutdown, Stops::descent_warning());
@@ -232,7 +265,9 @@ impl RestartPoints {
                 drop(stopped);
                 let store = Arc::clone(&self.store);
                 beside(move || store.note_shutdown(Shutdown::Unclean)).await;
-                if !self.record_skip().await {
+                if occasion != Occasion::RestartPoint {
+                    self.store.set_gave_up_at(Some(point.ordinal));
+                } else if !self.record_skip(point).await {
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }
                 return Err(StopFailure::Unusable);
@@ -259,17 +294,19 @@ impl RestartPoints {
     }
 
     /// Replaces the app by one that starts from the newest snapshot, or from the first base.
-    /// Returns it, with the last call that it has executed.
+    /// Returns it, with the last call that it has executed. `due` is the last call in the ledger.
     pub(in crate::executor) async fn restore(
         &mut self,
         app: &mut Caller,
         health: &Health,
+        due: u64,
     ) -> (Instance, u64) {
         loop {
             health.unhealthy("The app is not running. Waiting for its launcher to connect.");
             let stopped = self.supervisor.kill().await;
+            self.keep_files(app, health, due).await;
             self.await_floor(health).await;
-            let point = self.restore_files(health).await;
+            let point = self.restore_files(app, health).await;
             if point.is_none() && self.report.floor().is_some() {
                 continue;
             }
@@ -296,7 +333,8 @@ impl RestartPoints {
         self.report.satisfied();
     }
 
-    async fn restore_files(&self, health: &Health) -> Option<RestartPoint> {
+    async fn restore_files(&self, app: &mut Caller, health: &Health) -> Option<RestartPoint> {
+        Self::begin_restore(app, health).await;
         health.rebuilding("Restoring the app's files.");
         loop {
             let store = Arc::clone(&self.store);
@@ -316,6 +354,27 @@ impl RestartPoints {
         }
     }
 
+    /// Rule 84: files that are half restored must never pass for those of a serving app.
+    async fn begin_restore(app: &mut Caller, health: &Health) {
+        while let Err(error) = app.serving().begin_restore()
+            && matches!(app.serving().held(), Held::Served(_))
+        {
+            health.unhealthy(&format!(
+                "Recording that the app's files are restored failed: {error}. Check the disk."
+            ));
+            tokio::time::sleep(RESTORE_PAUSE).await;
+        }
+    }
+
+    /// Counts towards the next point from this one, which the app has passed.
+    fn count_from(&mut self, point: Option<RestartPoint>) {
+        self.placing.count_from(point);
+        let passed = point.map_or(0, |it| it.ordinal);
+        if self.store.gave_up_at().is_some_and(|it| it <= passed) {
+            self.store.set_gave_up_at(None);
+        }
+    }
+
     async fn start(
         &mut self,
         stopped: Stopped,
@@ -325,8 +384,9 @@ impl RestartPoints {
         silent_for: Duration,
     ) -> Option<Instance> {
         self.started_after = point.map_or(0, |point| point.ordinal);
+        self.await_refusal(self.started_after, health).await;
         self.started_in = point.map(|point| point.sequence);
-        self.placing.count_from(self.started_after);
+        self.count_from(point);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);

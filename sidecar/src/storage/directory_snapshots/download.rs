@@ -69,7 +69,7 @@ impl Download {
         self.staging.commit()
     }
 
-    /// Once nothing is missing, the snapshot is in the store.
+    /// Once nothing is missing, the snapshot or the copy is in the store.
     fn advance(&mut self) -> Result<(), SnapshotError> {
         if self.missing.is_empty() || self.staging.count() >= COMMIT_CHUNKS {
             self.staging.commit()?;
@@ -82,7 +82,9 @@ impl Download {
                 .collect();
             self.has_listing = true;
         }
-        if self.missing.is_empty() {
+        if self.missing.is_empty() && self.offer.summary.is_copy() {
+            self.store.set_staged(Some(self.offer.summary.clone()));
+        } else if self.missing.is_empty() {
             self.store.insert(self.offer.clone())?;
         }
         Ok(())

@@ -182,6 +182,11 @@ impl Roots {
     /// Makes the next listing independent of earlier ones.
     pub(super) fn forget(&mut self) {
         self.hashes.clear();
+        self.forget_start();
+    }
+
+    /// Makes its times independent of whether this process has started the app.
+    pub(super) const fn forget_start(&mut self) {
         self.started_at = None;
     }
 

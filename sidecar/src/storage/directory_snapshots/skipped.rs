@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::STORE;
 
 /// The most runs that are remembered. Only a change of settings can begin another.
-const MAX_RUNS: usize = 64;
+pub(super) const MAX_RUNS: usize = 64;
 
 /// The skipped restart points of one replica.
 pub(crate) struct SkippedPoints {

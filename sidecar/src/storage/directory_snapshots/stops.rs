@@ -40,6 +40,19 @@ impl DirectorySnapshots {
         lock(&self.skipped_points)
     }
 
+    /// The restart point at which the app has failed to stop too often.
+    pub(crate) fn gave_up_at(&self) -> Option<u64> {
+        *lock(&self.gave_up).get()
+    }
+
+    /// Rule 83: the others rely on this once they have heard it, so it is durable before.
+    pub(crate) fn set_gave_up_at(&self, point: Option<u64>) {
+        if let Err(error) = lock(&self.gave_up).set(point) {
+            tracing::warn!(%error, "cannot record a failed stop");
+        }
+        self.board.facts.send_modify(|_| {});
+    }
+
     /// This replica cannot take its next snapshot. Until it does, it fetches the later ones that
     /// the others certify.
     pub(crate) fn note_missed(&self) {

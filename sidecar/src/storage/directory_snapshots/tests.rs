@@ -9,6 +9,7 @@ use std::os::unix::net::UnixListener;
 
 use super::*;
 use crate::config::limits::{DIRECTORY_CHUNK_BYTES, EXCLUDED_BYTES};
+use crate::storage::snapshots::Snapshots;
 
 /// An agreed time in 2026.
 const NOW: u64 = 1_790_000_000_123;
@@ -505,7 +506,7 @@ fn only_certified_snapshots_allow_pruning_and_unused_content_is_collected() {
     for number in 1..=8 {
         replica.write("db", number.to_string());
         let summary = replica.capture(number);
-        assert_eq!(replica.store.covered().is_some(), number > 2);
+        assert_eq!(replica.store.retention().covered().is_some(), number > 2);
         if number == 1 {
             leased = replica
                 .store
@@ -521,9 +522,25 @@ fn only_certified_snapshots_allow_pruning_and_unused_content_is_collected() {
     assert_eq!(stored.collect::<Vec<_>>(), [1, 3, 4, 7, 8]);
     replica.reopen();
     assert_eq!(replica.ordinals(), [800, 700, 400, 300, 100]);
-    assert_eq!(replica.store.covered(), Some(point(3).sequence));
+    assert_eq!(replica.store.retention().covered(), Some(point(3).sequence));
     replica.store.discard_uncertified();
     assert_eq!(replica.store.restore().unwrap(), Some(point(4)));
+}
+
+#[test]
+fn frequent_points_leave_a_window_of_bodies_below_the_newest_certified_snapshot() {
+    let replica = Replica::new();
+    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
+    let snapshots = snapshots.with_directories(Arc::clone(&replica.store));
+    let prunable = [1, 2, 4, 5, 6, 20].map(|number| {
+        replica.store.certify(replica.capture(number)).unwrap();
+        snapshots.prunable(point(number).sequence).map(|it| it.0)
+    });
+    let expected = [None, Some(0), Some(8), Some(18), Some(28), Some(60)];
+    assert_eq!(prunable, expected);
+    // A replica that has followed to 190 without bodies does not lead a peer that far.
+    let assured = snapshots.assured(Sequence(191), Sequence(200));
+    assert_eq!(assured, Sequence(169));
 }
 
 #[test]

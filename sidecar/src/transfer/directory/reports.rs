@@ -33,7 +33,7 @@ impl Reports {
         let valid = offers
             .into_iter()
             .take(MAX_REPORTED)
-            .filter(|it| it.summary.is_valid());
+            .filter(|it| it.summary.is_valid() && !it.summary.is_copy());
         let offers = valid.map(|offer| (offer.summary.digest(), offer)).collect();
         self.peers.insert(peer, (offers, now));
     }

@@ -30,6 +30,7 @@ impl RestartPoints {
         let point = summary.point;
         for _ in 0..MAX_STARTS {
             let stopped = self.supervisor.kill().await;
+            Self::begin_restore(app, health).await;
             let (store, source, old) =
                 (Arc::clone(&self.store), Arc::clone(source), summary.clone());
             let imported = beside(move || store.import(&source, &old)).await;
@@ -67,7 +68,7 @@ impl RestartPoints {
     ) -> Result<(Instance, u64), String> {
         for _ in 0..MAX_STARTS {
             let stopped = self.supervisor.kill().await;
-            let point = self.restore_files(health).await;
+            let point = self.restore_files(app, health).await;
             let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
             let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
             if let Some(instance) = started.await {

@@ -1,16 +1,23 @@
-//! Shows the schedule of restart points the committed order: batches as they execute, and the history
+//! Shows the finder of restart points the committed order: batches as they execute, and the history
 //! where those do not suffice.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_consensus::{Execution, Sequence};
-use byzantine_recovery::{RestartPlace, RestartSchedule};
+use byzantine_proof::{Chain, Digest};
+use byzantine_recovery::{
+    LastPoint, PointCause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+};
 use tokio::sync::watch;
 
 use crate::config::StateDirectory;
 use crate::error::LedgerError;
+use crate::executor::app::stamp::ordinal;
+use crate::message::point_request::{has_requested_points, is_point_request, read_point_request};
+use crate::message::void_vote::is_vote;
 use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::ledger::{History, call_range};
 use crate::submission::restart_points::DuePoint;
 
@@ -18,10 +25,15 @@ use crate::submission::restart_points::DuePoint;
 /// last batch from the end of the ledger.
 const READ_AT_ONCE: usize = 256;
 
+/// The same with their requests, as in a replay.
+const READ_BATCHES: usize = 8;
+
 /// Knows where the running app's next restart point lies, as far as the order tells.
 pub(crate) struct Placing {
-    schedule: RestartSchedule,
+    finder: PointFinder,
     history: Arc<dyn History>,
+    chain: watch::Receiver<Chain>,
+    store: Arc<DirectorySnapshots>,
     quiet_time: Duration,
     due: watch::Sender<Option<DuePoint>>,
 }
@@ -30,59 +42,88 @@ impl Placing {
     /// Tells `due` when the primary should propose an empty batch.
     pub(crate) fn new(
         config: &StateDirectory,
-        history: Arc<dyn History>,
+        (history, chain): (Arc<dyn History>, watch::Receiver<Chain>),
+        store: Arc<DirectorySnapshots>,
         due: watch::Sender<Option<DuePoint>>,
     ) -> Self {
+        let schedule = RestartSchedule::new(config.restart_every, config.restart_at_most, 0);
         Self {
-            schedule: RestartSchedule::new(config.restart_every, config.restart_at_most, 0),
+            finder: PointFinder::new(schedule),
             history,
+            chain,
+            store,
             quiet_time: config.quiet_time,
             due,
         }
     }
 
-    pub(super) const fn schedule(&self) -> &RestartSchedule {
-        &self.schedule
+    pub(super) const fn finder(&self) -> &PointFinder {
+        &self.finder
     }
 
-    /// Counts towards the next point from this call.
-    pub(super) fn count_from(&mut self, origin: u64) {
-        self.schedule.count_from(origin);
-        let due = DuePoint {
-            call: self.schedule.due(),
-            quiet_time: self.quiet_time,
-        };
-        self.due
-            .send_replace((!self.schedule.is_exact()).then_some(due));
+    pub(super) const fn schedule(&self) -> &RestartSchedule {
+        self.finder.schedule()
+    }
+
+    /// Counts towards the next point from this one, or from the start of the log.
+    pub(super) fn count_from(&mut self, point: Option<RestartPoint>) {
+        let last = point.map(|it| LastPoint::new(it.ordinal, it.time));
+        self.finder.count_from(last.unwrap_or_default());
+        self.announce();
     }
 
     /// Puts the first point after this call.
     pub(super) fn begin_after(&mut self, call: u64) {
-        if self.schedule.begin_after(call) {
-            self.count_from(self.schedule.origin());
+        if self.finder.begin_after(call) {
+            self.announce();
         }
     }
 
     pub(super) fn observe(&mut self, execution: &Execution) {
-        if let Some((sequence, time, calls)) = call_range(execution) {
-            self.schedule.observe(sequence, time, &calls);
-        }
+        show(&mut self.finder, execution, &self.chain.borrow());
+        self.post();
+    }
+
+    /// Rule 85: the adoption in a batch, which concerns an app wherever its replay has stopped.
+    pub(super) fn adoption_in(&self, batch: &Execution) -> Option<(Digest, RestartPoint)> {
+        let mut requests = batch.items.iter().filter(|it| is_point_request(&it.request));
+        requests.find_map(|item| {
+            let PointRequest::Adoption(digest) = read_point_request(item, &self.chain.borrow())?
+            else {
+                return None;
+            };
+            let (sequence, time, calls) = call_range(batch)?;
+            let place = RestartPlace::after_request(ordinal(item)?, (sequence, time, &calls));
+            Some((digest, place.into()))
+        })
+    }
+
+    /// Rule 83: whether the members agree on skipping this point, instead of each deciding alone.
+    pub(super) fn are_skips_agreed_at(&self, point: RestartPoint) -> bool {
+        has_requested_points(self.chain.borrow().at(point.sequence.0))
     }
 
     /// Whether an idle app with so many calls may have reached its next point.
     pub(super) fn may_have_reached(&self, applied: u64) -> bool {
-        let (schedule, certified) = (&self.schedule, self.history.last_certified());
+        let (schedule, certified) = (self.schedule(), self.history.last_certified());
         let is_known = schedule.needed_sequence().is_none_or(|it| it <= certified);
-        !schedule.is_exact() && schedule.last_call() <= applied && is_known
+        let is_idle_point = !schedule.is_exact() && schedule.last_call() <= applied && is_known;
+        is_idle_point || !self.finder.is_clear_through(applied)
     }
 
-    /// Rule 66: the next point, if the history has reached it.
-    pub(super) async fn find(&mut self) -> Result<Option<RestartPlace>, LedgerError> {
-        if self.schedule.point().is_none() {
-            let (history, schedule) = (Arc::clone(&self.history), self.schedule);
-            self.schedule = beside(move || read_on(&*history, schedule)).await?;
+    /// Rules 66 and 82: the next point, if the history has reached it.
+    pub(super) async fn find(&mut self) -> Result<Option<(RestartPlace, PointCause)>, LedgerError> {
+        if self.finder.point().is_none() {
+            let (history, mut finder) = (Arc::clone(&self.history), self.finder);
+            let chain = self.chain.clone();
+            let read = move || {
+                read_requests(&*history, &chain, &mut finder)?;
+                read_on(&*history, finder)
+            };
+            self.finder = beside(read).await?;
+            self.post();
         }
-        Ok(self.schedule.point())
+        Ok(self.finder.point())
     }
 
     /// Whether a call after this one has been ordered. An unreadable history has none.
@@ -92,25 +133,80 @@ impl Placing {
         let later = beside(later).await.unwrap_or_default();
         later.iter().any(|(.., calls)| calls.contains(&(call + 1)))
     }
+
+    /// The agreed time of a call, or else of the last one that the ledger has; 0 if it has none.
+    pub(super) async fn time_of(&self, call: u64) -> u64 {
+        let history = Arc::clone(&self.history);
+        let read = move || {
+            let last = history.last_certified();
+            let sequence = history.batch_of_call(call).map_or(last, |it| it.min(last));
+            history.call_ranges(sequence, 1)
+        };
+        let ranges = beside(read).await.unwrap_or_default();
+        ranges.first().map_or(0, |(_, time, _)| time.0)
+    }
+
+    fn announce(&self) {
+        let due = DuePoint {
+            call: self.schedule().due(),
+            quiet_time: self.quiet_time,
+        };
+        self.due
+            .send_replace((!self.schedule().is_exact()).then_some(due));
+        self.post();
+    }
+
+    fn post(&self) {
+        self.store.board().post(|facts| {
+            facts.last_point = self.finder.last_point();
+            facts.last_call = self.finder.last_app_call();
+        });
+    }
 }
 
-fn read_on(
-    history: &dyn History,
-    mut schedule: RestartSchedule,
-) -> Result<RestartSchedule, LedgerError> {
-    let mut next: Sequence = match schedule.needed_sequence() {
-        Some(sequence) => sequence,
-        None => history.batch_of_call(schedule.first_needed_call())?,
+fn show(finder: &mut PointFinder, batch: &Execution, chain: &Chain) {
+    let Some(calls) = call_range(batch) else {
+        return;
     };
-    while schedule.point().is_none() {
-        let ranges = history.call_ranges(next, READ_AT_ONCE)?;
-        for (sequence, time, calls) in &ranges {
-            schedule.observe(*sequence, *time, calls);
-            next = sequence.next();
-        }
-        if ranges.len() < READ_AT_ONCE {
-            break;
+    let mut items = batch.items.iter();
+    finder.observe(calls, |call| {
+        let item = items.find(|it| ordinal(it) == Some(call))?;
+        let vote = || is_vote(&item.request).then_some(PointRequest::Nothing);
+        read_point_request(item, chain).or_else(vote)
+    });
+}
+
+/// Shows it the calls up to the next point.
+fn read_requests(
+    history: &dyn History,
+    chain: &watch::Receiver<Chain>,
+    finder: &mut PointFinder,
+) -> Result<(), LedgerError> {
+    let Some(first) = finder.needed_call() else {
+        return Ok(());
+    };
+    let mut next = history.batch_of_call(first)?;
+    while finder.point().is_none() && finder.needed_call().is_some() {
+        let batches = history.calls_from(next, READ_BATCHES)?;
+        let Some(last) = batches.last() else { break };
+        next = last.sequence.next();
+        for batch in &batches {
+            finder.skip_to(batch.items.iter().find_map(ordinal).unwrap_or_default());
+            show(finder, batch, &chain.borrow());
         }
     }
-    Ok(schedule)
+    Ok(())
+}
+
+/// Shows it the sequences without calls that may follow those.
+fn read_on(history: &dyn History, mut finder: PointFinder) -> Result<PointFinder, LedgerError> {
+    let mut next: Option<Sequence> = finder.schedule().needed_sequence();
+    while let Some(first) = next.take().filter(|_| finder.point().is_none()) {
+        let ranges = history.call_ranges(first, READ_AT_ONCE)?;
+        for (sequence, time, calls) in &ranges {
+            finder.observe_calls(*sequence, *time, calls);
+            next = (ranges.len() == READ_AT_ONCE).then(|| sequence.next());
+        }
+    }
+    Ok(finder)
 }

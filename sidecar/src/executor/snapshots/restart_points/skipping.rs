@@ -3,10 +3,12 @@
 //! Only the running process has every write then. No snapshot is taken, and the whole history stays.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::RestartPoints;
+use crate::executor::app::health::Health;
 use crate::runtime::tasks::beside;
-use crate::storage::directory_snapshots::Topic;
+use crate::storage::directory_snapshots::{RestartPoint, Topic};
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points::skipping";
 
@@ -14,41 +16,128 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points::skipping"
 /// stopped any more: each attempt costs a replay of all calls since the last snapshot.
 const TRIED_POINTS: u64 = 4;
 
+/// How long a replica waits for the others to agree on a skip before it tries the stop again.
+const AGREEMENT_WAIT: Duration = Duration::from_secs(30);
+
+/// A shorter wait is not reported.
+const SILENT_WAIT: Duration = Duration::from_secs(2);
+
+const WAITING: &str = "The app did not stop cleanly at a restart point. Requests wait until the \
+    replicas agree to skip it, or a quorum has a snapshot of it. Check the app's log, and start any \
+    replica that is down.";
+
+/// How an app gets past a restart point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::executor) enum Passage {
+    Restart,
+    /// The point has been skipped, and the running app continues.
+    Skipped,
+    /// The app is rebuilt from a snapshot that has arrived.
+    Restore,
+}
+
 impl RestartPoints {
-    /// Lets the running app continue past the next restart point, if that is one to skip.
-    pub(in crate::executor) async fn skip(&mut self) -> bool {
-        let point = self.last_call();
-        let is_recorded = self.store.skipped_points().contains(point);
-        if !(is_recorded || self.has_given_up() && self.record_skip().await) {
-            return false;
+    /// Decides how the next restart point is passed, and skips it if it is one to skip.
+    pub(in crate::executor) async fn approach(
+        &mut self,
+        point: RestartPoint,
+        health: &Health,
+    ) -> Passage {
+        if !self.store.skipped_points().contains(point.ordinal) {
+            let passage = if self.placing.are_skips_agreed_at(point) {
+                self.agree(point, health).await
+            } else if self.has_given_up() {
+                Passage::Skipped
+            } else {
+                Passage::Restart
+            };
+            if passage != Passage::Skipped {
+                return passage;
+            }
+            if !self.record_skip(point).await && !self.placing.are_skips_agreed_at(point) {
+                return Passage::Restart;
+            }
         }
         if !self.store.has_warning(Topic::Shutdown) {
             self.store
                 .warn(Topic::Shutdown, self.stops.skipped_warning());
         }
         self.request_snapshot();
-        self.placing.count_from(point);
-        true
+        self.count_from(Some(point));
+        Passage::Skipped
+    }
+
+    /// Rule 83: a replica that has given up executes nothing behind the point until it knows the
+    /// others' way.
+    async fn agree(&self, point: RestartPoint, health: &Health) -> Passage {
+        let (board, began) = (self.store.board(), Instant::now());
+        if self.has_given_up() {
+            self.store.set_gave_up_at(Some(point.ordinal));
+        }
+        let (mut peers, mut snapshots) = (board.peers.subscribe(), self.report.changes());
+        let passage = loop {
+            let supports = self.store.gave_up_at();
+            if board.skips(|it| it.is_agreed(point.ordinal, supports)) {
+                break Passage::Skipped;
+            }
+            if supports != Some(point.ordinal) || began.elapsed() > AGREEMENT_WAIT {
+                break Passage::Restart;
+            }
+            if self.newest() >= Some(point.ordinal) {
+                break Passage::Restore;
+            }
+            if began.elapsed() >= SILENT_WAIT {
+                health.rebuilding(WAITING);
+            }
+            self.report.want(point.sequence);
+            tokio::select! {
+                _ = peers.changed() => {}
+                _ = snapshots.changed() => {}
+                () = tokio::time::sleep(SILENT_WAIT) => {}
+            }
+        };
+        self.report.satisfied();
+        passage
+    }
+
+    /// Rule 83: a replica that has supported skipping a point starts its app there only once the
+    /// others can no longer count on that support, or have done so.
+    pub(super) async fn await_refusal(&self, point: u64, health: &Health) {
+        let board = self.store.board();
+        let (mut peers, began) = (board.peers.subscribe(), Instant::now());
+        while self.store.gave_up_at() == Some(point)
+            && self.store.status().certified_ordinal < Some(point)
+            && !board.skips(|it| it.is_refused(point) || it.is_skipped(point))
+        {
+            if began.elapsed() >= SILENT_WAIT {
+                health.rebuilding(WAITING);
+            }
+            // A timeout only leads to another round.
+            let _ = tokio::time::timeout(SILENT_WAIT, peers.changed()).await;
+        }
+    }
+
+    /// Rule 83: whether the app was restarted at a point that the members have skipped.
+    pub(in crate::executor) fn is_overruled(&self) -> bool {
+        self.started_in.is_some()
+            && self.store.board().skips(|it| it.is_skipped(self.started_after))
+            && self.store.status().certified_ordinal < Some(self.started_after)
     }
 
     /// Asks for a snapshot that the others have certified since this replica's newest. They
     /// may have restarted their apps where this replica has not, or the reverse.
-    pub(in crate::executor) fn request_snapshot(&self) {
+    pub(super) fn request_snapshot(&self) {
         if self.stops.is_strict() {
             self.store.note_missed();
         }
     }
 
-    /// Whether such a snapshot has arrived.
-    pub(in crate::executor) fn has_requested_snapshot(&self) -> bool {
-        self.store.has_missed() && self.newest() > Some(self.started_after)
-    }
-
-    /// Records that the next restart point is skipped. False if it must be tried again instead.
-    pub(super) async fn record_skip(&self) -> bool {
+    /// Records that the next restart point is skipped. False if that has failed.
+    pub(super) async fn record_skip(&self, point: RestartPoint) -> bool {
         let (store, grace) = (Arc::clone(&self.store), self.stops.grace());
-        let (previous, point) = (self.placing.schedule().origin(), self.last_call());
-        let added = beside(move || store.skipped_points().add(previous, point, grace)).await;
+        let previous = self.placing.schedule().origin();
+        let add = move || store.skipped_points().add(previous, point.ordinal, grace);
+        let added = beside(add).await;
         if let Err(error) = &added {
             tracing::warn!(target: LOG_TARGET, %error, "cannot record a skipped restart point; check the disk");
         }

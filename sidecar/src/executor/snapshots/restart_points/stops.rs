@@ -38,7 +38,12 @@ pub(super) struct Stops {
 /// Why an app is stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
+    /// Each replica decides by itself whether it skips the point.
     RestartPoint,
+    /// The members agree on a skip (rule 83).
+    AgreedPoint,
+    /// The same for a point that nothing depends on, so its stop is not tried again.
+    RequestedPoint,
     /// Its files go to another version. No replay can repair that, and a switch may fail.
     Handover,
     /// It has migrated another version's files, and served no call.
@@ -48,7 +53,7 @@ pub(super) enum Occasion {
 impl Occasion {
     const fn failed_attempts(self) -> u32 {
         match self {
-            Self::RestartPoint => FAILED_ATTEMPTS,
+            Self::RestartPoint | Self::AgreedPoint | Self::RequestedPoint => FAILED_ATTEMPTS,
             Self::Handover | Self::Migration => u32::MAX,
         }
     }
@@ -139,7 +144,13 @@ impl Stops {
         };
         let cause = format!("the app {what}, so its files may lack acknowledged writes");
         let is_typical = last.map_or(failures >= attempts, |last| last == Shutdown::Unclean);
-        if is_typical && self.is_strict && occasion == Occasion::RestartPoint {
+        let skips = match occasion {
+            Occasion::RestartPoint => is_typical && self.is_strict,
+            Occasion::AgreedPoint => is_typical || failures >= attempts,
+            Occasion::RequestedPoint => true,
+            Occasion::Handover | Occasion::Migration => false,
+        };
+        if skips {
             let warning = format!("{cause}. {SKIPPED}. {remedy}; {DECLARE}");
             return Verdict::Skip { warning };
         }

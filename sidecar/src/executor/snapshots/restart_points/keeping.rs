@@ -1,0 +1,121 @@
+//! Rules 84 and 85: keeps the files of the app that served last before a restore replaces them, and
+//! continues from such files when the members have adopted them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_proof::Digest;
+use tokio::sync::watch;
+
+use super::{RESTORE_PAUSE, RestartPoints};
+use crate::error::SnapshotError;
+use crate::executor::app::caller::Caller;
+use crate::executor::app::health::Health;
+use crate::executor::app::instance::Instance;
+use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::{RestartPoint, Summary};
+use crate::storage::disk_space::is_full;
+use crate::storage::serving_record::{Extent, Held};
+
+const NO_SPACE: &str = "There is no space to keep the app's files before they are restored, so this \
+    replica waits until the replays of other replicas have succeeded. Free space on the ledger's \
+    volume. To restore without a copy, start it once with `byz run --replay report` \
+    (spec.app.state.replay: Report).";
+
+impl RestartPoints {
+    /// Copies the files if no snapshot has all their writes. `due` is the last call in the ledger.
+    pub(super) async fn keep_files(&self, app: &mut Caller, health: &Health, due: u64) {
+        let held = app.serving().held();
+        let Some(extent) = self.worth_keeping(held, due) else {
+            return;
+        };
+        health.rebuilding("Keeping a copy of the app's files.");
+        let time = self.placing.time_of(extent.begun.unwrap_or(due)).await;
+        let (board, is_crash_safe) = (self.store.board(), self.stops.is_crash_safe());
+        loop {
+            let store = Arc::clone(&self.store);
+            let Err(error) = beside(move || store.keep(extent, time, is_crash_safe)).await else {
+                break;
+            };
+            let waits = matches!(&error, SnapshotError::File { source, .. } if is_full(source))
+                && self.is_replay_strict
+                && held != Held::Unknown
+                && !board.peers.borrow().allows_loss_of_files();
+            if !waits {
+                tracing::warn!(%error, "cannot keep a copy of the app's files");
+                break;
+            }
+            board.post(|it| it.lacks_space = true);
+            health.unhealthy(NO_SPACE);
+            tokio::time::sleep(RESTORE_PAUSE).await;
+        }
+        board.post(|it| it.lacks_space = false);
+    }
+
+    fn worth_keeping(&self, held: Held, due: u64) -> Option<Extent> {
+        let (kept, newest) = (self.store.kept(), self.newest().unwrap_or(0));
+        match held {
+            Held::Unfinished => None,
+            Held::Unknown => (kept.is_none() && due > newest).then(Extent::default),
+            Held::Served(extent) => {
+                let is_worse = extent.is_outvoted && kept.is_some_and(|it| !it.extent.is_outvoted);
+                (extent.begun.is_none_or(|it| it > newest) && !is_worse).then_some(extent)
+            }
+        }
+    }
+
+    /// The app has every call that is known here, up to `applied`.
+    pub(in crate::executor) fn note_serving(&self, app: &mut Caller, health: &Health, applied: u64) {
+        let kept = self.store.kept().map(|it| it.extent.finished);
+        // Until the app has passed the copy, a later call may still differ.
+        if kept > Some(applied) {
+            return;
+        }
+        let has_differed = !self.is_replay_strict && health.has_differences();
+        if !matches!(app.serving().held(), Held::Served(_))
+            && let Err(error) = app.serving().begin_serving(applied, has_differed)
+        {
+            return tracing::debug!(%error, "cannot record that the app serves");
+        }
+        if kept.is_some() && (!has_differed || self.store.status().certified_ordinal >= kept) {
+            self.store.release_kept();
+        }
+    }
+
+    /// The members have adopted these files at this point. Without them here, they are fetched.
+    pub(in crate::executor) fn adopt(&self, digest: Digest, point: RestartPoint) {
+        match self.store.adopt(point, digest) {
+            Ok(()) => self.report.note_added(),
+            Err(error) => self.report.note_trouble(&error.to_string()),
+        }
+        let (ordinal, board) = (point.ordinal, self.store.board());
+        tracing::warn!(%digest, ordinal, "the service continues from kept files");
+        board.post(|it| it.adopted = Some((digest, point)));
+    }
+
+    /// Starts the app on the approved files, if that is due, and returns the instance. It gets no call.
+    pub(in crate::executor) async fn try_files(&mut self, app: &mut Caller) -> Option<Instance> {
+        let facts = self.store.board().facts();
+        let (digest, point) = facts.to_try?;
+        let is_due = |it: &Summary| it.digest() == digest && facts.tried.is_none();
+        let files = self.store.staged().filter(is_due)?;
+        let stopped = self.supervisor.kill().await;
+        app.serving().begin_restore().ok()?;
+        let store = Arc::clone(&self.store);
+        let imported = beside(move || store.import(&store, &Summary { point, ..files })).await;
+        if let Err(error) = imported {
+            self.report.note_trouble(&error.to_string());
+            self.store.board().post(|it| it.tried = Some((digest, false)));
+            return None;
+        }
+        app.inputs().start_at(Some(point));
+        let instance = self.supervisor.start(stopped, app.shared_instances()).await;
+        // The replica's health remains that of a replay which has differed.
+        let unseen = Health::new(watch::Sender::default());
+        let prober = app.prober();
+        let up = prober.wait_for_start(&instance, &unseen, Duration::ZERO);
+        let is_up = tokio::time::timeout(app.late_timeout(), up).await == Ok(true);
+        self.store.board().post(|it| it.tried = Some((digest, is_up)));
+        Some(instance)
+    }
+}

@@ -1,0 +1,147 @@
+//! Rules 84 and 85: keeps the files of the app that served last, and makes a snapshot of such files.
+//!
+//! A copy is stored like a snapshot, but has a record of its own, so no restore uses it and no rule for
+//! snapshots deletes it.
+
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_consensus::Sequence;
+use byzantine_proof::Digest;
+
+use super::record::Record;
+use super::{DirectorySnapshots, Offer, RestartPoint, Summary};
+use crate::error::SnapshotError;
+use crate::runtime::tasks::lock;
+use crate::storage::serving_record::Extent;
+
+/// A copy belongs to no restart point, so that equal files have equal digests.
+const NO_POINT: RestartPoint = RestartPoint {
+    sequence: Sequence(0),
+    ordinal: 0,
+    time: 0,
+};
+
+/// The files that an app had when it last served.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Kept {
+    pub(crate) summary: Summary,
+    pub(crate) extent: Extent,
+    pub(crate) is_crash_safe: bool,
+}
+
+/// The copies in one store.
+pub(super) struct Copies {
+    kept: Record<Option<Kept>>,
+    /// The copies whose adoption this member has signed, each with the last call after which that
+    /// can be ordered. The others rely on them until then.
+    promised: Record<Vec<(Summary, u64)>>,
+    /// The copy that the administrator has approved, once all its chunks are here.
+    staged: Option<Summary>,
+}
+
+impl Summary {
+    /// The same files as a copy.
+    pub(crate) fn as_copy(&self) -> Self {
+        Self {
+            point: NO_POINT,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn is_copy(&self) -> bool {
+        self.point == NO_POINT
+    }
+}
+
+impl Copies {
+    pub(super) fn load(store: &Path) -> Self {
+        Self {
+            kept: Record::load(store.join("kept")),
+            promised: Record::load(store.join("promised")),
+            staged: None,
+        }
+    }
+
+    /// Those whose chunks must stay.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Summary> {
+        let kept = self.kept.get().iter().map(|it| &it.summary);
+        let promised = self.promised.get().iter().map(|it| &it.0);
+        kept.chain(promised).chain(&self.staged)
+    }
+}
+
+impl DirectorySnapshots {
+    /// Copies the roots in place of any earlier copy, and leaves them as they are. No app process may
+    /// run. `time` is given to files whose own time is not agreed.
+    pub(crate) fn keep(
+        &self,
+        extent: Extent,
+        time: u64,
+        is_crash_safe: bool,
+    ) -> Result<(), SnapshotError> {
+        let mut roots = lock(&self.roots);
+        roots.prepare(false)?;
+        roots.forget_start();
+        self.has_garbage.store(true, Ordering::Relaxed);
+        let point = RestartPoint { time, ..NO_POINT };
+        let summary = self.store_roots(&mut roots, point, false)?.as_copy();
+        // The directories were emptied or replaced since the app served.
+        if summary.bytes == 0 {
+            return Ok(());
+        }
+        let kept = Kept {
+            summary,
+            extent,
+            is_crash_safe,
+        };
+        lock(&self.copies).kept.set(Some(kept))
+    }
+
+    pub(crate) fn kept(&self) -> Option<Kept> {
+        lock(&self.copies).kept.get().clone()
+    }
+
+    /// The app's own files have everything that the copy has.
+    pub(crate) fn release_kept(&self) {
+        // A copy that stays is released later.
+        let _ = lock(&self.copies).kept.set(None);
+        self.has_garbage.store(true, Ordering::Relaxed);
+    }
+
+    /// Drops the promises that a log with this last call has outrun, and adds one for that call.
+    pub(crate) fn promise(&self, copy: Option<Summary>, last: u64) -> Result<(), SnapshotError> {
+        let mut copies = lock(&self.copies);
+        let mut promised = copies.promised.get().clone();
+        promised.retain(|(it, after)| *after >= last && Some(it) != copy.as_ref());
+        promised.extend(copy.map(|it| (it, last)));
+        if promised.len() < copies.promised.get().len() {
+            self.has_garbage.store(true, Ordering::Relaxed);
+        }
+        copies.promised.set(promised)
+    }
+
+    pub(crate) fn staged(&self) -> Option<Summary> {
+        lock(&self.copies).staged.clone()
+    }
+
+    /// Keeps the chunks of a copy that has been fetched, or lets go of them.
+    pub(crate) fn set_staged(&self, copy: Option<Summary>) {
+        if std::mem::replace(&mut lock(&self.copies).staged, copy).is_some() {
+            self.has_garbage.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Rule 85: makes a copy the certified snapshot at a point, if that copy is here.
+    pub(crate) fn adopt(&self, point: RestartPoint, copy: Digest) -> Result<(), SnapshotError> {
+        let copies = lock(&self.copies);
+        let Some(files) = copies.all().find(|it| it.digest() == copy).cloned() else {
+            return Ok(());
+        };
+        self.insert(Offer {
+            summary: Summary { point, ..files },
+            certified: true,
+        })
+    }
+}

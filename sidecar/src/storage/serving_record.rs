@@ -1,0 +1,237 @@
+//! Rule 84: which writes the files of a `Directory` app contain.
+//!
+//! The record is updated around each write without a sync, so it is exact only until the machine
+//! restarts. Whether the files are those of a serving app at all is always durable. All versions of
+//! the app share their directories, and therefore one record.
+
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_proof::Digest;
+
+/// The name of the record in the data directory.
+pub(crate) const SERVING_FILES: &str = "serving-files";
+
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+/// Which writes some files contain. The default says nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Extent {
+    /// They have every write up to this call.
+    pub(crate) finished: u64,
+    /// They have no write after this call, if that is known.
+    pub(crate) begun: Option<u64>,
+    /// Whether the app has given a response that was not the certified one.
+    pub(crate) is_outvoted: bool,
+}
+
+/// What the app's directories hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Held {
+    /// Nothing is recorded, as after an upgrade from an earlier release.
+    #[default]
+    Unknown,
+    /// A restore or a replay has not finished, or the files are another version's.
+    Unfinished,
+    Served(Extent),
+}
+
+/// The record of one replica. The default records nothing.
+#[derive(Default)]
+pub(crate) struct ServingRecord {
+    place: Option<Place>,
+    file: Option<File>,
+    held: Held,
+}
+
+struct Place {
+    path: PathBuf,
+    version: Digest,
+    boot: Option<Digest>,
+}
+
+#[derive(BorshSerialize, BorshDeserialize)]
+struct Stored {
+    version: Digest,
+    boot: Option<Digest>,
+    extent: Option<Extent>,
+}
+
+impl ServingRecord {
+    /// That of the app version with this label.
+    pub(crate) fn open(data: &Path, label: &str) -> Self {
+        Self::open_during(data, label, fs::read(BOOT_ID).ok().as_deref())
+    }
+
+    fn open_during(data: &Path, label: &str, boot: Option<&[u8]>) -> Self {
+        let place = Place {
+            path: data.join(SERVING_FILES),
+            version: Digest::of(label.as_bytes()),
+            boot: boot.map(Digest::of),
+        };
+        let stored = fs::read(&place.path).ok().and_then(|it| Stored::parse(&it));
+        let held = stored.map_or(Held::Unknown, |stored| {
+            let is_exact = place.boot.is_some() && stored.boot == place.boot;
+            let extent = stored.extent.filter(|_| stored.version == place.version);
+            extent.map_or(Held::Unfinished, |it| {
+                let begun = it.begun.filter(|_| is_exact);
+                Held::Served(Extent { begun, ..it })
+            })
+        });
+        Self {
+            place: Some(place),
+            file: None,
+            held,
+        }
+    }
+
+    pub(crate) const fn held(&self) -> Held {
+        self.held
+    }
+
+    /// Must precede any change to the files that is not the app's own.
+    pub(crate) fn begin_restore(&mut self) -> io::Result<()> {
+        self.set_durably(Held::Unfinished)
+    }
+
+    /// The app has all calls up to this one, and serves.
+    pub(crate) fn begin_serving(&mut self, applied: u64, is_outvoted: bool) -> io::Result<()> {
+        self.set_durably(Held::Served(Extent {
+            finished: applied,
+            begun: Some(applied),
+            is_outvoted,
+        }))
+    }
+
+    /// A write is about to be sent.
+    pub(crate) fn begin(&mut self, call: u64) {
+        self.update(|it| (it.finished, it.begun) = (call.saturating_sub(1), Some(call)));
+    }
+
+    /// The app has responded to that write.
+    pub(crate) fn finish(&mut self, call: u64) {
+        self.update(|it| it.finished = call);
+    }
+
+    pub(crate) fn note_outvoted(&mut self) {
+        self.update(|it| it.is_outvoted = true);
+    }
+
+    fn update(&mut self, change: impl FnOnce(&mut Extent)) {
+        if let Held::Served(extent) = &mut self.held {
+            change(extent);
+            // An older record only claims fewer writes than the files have.
+            let _ = self.write(self.held);
+        }
+    }
+
+    fn set_durably(&mut self, held: Held) -> io::Result<()> {
+        if held != self.held {
+            self.write(held)?;
+            if let Some((file, place)) = self.file.as_ref().zip(self.place.as_ref()) {
+                file.sync_data()?;
+                byzantine_files::sync_parent(&place.path)?;
+            }
+            self.held = held;
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, held: Held) -> io::Result<()> {
+        let Some(place) = &self.place else {
+            return Ok(());
+        };
+        let stored = Stored {
+            version: place.version,
+            boot: place.boot,
+            extent: match held {
+                Held::Served(extent) => Some(extent),
+                Held::Unknown | Held::Unfinished => None,
+            },
+        };
+        let mut options = OpenOptions::new();
+        let file = match &mut self.file {
+            Some(file) => file,
+            closed => closed.insert(options.write(true).create(true).open(&place.path)?),
+        };
+        file.write_all_at(&stored.encode()?, 0)
+    }
+}
+
+impl Stored {
+    /// The length never changes, so an update needs no space and is a single write.
+    const BYTES: usize = 124;
+
+    fn encode(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = borsh::to_vec(self)?;
+        bytes.resize(Self::BYTES, 0);
+        bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+        Ok(bytes)
+    }
+
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        let (mut body, checksum) = bytes.split_at_checked(Self::BYTES)?;
+        let is_intact = crc32c::crc32c(body).to_be_bytes() == checksum;
+        Self::deserialize(&mut body).ok().filter(|_| is_intact)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(data: &Path, label: &str, boot: &[u8]) -> Held {
+        ServingRecord::open_during(data, label, Some(boot)).held()
+    }
+
+    fn served(finished: u64, begun: Option<u64>) -> Held {
+        Held::Served(Extent {
+            finished,
+            begun,
+            is_outvoted: false,
+        })
+    }
+
+    #[test]
+    fn a_killed_process_leaves_the_range_of_uncertain_writes() {
+        let data = tempfile::tempdir().unwrap();
+        let data = data.path();
+        let mut record = ServingRecord::open_during(data, "v", Some(b"boot"));
+        assert_eq!(record.held(), Held::Unknown);
+        record.begin_restore().unwrap();
+        record.begin(3);
+        record.finish(3);
+        assert_eq!(found(data, "v", b"boot"), Held::Unfinished);
+
+        record.begin_serving(4, false).unwrap();
+        record.begin(7);
+        assert_eq!(found(data, "v", b"boot"), served(6, Some(7)));
+        record.finish(7);
+        assert_eq!(found(data, "v", b"boot"), served(7, Some(7)));
+        assert_eq!(found(data, "v", b"later boot"), served(7, None));
+        assert_eq!(found(data, "other version", b"boot"), Held::Unfinished);
+
+        record.begin_restore().unwrap();
+        assert_eq!(found(data, "v", b"boot"), Held::Unfinished);
+    }
+
+    #[test]
+    fn a_record_with_any_changed_byte_claims_nothing() {
+        let data = tempfile::tempdir().unwrap();
+        let (data, path) = (data.path(), data.path().join(SERVING_FILES));
+        let mut record = ServingRecord::open_during(data, "v", Some(b"boot"));
+        record.begin_serving(4, false).unwrap();
+        let intact = fs::read(&path).unwrap();
+        for place in 0..intact.len() {
+            let mut bytes = intact.clone();
+            bytes[place] ^= 1;
+            fs::write(&path, &bytes).unwrap();
+            assert_eq!(found(data, "v", b"boot"), Held::Unknown, "{place}");
+            fs::write(&path, &intact[..place]).unwrap();
+            assert_eq!(found(data, "v", b"boot"), Held::Unknown, "{place}");
+        }
+    }
+}
