@@ -3,6 +3,7 @@
 //! It decides nothing and repairs nothing. Its user starts and stops the app, and compares answers.
 
 mod handover;
+mod points;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,7 +16,7 @@ use byzantine_config::Outbound;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
-use byzantine_recovery::RestartSchedule;
+use byzantine_recovery::PointRequest;
 use tokio::sync::watch;
 
 use super::app::caller::{Caller, CallerParts};
@@ -26,11 +27,14 @@ use super::app::stamp::ordinal;
 use super::determinism::{Inputs, Occasion};
 use crate::config::{Behavior, Config};
 use crate::error::SidecarError;
+use crate::message::point_request::read_point_request;
 use crate::message::rules::{HttpRules, RulesHistory};
+use crate::message::void_vote::is_vote;
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::restart_record;
 use crate::submission::AppHealth;
+use points::{Call, Points};
 
 pub use handover::HandedOver;
 
@@ -40,10 +44,10 @@ pub struct Rerun {
     blobs: Arc<BlobStore>,
     timeout: Duration,
     /// The files of a `Directory` app, and its restart points.
-    directory: Option<(DirectorySnapshots, RestartSchedule)>,
+    directory: Option<(DirectorySnapshots, Points)>,
+    chain: Chain,
     /// The last call before the start of the running app.
     started_after: u64,
-    skipped_points: Vec<RangeInclusive<u64>>,
     instance: Option<Instance>,
 }
 
@@ -85,7 +89,7 @@ impl Rerun {
             store.restore()?;
             inputs.start_at(None);
             let (every, at_most) = (settings.restart_every, settings.restart_at_most);
-            directory = Some((store, RestartSchedule::new(every, at_most, 0)));
+            directory = Some((store, Points::new(every, at_most)));
         }
         Ok(Self {
             timeout: app.timeout,
@@ -101,8 +105,8 @@ impl Rerun {
             }),
             blobs,
             directory,
+            chain: chain.clone(),
             started_after: 0,
-            skipped_points: Vec::new(),
             instance: None,
         })
     }
@@ -110,15 +114,17 @@ impl Rerun {
     /// Passes these restart points without a restart, as the replicas did.
     #[must_use]
     pub fn skipping(mut self, points: &[RangeInclusive<u64>]) -> Self {
-        self.skipped_points = points.to_vec();
+        if let Some((_, all)) = &mut self.directory {
+            all.skip(points);
+        }
         self
     }
 
     /// The same for a version that was converted from `Memory` after this call.
     #[must_use]
     pub const fn converted_after(mut self, call: u64) -> Self {
-        if let Some((_, schedule)) = &mut self.directory {
-            schedule.begin_after(call);
+        if let Some((_, points)) = &mut self.directory {
+            points.begin_after(call);
         }
         self
     }
@@ -140,29 +146,24 @@ impl Rerun {
     /// If a restart point lies before this call: sets what the app finds while it shuts down. It must
     /// then be stopped, and started again after [`Rerun::pass`]. Ask this for every call, in order.
     pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
-        let ((_, schedule), call) = (self.directory.as_mut()?, ordinal(item)?);
-        schedule.observe(item.place.sequence, item.place.time, &(call..call + 1));
-        self.stop_at_point()
-    }
-
-    fn stop_at_point(&mut self) -> Option<RestartPoint> {
-        let (_, schedule) = self.directory.as_mut()?;
-        let point = RestartPoint::from(schedule.point()?);
-        let last = point.ordinal;
-        if self.skipped_points.iter().any(|run| run.contains(&last)) {
-            schedule.count_from(last);
-            return None;
-        }
+        let (_, points) = self.directory.as_mut()?;
+        let vote = || is_vote(&item.request).then_some(PointRequest::Nothing);
+        let point = points.before(Call {
+            ordinal: ordinal(item)?,
+            sequence: item.place.sequence,
+            time: item.place.time,
+            request: read_point_request(item, &self.chain).or_else(vote),
+        })?;
         self.app.inputs().stop_at(point);
         Some(point)
     }
 
     /// Leaves the files of the stopped app as a replica's are at this point.
     pub fn pass(&mut self, point: RestartPoint) -> Result<(), SidecarError> {
-        if let Some((store, schedule)) = &mut self.directory {
+        if let Some((store, points)) = &mut self.directory {
             store.capture(point)?;
             store.collect_garbage()?;
-            schedule.count_from(point.ordinal);
+            points.count_from(point);
         }
         self.started_after = point.ordinal;
         self.app.inputs().start_at(Some(point));

@@ -42,6 +42,7 @@ pub(super) enum Cause {
     OutboundBlocked,
     AfterLostResponse,
     VoidRequest,
+    AdoptedFiles,
     ReplaysDisagree,
     AppFailed,
     Error,

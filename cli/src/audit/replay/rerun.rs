@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use byzantine_config::{Seal, StateDirectory};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
-use byzantine_proof::{Chain, Handover, INITIAL_VERSION, ResponseLeaf};
-use byzantine_recovery::{Pause, Position};
+use byzantine_proof::{Chain, Digest, Handover, INITIAL_VERSION, ResponseLeaf};
+use byzantine_recovery::{Pause, PointRequest, Position};
 use byzantine_sidecar::config::StateKind;
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::message::diff::differences;
+use byzantine_sidecar::message::point_request::read_point_request;
 use byzantine_sidecar::message::void_vote::is_vote;
 use byzantine_sidecar::storage::directory_snapshots::RestartPoint;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
@@ -330,6 +331,11 @@ impl<'a> Replays<'a> {
         item: &ExecutionItem,
         certified: &Answer,
     ) -> Result<Option<Answer>, Break> {
+        if running.directory.is_some()
+            && let Some(PointRequest::Adoption(files)) = read_point_request(item, self.copy.chain())
+        {
+            return Err(adopted(ordinal(item), files).into());
+        }
         if let Some(point) = running.rerun.stop_before(item) {
             running.restart(point).await?;
         }
@@ -464,6 +470,16 @@ fn withdrawn(request: Position) -> Stop {
     );
     let next = "ask them why, and compare any difference with what that request had changed";
     Stop::undecided(Cause::VoidRequest, why, next)
+}
+
+/// Rule 85: nothing in the log says what the adopted files contain.
+fn adopted(call: u64, files: Digest) -> Stop {
+    let why = format!(
+        "at call {call} the administrators replaced the app's state by the kept files {files}, \
+         which a replay cannot derive from the log; only the calls before it were compared"
+    );
+    let next = "ask them why, and compare the replicas' ledgers with `byz audit`, without --replay";
+    Stop::undecided(Cause::AdoptedFiles, why, next)
 }
 
 fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {

@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use byzantine_consensus::UnixMillis;
 use byzantine_recovery::Pause;
 
 use super::Rerun;
@@ -31,10 +30,10 @@ impl Rerun {
 
     /// As [`Rerun::stop_before`], for a point that the app passed while it was idle before a pause.
     pub fn stop_before_pause(&mut self, pause: &Pause) -> Option<RestartPoint> {
-        let (_, schedule) = self.directory.as_mut()?;
-        let none = pause.ordinal + 1..pause.ordinal + 1;
-        schedule.observe(pause.sequence, UnixMillis(pause.time), &none);
-        self.stop_at_point()
+        let (_, points) = self.directory.as_mut()?;
+        let point = points.before_pause(pause)?;
+        self.app.inputs().stop_at(point);
+        Some(point)
     }
 
     /// Sets what a `Directory` app finds while it shuts down at a pause, and returns that place.
