@@ -22,6 +22,7 @@ const STEPS: &[Step] = &[
     step("attacks", 60, "{sim} attack --all --n 4 --seeds 25 --measured 10"),
     step("bugs", 300, "cargo xtask bugs"),
     step("models", 120, "cargo xtask models"),
+    step("replays", 30, "BYZANTINE_FULL=1 cargo test --workspace --test replay search::"),
     step("reconciles", 90, "BYZANTINE_RECONCILES=100000 cargo test --workspace --test \
         operator scripted::"),
     step("bank-schedules", 60, "BYZANTINE_SCHEDULES=300 cargo test --workspace --test banks \
@@ -104,6 +105,8 @@ const STEPS: &[Step] = &[
         --keep {target}/logs/nightly/chaos"),
     step("chaos-lifecycle", 150, "cargo xtask chaos --lifecycle --seeds 100 --from {seed} \
         --jobs 2 --keep {target}/logs/nightly/chaos-lifecycle"),
+    step("chaos-impolite", 30, "cargo xtask chaos --impolite --seeds 100 --from {seed} \
+        --jobs 8 --keep {target}/logs/nightly/chaos-impolite"),
     step("soak", 90, "cargo xtask bench soak"),
 ];
 

@@ -5,7 +5,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::exit;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::Duration;
 use std::{env, fs, thread};
 
@@ -14,10 +14,17 @@ use byzantine_proof::Digest;
 use nix::sys::signal::{SigSet, Signal};
 use serde::{Deserialize, Serialize};
 
+use crate::habits::Habit;
 use crate::script::{ANY, Defect, FORGED, Id, Script};
 use crate::setup::{Feature, State};
 
 const BLOATED_BYTES: usize = 1_000_000;
+
+/// Long enough for a sidecar to send its next call on the same connection.
+const LATE: Duration = Duration::from_millis(20);
+
+/// Each open connection holds it for reading.
+static CONNECTIONS: RwLock<()> = RwLock::new(());
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -27,6 +34,8 @@ pub(crate) struct Options {
     /// Only makes the command of a later version differ.
     version: u8,
     features: Vec<Feature>,
+    #[arg(long = "habit")]
+    habits: Vec<Habit>,
 }
 
 /// What is saved, and what a snapshot holds.
@@ -50,6 +59,9 @@ struct App {
     script: Script,
     replica: u8,
     data: Data,
+    /// Random numbers that were drawn in advance.
+    buffered: Vec<u8>,
+    has_timer: bool,
 }
 
 /// The body of a write; the app records a write with any other body as [`FORGED`].
@@ -60,10 +72,16 @@ pub(crate) fn body_of(id: Id, length: usize) -> Vec<u8> {
 pub(crate) fn serve(options: Options) -> io::Result<()> {
     let terminate = SigSet::from(Signal::SIGTERM);
     terminate.thread_block()?;
+    let awaits_connections = options.habits.contains(&Habit::AwaitsConnections);
     let app = Arc::new(Mutex::new(App::open(options)?));
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, variable::<u16>("PORT")?))?;
     let ending = Arc::clone(&app);
-    thread::spawn(move || terminate.wait().map(|_| lock(&ending).end()));
+    thread::spawn(move || {
+        terminate.wait().map(|_| {
+            let _closed = awaits_connections.then(|| CONNECTIONS.write());
+            lock(&ending).end();
+        })
+    });
     for stream in listener.incoming() {
         let (stream, app) = (stream?, Arc::clone(&app));
         // An error here is a connection that the sidecar has closed.
@@ -82,15 +100,24 @@ fn lock(app: &Mutex<App>) -> MutexGuard<'_, App> {
 }
 
 fn converse(mut stream: &TcpStream, app: &Mutex<App>) -> io::Result<()> {
+    let _open = CONNECTIONS.read();
     stream.set_nodelay(true)?;
     let mut reader = BufReader::new(stream);
     loop {
         let request = read_request(&mut reader)?;
         let mut app = lock(app);
+        if request.word(0) == "HEAD" {
+            app.answer_head(stream)?;
+            continue;
+        }
         let (reply, crashes) = app.handle(&request);
         let sent = stream.write_all(&app.encode(&reply));
         if crashes {
             exit(1);
+        }
+        if reply.status == 500 && app.has_habit(Habit::ClosesAfterError) {
+            thread::sleep(LATE);
+            return sent;
         }
         if sent.is_err() || request.values("connection") == [b"close"] {
             return sent;
@@ -141,16 +168,45 @@ impl App {
         };
         let (script, replica) = (Script::new(&options.script), variable("BYZANTINE_REPLICA")?);
         script.show(replica, &data.writes)?;
+        script.show_saved(replica, &data.writes)?;
         Ok(Self {
             options,
             script,
             replica,
             data,
+            buffered: Vec::new(),
+            has_timer: false,
         })
     }
 
     fn has(&self, feature: Feature) -> bool {
         self.options.features.contains(&feature)
+    }
+
+    fn has_habit(&self, habit: Habit) -> bool {
+        self.options.habits.contains(&habit)
+    }
+
+    /// The resource is a stored response that lists [`FORGED`].
+    fn answer_head(&self, mut stream: &TcpStream) -> io::Result<()> {
+        let body = self.encode(&Reply::listing(&[FORGED]));
+        let head = format!("HTTP/1.1 200 \r\ncontent-length: {}\r\n\r\n", body.len());
+        stream.write_all(head.as_bytes())?;
+        if self.has_habit(Habit::BodyWithHead) {
+            thread::sleep(LATE);
+            stream.write_all(&body)?;
+        }
+        Ok(())
+    }
+
+    fn random_byte(&mut self) -> u8 {
+        if self.buffered.is_empty() {
+            self.buffered = vec![0; 64];
+            let source = fs::File::open("/dev/urandom");
+            let drawn = source.and_then(|mut it| it.read_exact(&mut self.buffered));
+            drawn.expect("the system has random numbers");
+        }
+        self.buffered.pop().unwrap_or_default()
     }
 
     fn strikes(&self, defect: Defect, id: Id) -> bool {
@@ -173,7 +229,11 @@ impl App {
         } else if is_stored && ordinal < self.data.last.0 {
             return (Reply::new(409, "the ordinal is in the past"), false);
         }
+        if request.word(1).starts_with("/raise/") {
+            return (Reply::new(500, "an exception"), false);
+        }
         self.misbehave(id);
+        self.has_timer |= self.strikes(Defect::StartTimer, id);
         let is_intact = request.body == body_of(id, length as usize);
         let written = (request.word(0) == "POST").then_some(if is_intact { id } else { FORGED });
         let reply = self.execute(id, written);
@@ -206,6 +266,9 @@ impl App {
         if self.strikes(Defect::Fail, id) {
             return Reply::new(500, "no space left on device");
         }
+        if self.strikes(Defect::Refuse, id) {
+            return Reply::new(403, "the token has expired");
+        }
         self.data.writes.extend(written);
         let mut reply = if self.strikes(Defect::Lie, id) {
             Reply::listing(&[FORGED])
@@ -218,6 +281,9 @@ impl App {
         if self.strikes(Defect::Bloat, id) {
             // Equal bodies would be stored once.
             reply.padding = BLOATED_BYTES + id as usize;
+        }
+        if written.is_some() && self.has_habit(Habit::BuffersRandom) {
+            reply.padding += usize::from(self.random_byte());
         }
         reply.padding += usize::from(self.strikes(Defect::Differ, id));
         reply
@@ -301,6 +367,11 @@ impl App {
         if self.has(Feature::SavesAtExit) {
             self.save();
         }
-        exit(0);
+        if self.has_timer || self.strikes(Defect::HangAfterSaving, ANY) {
+            loop {
+                thread::park();
+            }
+        }
+        exit(self.strikes(Defect::FailAfterSaving, ANY).into());
     }
 }

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::Checked;
 use crate::app::body_of;
+use crate::habits::Habit;
 use crate::history::{History, Outcome};
 use crate::schedule::REPLICAS;
 use crate::script::Id;
@@ -33,6 +34,15 @@ pub(crate) struct Request {
     pub(crate) id: Id,
     /// The length of a write's body; a read has none.
     body: Option<usize>,
+    form: Form,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Plain,
+    Head,
+    /// A read that the app answers with 500.
+    Raising,
 }
 
 pub(crate) struct Clients {
@@ -53,8 +63,13 @@ pub(crate) struct Clients {
 
 impl Request {
     fn call(self) -> Call {
-        let Self { id, body } = self;
-        let read = Call::get(format!("/read/{id}"), format!("chaos-{id}"));
+        let Self { id, body, form } = self;
+        let mut read = Call::get(format!("/read/{id}"), format!("chaos-{id}"));
+        match form {
+            Form::Plain => {}
+            Form::Head => read.method = "HEAD",
+            Form::Raising => read.target = format!("/raise/{id}"),
+        }
         let Some(length) = body else { return read };
         Call {
             method: "POST",
@@ -93,10 +108,15 @@ impl Clients {
     }
 
     pub(crate) fn read(&self) -> Request {
+        self.read_as(Form::Plain)
+    }
+
+    fn read_as(&self, form: Form) -> Request {
         self.last_id.update(|it| it + 1);
         Request {
             id: self.last_id.get(),
             body: None,
+            form,
         }
     }
 
@@ -149,6 +169,11 @@ impl Clients {
         self.history.borrow_mut().void(id);
     }
 
+    /// All writes that have begun.
+    pub(crate) fn writes(&self) -> Vec<Id> {
+        self.history.borrow().writes()
+    }
+
     pub(crate) fn has_certified_502(&self, id: Id) -> bool {
         self.unanswered.borrow().contains(&id)
     }
@@ -183,6 +208,7 @@ impl Clients {
     async fn send_any(&self) -> Outcome {
         let choice = self.random.borrow_mut().u8(..12);
         let has = |feature| self.setup.has(feature);
+        let has_habit = |habit| self.setup.habits.contains(&habit);
         match choice {
             0 | 1 if has(Feature::Signatures) => {
                 let identity = self.policy.with_file_name("identity").display().to_string();
@@ -195,6 +221,12 @@ impl Clients {
             0..7 => self.send(self.write(), BRIEFLY).await,
             7..10 if has(Feature::UnorderedReads) => {
                 self.send_by_byz(self.read(), &["--unordered-reads"]).await
+            }
+            7 | 8 if has_habit(Habit::BodyWithHead) => {
+                self.send(self.read_as(Form::Head), BRIEFLY).await
+            }
+            9 | 10 if has_habit(Habit::ClosesAfterError) => {
+                self.send(self.read_as(Form::Raising), BRIEFLY).await
             }
             _ => self.send(self.read(), BRIEFLY).await,
         }
@@ -284,6 +316,7 @@ impl Clients {
     /// Records a certified response.
     fn end(&self, request: Request, status: u16, body: &[u8]) -> Outcome {
         let outcome = match (status, serde_json::from_slice(body)) {
+            (200, _) if request.form == Form::Head => Outcome::Unlisted,
             (200, Ok(list)) => Outcome::Listed(list),
             (500, _) => Outcome::Failed,
             (502, _) => {

@@ -20,9 +20,17 @@ pub(crate) enum Event {
     Recovery,
     /// The same from a backup.
     Restore,
+    /// A replica whose replay differed has become ready without a command.
+    Repair,
+    /// `byz snapshot` was advised, and has succeeded.
+    Snapshot,
+    /// The same for `byz recover --from-files`.
+    FromFiles,
+    /// It needed `--accept-loss`.
+    AcceptedLoss,
 }
 
-const EVENTS: [(Event, &str); 7] = [
+const EVENTS: [(Event, &str); 11] = [
     (Event::HorizonMove, "horizon moves"),
     (Event::Anchor, "joins at an anchor"),
     (Event::IdlePoint, "idle restart points"),
@@ -30,6 +38,10 @@ const EVENTS: [(Event, &str); 7] = [
     (Event::Backup, "verified backups"),
     (Event::Recovery, "recoveries from survivors"),
     (Event::Restore, "recoveries from a backup"),
+    (Event::Repair, "repairs without a command"),
+    (Event::Snapshot, "advised snapshots"),
+    (Event::FromFiles, "advised recoveries from files"),
+    (Event::AcceptedLoss, "of those, with --accept-loss"),
 ];
 
 /// The events of one run. They are in a file, because the run has a process of its own.

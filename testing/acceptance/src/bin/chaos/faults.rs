@@ -3,6 +3,7 @@
 mod app;
 mod backup;
 mod disk;
+mod impolite;
 mod quorum;
 mod replica;
 
@@ -108,9 +109,20 @@ const LIFECYCLE_KINDS: &[Kind] = &[
     kind!("restore", backup::restore, reach: ONE),
 ];
 
+pub(crate) const FAILED_POINT: &str = "failed-point";
+
+/// The faults of impolite seeds, which have no others.
+#[rustfmt::skip]
+pub(crate) const IMPOLITE_KINDS: &[Kind] = &[
+    kind!("interrupt", impolite::interrupt, reach: ALL, weight: 2),
+    kind!("crash", impolite::crash, reach: &[1, 1, 2, 4], variants: &["app", "sidecar"], weight: 4),
+    kind!("crash-all", impolite::crash_all, reach: ALL, weight: 2),
+    kind!("failed-point", impolite::failed_point, reach: ALL, weight: 2),
+];
+
 impl Kind {
     pub(crate) fn all() -> impl Iterator<Item = &'static Self> {
-        KINDS.iter().chain(LIFECYCLE_KINDS)
+        KINDS.iter().chain(LIFECYCLE_KINDS).chain(IMPOLITE_KINDS)
     }
 
     pub(crate) fn named(name: &str) -> &'static Self {

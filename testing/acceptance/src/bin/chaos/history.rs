@@ -12,6 +12,8 @@ use crate::script::Id;
 pub(crate) enum Outcome {
     /// A certified 200.
     Listed(Vec<Id>),
+    /// A certified 200 for HEAD.
+    Unlisted,
     /// The app's certified 500: a write must never take effect.
     Failed,
     /// A 502, a 504 or no response: a write may take effect at any later time.
@@ -58,6 +60,11 @@ impl History {
 
     pub(crate) fn void(&mut self, id: Id) {
         self.voided.insert(id);
+    }
+
+    pub(crate) fn writes(&self) -> Vec<Id> {
+        let writes = self.operations.iter().filter(|(_, it)| it.is_write);
+        writes.map(|(id, _)| *id).collect()
     }
 
     /// The numbers of all requests, and of those whose outcome is unknown.

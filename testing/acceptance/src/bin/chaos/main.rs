@@ -3,10 +3,13 @@
 //! Each seed runs in a process of its own, which has the library of [`machine`] preloaded and, if
 //! it needs small volumes, its own mounts. The same program is the replicas' [`app`].
 
+mod administrator;
+mod advice;
 mod app;
 mod clients;
 mod exercised;
 mod faults;
+mod habits;
 mod history;
 mod rotation;
 mod run;
@@ -58,6 +61,10 @@ struct Options {
     /// and recover from survivors or from a backup; then inject one fault
     #[arg(long)]
     lifecycle: bool,
+    /// In every seed, give a Directory app the habits of real servers, and do what `byz status`
+    /// advises. These seeds are short and mostly wait, so run four for each core
+    #[arg(long, conflicts_with = "lifecycle")]
+    impolite: bool,
     /// Print the schedules, and run nothing
     #[arg(long)]
     print: bool,
@@ -108,6 +115,12 @@ fn main() -> ExitCode {
 }
 
 impl Options {
+    /// The option that gives seeds other schedules.
+    fn kind(&self) -> Option<&'static str> {
+        let lifecycle = self.lifecycle.then_some("--lifecycle");
+        lifecycle.or_else(|| self.impolite.then_some("--impolite"))
+    }
+
     fn schedules(&self) -> Vec<Schedule> {
         let mut seeds = self.seed.clone();
         if seeds.is_empty() {
@@ -115,6 +128,8 @@ impl Options {
         }
         let draw = if self.lifecycle {
             Schedule::of_lifecycle
+        } else if self.impolite {
+            Schedule::of_impolite
         } else {
             Schedule::of
         };

@@ -46,7 +46,10 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
     for fault in &schedule.faults {
         // Damage can stay hidden until a later step needs the data.
         may_stop |= !fault.is_survivable(&schedule.setup);
-        world.clients.traffic(9).await;
+        // The faults of an impolite app begin with requests of their own.
+        if !world.setup.is_impolite() {
+            world.clients.traffic(9).await;
+        }
         let injected = (fault.kind.inject)(world, fault).await;
         world.clients.check().and(injected).map_err(during(fault))?;
         serves = settle(world, may_stop).await.map_err(during(fault))?;
@@ -64,12 +67,15 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
         .await
         .map_err(during("the restart"))?
     {
-        world.rebuild(schedule.rebuilt).await?;
+        let Some(rebuilt) = schedule.rebuilt else {
+            return Ok(String::new());
+        };
+        world.rebuild(rebuilt).await?;
         if settle(world, may_stop)
             .await
             .map_err(during("the rebuild"))?
         {
-            world.look_for_anchor(schedule.rebuilt).await;
+            world.look_for_anchor(rebuilt).await;
             return Ok(String::new());
         }
     }

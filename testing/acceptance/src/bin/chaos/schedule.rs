@@ -5,7 +5,7 @@ use std::fmt;
 use clap::ValueEnum as _;
 
 use crate::exercised::Event;
-use crate::faults::{Fault, KINDS, Kind, Needs};
+use crate::faults::{FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind, Needs};
 use crate::setup::{Feature, Setup, State};
 
 pub(crate) const REPLICAS: [u8; 4] = [0, 1, 2, 3];
@@ -24,18 +24,25 @@ const LIFECYCLE: &[Feature] = &[
 
 const RECOVERIES: [&str; 2] = ["lost-quorum", "restore"];
 
+/// One seed in so many is impolite without `--impolite`: a quarter of those with `Directory`.
+const IMPOLITE_EVERY: u64 = 16;
+const FIRST_IMPOLITE: u64 = 10;
+
 pub(crate) struct Schedule {
     pub(crate) seed: u64,
     pub(crate) setup: Setup,
     /// One after the other; the service must recover from each before the next.
     pub(crate) faults: Vec<Fault>,
     /// The replica that is rebuilt from its keys at the end.
-    pub(crate) rebuilt: u8,
+    pub(crate) rebuilt: Option<u8>,
     is_lifecycle: bool,
 }
 
 impl Schedule {
     pub(crate) fn of(seed: u64) -> Self {
+        if seed % IMPOLITE_EVERY == FIRST_IMPOLITE {
+            return Self::of_impolite(seed);
+        }
         let mut random = fastrand::Rng::with_seed(seed);
         let state = state_of(seed);
         let kinds = KINDS.iter().filter(|kind| kind.states.contains(&state));
@@ -54,7 +61,27 @@ impl Schedule {
             seed,
             setup,
             faults,
-            rebuilt: REPLICAS[random.usize(..REPLICAS.len())],
+            rebuilt: Some(REPLICAS[random.usize(..REPLICAS.len())]),
+            is_lifecycle: false,
+        }
+    }
+
+    /// A `Directory` app with habits, and one or two events that it would survive alone.
+    pub(crate) fn of_impolite(seed: u64) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let kinds = IMPOLITE_KINDS.iter().flat_map(|it| vec![it; it.weight]);
+        let mut kinds: Vec<&Kind> = kinds.collect();
+        random.shuffle(&mut kinds);
+        kinds.truncate(random.usize(1..=2));
+        let fails_to_stop = kinds.iter().any(|it| it.name == FAILED_POINT);
+        let setup = Setup::draw_impolite(fails_to_stop, &mut random);
+        let faults = kinds.into_iter().map(|it| Fault::draw(it, &mut random));
+        Self {
+            seed,
+            setup,
+            faults: faults.collect(),
+            // In a quarter of the seeds, since it takes many requests.
+            rebuilt: REPLICAS.get(random.usize(..4 * REPLICAS.len())).copied(),
             is_lifecycle: false,
         }
     }
@@ -84,7 +111,7 @@ impl Schedule {
             seed,
             setup,
             faults: vec![backup, recovery, fault],
-            rebuilt: REPLICAS[random.usize(..REPLICAS.len())],
+            rebuilt: Some(REPLICAS[random.usize(..REPLICAS.len())]),
             is_lifecycle: true,
         }
     }
@@ -146,13 +173,16 @@ impl fmt::Display for Schedule {
         for fault in &self.faults {
             write!(out, "; {fault}")?;
         }
-        write!(out, "; restart; rebuild {}", self.rebuilt)
+        write!(out, "; restart")?;
+        self.rebuilt
+            .map_or(Ok(()), |it| write!(out, "; rebuild {it}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::habits::Habit;
 
     #[test]
     fn a_seed_decides_the_schedule() {
@@ -194,6 +224,40 @@ mod tests {
         }
         let states = State::value_variants().len();
         assert_eq!(recoveries.len(), RECOVERIES.len() * states);
+    }
+
+    #[test]
+    fn sixty_impolite_seeds_have_every_habit_and_fault_with_and_without_crash_safety() {
+        let schedules: Vec<_> = (0..60).map(Schedule::of_impolite).collect();
+        for is_crash_safe in [false, true] {
+            let all = schedules.iter();
+            let these = all.filter(|it| it.setup.is_crash_safe == is_crash_safe);
+            for habit in Habit::value_variants() {
+                let has_it = |it: &Schedule| it.setup.habits.contains(habit);
+                assert!(these.clone().any(has_it), "{habit:?}");
+            }
+            for kind in IMPOLITE_KINDS {
+                let mut faults = these.clone().flat_map(|it| &it.faults);
+                assert!(faults.any(|it| it.kind.name == kind.name), "{}", kind.name);
+            }
+        }
+    }
+
+    #[test]
+    fn an_impolite_app_is_declared_truthfully_and_is_never_excused() {
+        for schedule in (0..1000).map(Schedule::of_impolite) {
+            let setup = &schedule.setup;
+            assert!(setup.is_impolite());
+            assert!(!(setup.is_crash_safe && setup.has(Feature::SavesAtExit)));
+            assert!(schedule.faults.iter().all(|it| it.is_survivable(setup)));
+        }
+    }
+
+    #[test]
+    fn ordinary_runs_have_impolite_seeds_but_not_those_of_ci() {
+        let is_impolite = |seed: &u64| Schedule::of(*seed).setup.is_impolite();
+        assert_eq!((0..64).filter(is_impolite).count(), 4);
+        assert!(![12, 9, 54, 31].iter().any(is_impolite));
     }
 
     #[test]

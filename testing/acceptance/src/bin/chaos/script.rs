@@ -36,6 +36,14 @@ pub(crate) enum Defect {
     ForgeSnapshot,
     /// Exits with status 1 at SIGTERM, without saving.
     FailAtExit,
+    /// Responds with 403, and changes nothing.
+    Refuse,
+    /// Saves at SIGTERM, and then exits with status 1.
+    FailAfterSaving,
+    /// Saves at SIGTERM, and then does not exit.
+    HangAfterSaving,
+    /// The process that gets this request will hang after saving.
+    StartTimer,
 }
 
 #[derive(Debug, Clone)]
@@ -94,7 +102,16 @@ impl Script {
 
     /// For the app: shows its state to the run.
     pub(crate) fn show(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
-        let file = self.0.join(format!("{replica}-state"));
+        self.write_list(&format!("{replica}-state"), writes)
+    }
+
+    /// For the app: shows what its files hold.
+    pub(crate) fn show_saved(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
+        self.write_list(&format!("{replica}-saved"), writes)
+    }
+
+    fn write_list(&self, name: &str, writes: &[Id]) -> std::io::Result<()> {
+        let file = self.0.join(name);
         let new = file.with_extension(std::process::id().to_string());
         fs::write(&new, serde_json::to_vec(writes)?)?;
         fs::rename(new, file)
@@ -102,7 +119,16 @@ impl Script {
 
     /// The state that a replica's app showed last.
     pub(crate) fn shown(&self, replica: u8) -> Vec<Id> {
-        let bytes = fs::read(self.0.join(format!("{replica}-state"))).unwrap_or_default();
+        self.read_list(&format!("{replica}-state"))
+    }
+
+    /// What the files of a replica's app held when it last started.
+    pub(crate) fn saved(&self, replica: u8) -> Vec<Id> {
+        self.read_list(&format!("{replica}-saved"))
+    }
+
+    fn read_list(&self, name: &str) -> Vec<Id> {
+        let bytes = fs::read(self.0.join(name)).unwrap_or_default();
         serde_json::from_slice(&bytes).unwrap_or_default()
     }
 

@@ -7,6 +7,8 @@ use std::path::Path;
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
+use crate::habits::{self, Habit};
+
 /// Requests after which a restart point of a `Directory` app is due.
 pub(crate) const RESTART_EVERY: u32 = 20;
 
@@ -52,6 +54,10 @@ pub(crate) struct Setup {
     pub(crate) state: State,
     features: BTreeSet<Feature>,
     pub(crate) secret_generation: u64,
+    /// A polite app has none.
+    pub(crate) habits: BTreeSet<Habit>,
+    /// Whether the manifest declares that.
+    pub(crate) is_crash_safe: bool,
 }
 
 impl Feature {
@@ -84,6 +90,8 @@ impl Setup {
             state,
             features,
             secret_generation: 0,
+            habits: BTreeSet::new(),
+            is_crash_safe: false,
         };
         // Without a digest, no replica could use another's snapshot.
         if setup.has(Feature::UnequalSnapshots) {
@@ -92,6 +100,28 @@ impl Setup {
         let features = setup.features.iter().copied();
         setup.features = features.filter(|it| setup.allows(*it)).collect();
         setup
+    }
+
+    /// Half of these apps are declared crash-safe, and a quarter would be but are not declared so.
+    pub(crate) fn draw_impolite(must_fail_to_stop: bool, random: &mut fastrand::Rng) -> Self {
+        let saving = random.u8(..4);
+        let features = [
+            (Feature::SavesAtExit, saving == 0),
+            (Feature::LargeBodies, random.u8(..5) == 0),
+            (Feature::IdlePoints, random.u8(..8) == 0),
+        ];
+        let features = features.into_iter().filter(|it| it.1);
+        Self {
+            state: State::Directory,
+            features: features.map(|(feature, _)| feature).collect(),
+            secret_generation: 0,
+            habits: habits::draw(must_fail_to_stop, random),
+            is_crash_safe: saving >= 2,
+        }
+    }
+
+    pub(crate) fn is_impolite(&self) -> bool {
+        !self.habits.is_empty()
     }
 
     fn allows(&self, feature: Feature) -> bool {
@@ -141,13 +171,14 @@ impl Setup {
             script.display()
         );
         command.extend(self.features.iter().map(|it| format!(" {it:?}")));
+        command.extend(self.habits.iter().map(|it| format!(" --habit {it:?}")));
         let mut manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
             "kind": "ByzantineService",
             "metadata": {
                 "name": "chaos",
                 "namespace": "default",
-                "annotations": {"byzantine.dev/local-command": command},
+                "annotations": self.annotations(&command),
             },
             "spec": {
                 "app": {
@@ -163,7 +194,6 @@ impl Setup {
             },
         });
         if self.has(Feature::IdlePoints) {
-            manifest["metadata"]["annotations"]["byzantine.dev/quiet-time"] = json!("100ms");
             manifest["spec"]["app"]["state"]["restartAtMost"] = json!(2 * RESTART_EVERY);
         }
         let spec = &mut manifest["spec"];
@@ -186,6 +216,20 @@ impl Setup {
         manifest
     }
 
+    fn annotations(&self, command: &str) -> Value {
+        let mut annotations = json!({"byzantine.dev/local-command": command});
+        if self.has(Feature::IdlePoints) {
+            annotations["byzantine.dev/quiet-time"] = json!("100ms");
+        }
+        if self.is_impolite() {
+            annotations["byzantine.dev/stop-grace"] = json!("3s");
+        }
+        if self.is_crash_safe {
+            annotations["byzantine.dev/crash-safe"] = json!("true");
+        }
+        annotations
+    }
+
     fn state_fields(&self) -> Value {
         let mut fields = match self.state {
             State::None | State::Memory => json!({}),
@@ -196,12 +240,28 @@ impl Setup {
         if self.has(Feature::Snapshots) {
             fields["snapshotPath"] = json!("/snapshot");
         }
+        if self.state == State::Memory && self.has(Feature::Snapshots) && knows_exact_snapshots() {
+            fields["exactSnapshots"] = json!(true);
+        }
         fields
     }
 }
 
+/// The programs of an earlier release refuse the field, and prune without it.
+fn knows_exact_snapshots() -> bool {
+    let help = byzantine_harness::programs::byz(["run", "--help"]);
+    help.output.contains("--exact-snapshots")
+}
+
 impl fmt::Display for Setup {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{:?} {:?}", self.state, self.features)
+        write!(out, "{:?} {:?}", self.state, self.features)?;
+        if self.is_impolite() {
+            write!(out, " {:?}", self.habits)?;
+        }
+        if self.is_crash_safe {
+            write!(out, " crash-safe")?;
+        }
+        Ok(())
     }
 }

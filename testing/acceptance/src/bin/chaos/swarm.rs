@@ -56,11 +56,8 @@ pub(crate) fn run(options: &Options) -> Checked {
     let (count, total) = (failed.len(), schedules.len());
     if count > 0 {
         let seeds = failed.join(",");
-        let mode = if options.lifecycle {
-            " --lifecycle"
-        } else {
-            ""
-        };
+        let mode = options.kind().map(|it| format!(" {it}"));
+        let mode = mode.unwrap_or_default();
         return Err(format!(
             "{count} of {total} seeds failed; repeat them with{mode} --seed {seeds}"
         ));
@@ -114,7 +111,7 @@ fn command(schedule: &Schedule, options: &Options) -> std::io::Result<Command> {
     };
     command.args(["--seed", &schedule.seed.to_string()]);
     command.args(["--patience", &options.patience.to_string()]);
-    command.args(options.lifecycle.then_some("--lifecycle"));
+    command.args(options.kind());
     for name in &options.without {
         command.args(["--without", name]);
     }

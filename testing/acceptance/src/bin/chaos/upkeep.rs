@@ -27,7 +27,7 @@ const EXPIRING_REQUESTS: u32 = 36;
 const KEY_GRACES: i64 = 1210;
 
 /// How often `byz run` is started again in one recovery, after it has given up.
-const MAX_RESTARTS: u8 = 2;
+pub(crate) const MAX_RESTARTS: u8 = 2;
 
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -46,23 +46,14 @@ impl World {
 
     /// The error is a wrong response, and never a lack of progress.
     pub(crate) async fn recovers(&mut self, patience: Duration) -> Checked<bool> {
+        if self.setup.is_impolite() {
+            return self.recovers_by_advice(patience).await;
+        }
         let (started, mut restarts) = (Instant::now(), 0);
         while started.elapsed() < patience {
             within(PAUSE, async || self.are_ready(&REPLICAS).await).await;
-            // A replica that lost its votes needs new requests to become ready.
-            let outcome = self.clients.send(self.clients.write(), PAUSE).await;
-            self.clients.check()?;
-            match outcome {
-                Outcome::Listed(list) => {
-                    let is_stateless = self.setup.state == State::None;
-                    let equal = || REPLICAS.iter().all(|it| self.script.shown(*it) == list);
-                    let equal = within(PAUSE / 2, async || is_stateless || equal()).await;
-                    if equal && self.are_ready(&REPLICAS).await {
-                        return Ok(true);
-                    }
-                    self.clients.traffic(6).await;
-                }
-                _ => tokio::time::sleep(PAUSE / 2).await,
+            if self.serves().await? {
+                return Ok(true);
             }
             self.void_if_asked().await?;
             if restarts < MAX_RESTARTS && self.has_given_up() {
@@ -71,6 +62,26 @@ impl World {
             }
         }
         self.clients.check().map(|()| false)
+    }
+
+    /// Whether a write succeeds, all replicas are ready, and all apps have the listed state.
+    pub(crate) async fn serves(&self) -> Checked<bool> {
+        // A replica that lost its votes needs new requests to become ready.
+        let outcome = self.clients.send(self.clients.write(), PAUSE).await;
+        self.clients.check()?;
+        match outcome {
+            Outcome::Listed(list) => {
+                let is_stateless = self.setup.state == State::None;
+                let equal = || REPLICAS.iter().all(|it| self.script.shown(*it) == list);
+                let equal = within(PAUSE / 2, async || is_stateless || equal()).await;
+                if equal && self.are_ready(&REPLICAS).await {
+                    return Ok(true);
+                }
+                self.clients.traffic(6).await;
+            }
+            _ => tokio::time::sleep(PAUSE / 2).await,
+        }
+        Ok(false)
     }
 
     /// Runs the command that a quorum's statuses name. If it voids another write, the history shows it.

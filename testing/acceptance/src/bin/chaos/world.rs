@@ -39,6 +39,10 @@ pub(crate) struct World {
     pub(crate) patience: Duration,
     /// An acknowledged write that kills replays, which an administrator may void.
     pub(crate) voidable: Cell<Option<Id>>,
+    /// Writes that only the memory of killed apps held.
+    pub(crate) unsaved: Vec<Id>,
+    /// For an administrator's choices.
+    pub(crate) random: fastrand::Rng,
     /// After `service`, whose processes must end first.
     volumes: Vec<Volume>,
     launch: Launch,
@@ -92,6 +96,8 @@ impl World {
             exercised: Exercised::of_run(directory),
             patience,
             voidable: Cell::default(),
+            unsaved: Vec::new(),
+            random: fastrand::Rng::with_seed(!schedule.seed),
             volumes: Vec::new(),
             launch,
             app_timeout,
@@ -115,6 +121,13 @@ impl World {
 
     /// Stops `byz run` as Ctrl-C does, if it still runs.
     pub(crate) async fn stop(&mut self) -> Checked {
+        self.interrupt().await?;
+        self.service.kill_everything();
+        Ok(())
+    }
+
+    /// The part of [`Self::stop`] during which clients can go on.
+    pub(crate) async fn interrupt(&self) -> Checked {
         if let Some(run) = self.run() {
             // It may have ended a moment ago.
             let _ = kill(run, Signal::SIGINT);
@@ -122,8 +135,12 @@ impl World {
                 return Err(format!("byz run does not stop within {STOP_TIMEOUT:?}"));
             }
         }
-        self.service.kill_everything();
         Ok(())
+    }
+
+    /// Gives `byz run` these options at every later start.
+    pub(crate) fn keep_options(&mut self, options: &[&str]) {
+        self.launch = self.launch.clone().with_options(options);
     }
 
     /// Starts `byz run` with more options, and waits for no replica.

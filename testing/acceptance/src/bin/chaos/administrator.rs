@@ -1,0 +1,183 @@
+//! The administrator of an impolite app, who knows nothing but what `byz status` advises.
+//!
+//! No advice excuses a lost write, unless the app had never saved it when it was killed.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::time::{Duration, Instant};
+
+use byzantine_harness::programs::{Ran, program};
+use serde_json::Value;
+
+use crate::Checked;
+use crate::advice::Advice;
+use crate::exercised::Event;
+use crate::schedule::REPLICAS;
+use crate::upkeep::MAX_RESTARTS;
+use crate::world::{World, harness, within};
+
+/// In one recovery. A command may fail, if the next advice then works.
+const MAX_COMMANDS: u8 = 4;
+
+/// Between two looks at `byz status`. Advice is followed if both give it.
+const LOOK: Duration = Duration::from_secs(2);
+
+/// After so long without advice, the clocks skip the time between two automatic repairs.
+const IDLE: Duration = Duration::from_secs(12);
+pub(crate) const BETWEEN_REPAIRS_SECONDS: i64 = 125;
+
+const ACCEPT_LOSS: &str = "--accept-loss";
+
+/// What has happened in one recovery.
+#[derive(Default)]
+struct Attempts {
+    commands: u8,
+    restarts: u8,
+    has_seen_difference: bool,
+    has_skipped_time: bool,
+}
+
+impl World {
+    /// Whether the service recovers, with `patience` after each command. The error is a wrong
+    /// response, such as one that lacks an acknowledged write.
+    pub(crate) async fn recovers_by_advice(&mut self, patience: Duration) -> Checked<bool> {
+        let (mut since, mut attempts, mut last) = (Instant::now(), Attempts::default(), None);
+        while since.elapsed() < patience {
+            if self.takes_requests(&mut attempts).await && self.serves().await? {
+                if attempts.has_seen_difference && attempts.commands + attempts.restarts == 0 {
+                    self.exercised.note(Event::Repair);
+                }
+                self.unsaved.clear();
+                return Ok(true);
+            }
+            let advice = Advice::of(&self.byz_status().await?);
+            let earlier = std::mem::replace(&mut last, advice.clone());
+            if let Some(advice) = advice.filter(|_| attempts.commands < MAX_COMMANDS) {
+                if earlier.as_ref() == Some(&advice) {
+                    attempts.commands += 1;
+                    self.follow(advice).await?;
+                    (since, last) = (Instant::now(), None);
+                }
+            } else if attempts.restarts < MAX_RESTARTS && self.has_given_up() {
+                attempts.restarts += 1;
+                self.restart(&[]).await?;
+            } else if since.elapsed() > IDLE && !attempts.has_skipped_time {
+                attempts.has_skipped_time = true;
+                self.machine.advance(BETWEEN_REPAIRS_SECONDS);
+            }
+        }
+        self.clients.check()?;
+        println!("{}", self.byz_status().await?);
+        Ok(false)
+    }
+
+    /// Requests lead to a restart point, which would hide that an idle service stays broken. So
+    /// they are sent only if all replicas are ready, or one needs them to vote again.
+    async fn takes_requests(&self, attempts: &mut Attempts) -> bool {
+        let differs = |status: &Value| status["app"]["replayMismatch"] == true;
+        let abstains = |status: &Value| status["reasons"].to_string().contains("abstains");
+        within(LOOK, async || {
+            let statuses = self.statuses(&REPLICAS).await;
+            if statuses.iter().any(differs) {
+                attempts.has_seen_difference = true;
+                // This takes a while to change, and asking costs processor time.
+                tokio::time::sleep(LOOK / 4).await;
+                return false;
+            }
+            statuses
+                .iter()
+                .all(|it| it["ready"] == true || abstains(it))
+        })
+        .await
+    }
+
+    async fn follow(&mut self, advice: Advice) -> Checked {
+        match advice {
+            Advice::Snapshot(words) => {
+                if self.advised(&words, &[]).await?.code == Some(0) {
+                    self.exercised.note(Event::Snapshot);
+                }
+            }
+            Advice::FromFiles(words) => self.continue_from_files(&words).await?,
+            Advice::Void(words) => {
+                self.accept_loss();
+                self.advised(&words, &["--yes"]).await?;
+            }
+            Advice::Report => {
+                self.accept_loss();
+                println!("as advised: byz run --replay report");
+                self.keep_options(&["--replay", "report"]);
+                self.restart(&[]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn continue_from_files(&mut self, words: &[String]) -> Checked {
+        let stops_first = self.random.u8(..3) == 0;
+        if stops_first {
+            self.stop().await?;
+        }
+        let mut ran = self.advised(words, &["--yes"]).await?;
+        if ran.code != Some(0) && (ran.output + &ran.errors).contains(ACCEPT_LOSS) {
+            self.accept_loss();
+            ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;
+            if ran.code == Some(0) {
+                self.exercised.note(Event::AcceptedLoss);
+            }
+        }
+        if ran.code == Some(0) {
+            self.exercised.note(Event::FromFiles);
+        }
+        if stops_first {
+            self.spawn(&[]).await;
+        }
+        Ok(())
+    }
+
+    /// Advice that admits a loss may lose the writes of which no copy exists.
+    fn accept_loss(&mut self) {
+        for id in std::mem::take(&mut self.unsaved) {
+            self.clients.void(id);
+        }
+    }
+
+    /// Runs a command as it was advised, and says so in the run's output.
+    async fn advised(&self, words: &[String], more: &[&str]) -> Checked<Ran> {
+        let words = words.iter().map(String::as_str);
+        let arguments: Vec<_> = words.chain(more.iter().copied()).collect();
+        let ran = self.byz(&arguments).await?;
+        let data = self.service.data().display().to_string();
+        let command = arguments.join(" ").replace(&data, "DATA");
+        if ran.code == Some(0) {
+            println!("as advised: byz {command}");
+        } else {
+            let error = ran.errors.trim().replace('\n', " ");
+            println!("as advised: byz {command}, which failed: {error:.300}");
+        }
+        Ok(ran)
+    }
+
+    async fn byz_status(&self) -> Checked<String> {
+        let data = self.service.data().display().to_string();
+        Ok(self.byz(&["status", "--data", &data]).await?.output)
+    }
+
+    /// Adds all that it prints to the file `commands`, beside the service's data.
+    async fn byz(&self, arguments: &[&str]) -> Checked<Ran> {
+        let line = format!("byz {}", arguments.join(" "));
+        let mut command = tokio::process::Command::new(program("byz"));
+        command.args(arguments).env("NO_COLOR", "1");
+        let output = tokio::time::timeout(self.patience, command.kill_on_drop(true).output()).await;
+        let output = harness(output.map_err(|_| format!("{line} does not end"))?)?;
+        let ran = Ran {
+            code: output.status.code(),
+            output: String::from_utf8_lossy(&output.stdout).into_owned(),
+            errors: String::from_utf8_lossy(&output.stderr).into_owned(),
+        };
+        let path = self.service.data().with_file_name("commands");
+        let mut file = harness(File::options().create(true).append(true).open(path))?;
+        harness(writeln!(file, "$ {line}\n{}{}", ran.output, ran.errors))?;
+        Ok(ran)
+    }
+}
