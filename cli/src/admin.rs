@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use byzantine_resource::app_detail;
-use byzantine_status::{Status, SuccessorStatus};
+use byzantine_status::{PointStatus, Remedy, Status, SuccessorStatus};
 use http::Uri;
 use serde::de::DeserializeOwned;
 
@@ -36,6 +36,60 @@ pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
 pub(crate) fn faults_left(statuses: &[Option<Status>], tolerated: usize) -> usize {
     let well = |status: &&Option<Status>| status.as_ref().is_some_and(|status| status.ready);
     tolerated.saturating_sub(statuses.len() - statuses.iter().filter(well).count())
+}
+
+/// The middle one of the numbers that the replicas report, which a minority cannot choose.
+pub(crate) fn median(statuses: &[Option<Status>], number: fn(&Status) -> usize) -> usize {
+    let mut numbers: Vec<usize> = statuses.iter().flatten().map(number).collect();
+    numbers.sort_unstable();
+    numbers.get(numbers.len() / 2).copied().unwrap_or(0)
+}
+
+/// f+1, or the number of replicas that have responded if that is less.
+pub(crate) fn witnesses(statuses: &[Option<Status>]) -> usize {
+    let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
+    weak_quorum.min(statuses.iter().flatten().count())
+}
+
+/// What a member of a `Directory` service says about restart points and kept files.
+pub(crate) fn points(status: &Status) -> Option<&PointStatus> {
+    status.directory.as_ref()?.points.as_ref()
+}
+
+/// The way on that most replicas whose replay differs report, and how many do.
+pub(crate) fn remedy(statuses: &[Option<Status>]) -> Option<(Remedy, usize)> {
+    let reports = statuses.iter().flatten();
+    let remedies: Vec<Remedy> = reports.filter_map(|it| points(it)?.remedy).collect();
+    Remedy::most_reported(&remedies)
+}
+
+/// The next step for replays that differ. Only f+1 replicas can advise giving up writes.
+pub(crate) fn remedy_advice(statuses: &[Option<Status>], service: &str) -> Option<String> {
+    let (remedy, count) = remedy(statuses)?;
+    let is_last_resort =
+        remedy == Remedy::NoCopy && count > median(statuses, |it| it.fault_tolerance);
+    let report = match is_last_resort {
+        true if service.starts_with(" --data") => format!("`byz run{service} --replay report`"),
+        true => "the setting app.state.replay: Report".to_owned(),
+        false => return Some(remedy.next_step(service)),
+    };
+    let step = remedy.next_step(service);
+    Some(format!(
+        "{step}.\n  Otherwise {report} accepts a changed history, which can lose writes"
+    ))
+}
+
+/// Why a replay has stopped. Where the replica has a remedy, that takes the place of its own advice.
+pub(crate) fn mismatch(status: &Status) -> &str {
+    match points(status).and_then(|it| it.remedy) {
+        Some(_) => app_detail::without_advice(&status.app.detail),
+        None => &status.app.detail,
+    }
+}
+
+/// Whether a replica is ready and has finished its replay.
+pub(crate) fn serves(status: &Status) -> bool {
+    status.ready && status.app.replay.is_none() && !status.app.replay_mismatch
 }
 
 /// The next step if more than f replicas wait for the body of a request.

@@ -34,6 +34,7 @@ use crate::recover::RecoverArguments;
 use crate::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
 use crate::run::{RunArguments, SidecarArguments};
+use crate::snapshot::SnapshotArguments;
 use crate::status::StatusArguments;
 #[cfg(not(target_os = "linux"))]
 use crate::unsupported::{
@@ -134,6 +135,8 @@ pub(crate) enum Command {
     Status(StatusArguments),
     /// Change the members, keys or settings of a running service
     Reconfigure(Box<ReconfigureArguments>),
+    /// Take a certified snapshot of a Directory app now
+    Snapshot(SnapshotArguments),
     /// Give up a write that crashes or hangs the app in every replay
     Void(VoidArguments),
     /// Replace a replica on Kubernetes with new volumes on another node
@@ -146,7 +149,7 @@ pub(crate) enum Command {
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a backup
     Restore(RestoreArguments),
-    /// Continue a service that has lost its quorum, from the surviving replicas
+    /// Continue a service that has lost its quorum, or whose replays differ
     Recover(RecoverArguments),
     /// Check whether a program behaves the same on every replica
     Doctor(DoctorArguments),

@@ -191,6 +191,11 @@ pub(crate) enum CliError {
          and that its sidecars are of release 0.2.0 or later"
     )]
     NoVoidStatus { attempts: String },
+    #[error(
+        "no replica responds on its admin port:\n{attempts}\n  next: start the service, and run \
+         this again"
+    )]
+    NoReplica { attempts: String },
     #[error("no replica has made a backup\n{attempts}")]
     NoBackup { attempts: String },
     #[cfg(target_os = "linux")]
@@ -360,6 +365,7 @@ impl CliError {
             | Self::SeveralServices { .. }
             | Self::NoStatus { .. }
             | Self::NoVoidStatus { .. }
+            | Self::NoReplica { .. }
             | Self::Kubectl { .. }
             | Self::Unreachable { .. }
             | Self::NoConfiguration { .. }

@@ -48,6 +48,7 @@ mod input;
 mod instant;
 mod keygen;
 mod kubectl;
+mod last_copies;
 #[cfg(target_os = "linux")]
 mod legacy;
 #[cfg(target_os = "linux")]
@@ -80,6 +81,7 @@ mod run;
 #[cfg(target_os = "linux")]
 mod scratch;
 mod signals;
+mod snapshot;
 mod spool;
 mod status;
 mod target;
@@ -146,6 +148,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
         Command::Recover(arguments) => block_on(recover::execute(&arguments)),
+        Command::Snapshot(arguments) => block_on(snapshot::execute(arguments)),
         Command::Void(arguments) => block_on(void::execute(arguments)),
         Command::Replace(arguments) => block_on(replace::execute(arguments)),
         Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),

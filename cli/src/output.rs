@@ -131,6 +131,15 @@ pub(crate) fn printable(text: impl Display) -> String {
     printable
 }
 
+/// A replica's text within a line of ours: it cannot begin another line, or fill the screen.
+pub(crate) fn quoted(text: &str) -> String {
+    const SHOWN: usize = 500;
+    let letters = text.chars().take(SHOWN);
+    letters
+        .map(|it| if it == '\n' { ' ' } else { it })
+        .collect()
+}
+
 fn steers(letter: char) -> bool {
     let turns = matches!(letter, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}'
         | '\u{2066}'..='\u{2069}');

@@ -1,19 +1,16 @@
 //! `byz void`: gives up an acknowledged write that no replay can get past.
 
-mod replicas;
-
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use byzantine_recovery::Position;
-use byzantine_status::{BlockingRequest, VoidStatus};
+use byzantine_status::{BlockingRequest, Remedy, VoidStatus};
 use clap::Args;
 
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
-use crate::target::ServiceArguments;
-use crate::{output, prompt};
-use replicas::Replica;
+use crate::target::{Order, Replicas, ServiceArguments};
+use crate::{admin, output, prompt};
 
 const PERIOD: Duration = Duration::from_millis(500);
 
@@ -23,6 +20,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 Use it when `byz status` says that a write crashes or hangs the app in every replay, and the app
 cannot be corrected. The write stays in the log, but the app is rebuilt without it: its effect is
 lost, although its client holds a proof. Later writes that relied on it may have other effects.
+For a Directory app, `byz recover --from-files` usually keeps the write; this command warns if so.
 
 A quorum of replicas must have stopped at the request, and their administrators must all run this.
 
@@ -48,8 +46,8 @@ pub(crate) struct VoidArguments {
 }
 
 pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliError> {
-    let (request, replicas) = (arguments.request, replicas::find(&arguments.service).await?);
-    let statuses = replicas::ask(&replicas).await?;
+    let (request, replicas) = (arguments.request, Replicas::find(&arguments.service).await?);
+    let statuses = ask(&replicas).await?;
     if is_void(&statuses, request) {
         output::print(format_args!("request {request} is already void"));
         if let Some(other) = other_blocker(&statuses, request) {
@@ -59,11 +57,16 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
         }
         return Ok(ExitCode::SUCCESS);
     }
+    warn_of_better_way(&replicas).await;
     let summary = check(&statuses, request)?;
     if !arguments.yes {
         confirm(request, summary)?;
     }
-    approve(replicas.iter().zip(&statuses), request).await?;
+    let has_stopped = |number| {
+        let mut reports = replicas.numbers().zip(&statuses);
+        reports.any(|(it, status)| it == number && blocking(status.as_ref(), request).is_some())
+    };
+    replicas.give(Order::Void(request), has_stopped).await?;
     wait(&replicas, request, arguments.timeout).await?;
     output::print(format_args!(
         "request {request} ({summary}) is void\n  next: the apps are rebuilt without it; follow \
@@ -110,25 +113,19 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
     Ok(&blocker.summary)
 }
 
-/// Records the approval on every replica that has stopped. It fails only if none takes it.
-async fn approve(
-    replicas: impl Iterator<Item = (&Replica, &Option<VoidStatus>)>,
-    request: Position,
-) -> Result<(), CliError> {
-    let (mut errors, mut is_approved) = (Vec::new(), false);
-    for (replica, status) in replicas {
-        if blocking(status.as_ref(), request).is_some() {
-            match replica.approve(request).await {
-                Ok(()) => is_approved = true,
-                Err(error) => errors.push(error),
-            }
-        }
+async fn ask(replicas: &Replicas) -> Result<Vec<Option<VoidStatus>>, CliError> {
+    let statuses = replicas.ask("/voids").await;
+    statuses.map_err(|attempts| CliError::NoVoidStatus { attempts })
+}
+
+async fn warn_of_better_way(replicas: &Replicas) {
+    let statuses = replicas.ask("/status").await.unwrap_or_default();
+    if let Some((remedy, _)) = admin::remedy(&statuses).filter(|it| it.0 != Remedy::NoCopy) {
+        output::warn(format_args!(
+            "the service may be able to continue without giving up a write\n  next: {}",
+            remedy.next_step(&replicas.words)
+        ));
     }
-    let failure = if is_approved { None } else { errors.pop() };
-    for error in errors {
-        output::warn(&error);
-    }
-    failure.map_or(Ok(()), Err)
 }
 
 fn confirm(request: Position, summary: &str) -> Result<(), CliError> {
@@ -144,14 +141,14 @@ fn confirm(request: Position, summary: &str) -> Result<(), CliError> {
 }
 
 async fn wait(
-    replicas: &[Replica],
+    replicas: &Replicas,
     request: Position,
     timeout: humantime::Duration,
 ) -> Result<(), CliError> {
     let (began, mut shown) = (Instant::now(), None);
     loop {
         // A sidecar may be restarting.
-        let statuses = replicas::ask(replicas).await.unwrap_or_default();
+        let statuses = ask(replicas).await.unwrap_or_default();
         if is_void(&statuses, request) {
             return Ok(());
         }

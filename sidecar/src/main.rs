@@ -24,7 +24,7 @@ struct Command {
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let tool = program::run_volume_tool().or_else(program::run_void_tool);
+    let tool = program::run_volume_tool().or_else(program::run_order_tool);
     let tool = tool.or_else(program::run_backup_tool);
     let tool = tool.or_else(program::run_recover_tool);
     if let Some(code) = tool.or_else(copy::run_if_asked) {

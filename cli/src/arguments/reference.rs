@@ -11,7 +11,7 @@ use super::Arguments;
 const REGENERATE: &str = "BYZANTINE_REWRITE=1 cargo test -p byz --lib reference";
 
 const PLATFORMS: &str = "`call`, `proxy`, `verify`, `evidence`, `policy`, `status`, `backup`, `restore`, \
-    `void NAME`, `online-backup PATH NAME`, `keygen --client` and `completions` do not depend on Linux; the other commands \
+    `void NAME`, `snapshot NAME`, `online-backup PATH NAME`, `keygen --client` and `completions` do not depend on Linux; the other commands \
     require it. `byz COMMAND --help` prints the same information as this page.";
 
 #[test]

@@ -19,10 +19,12 @@ use super::outbound::OutboundWarnings;
 use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
+pub(super) use crate::admin::serves;
 use crate::admin::{ask, faults_left, lost_body_advice};
 use crate::console::Console;
 use crate::data::gateway_port;
 use crate::http_client::{HttpClient, document};
+use crate::target::data_words;
 
 /// How often the replicas are asked.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -147,7 +149,8 @@ impl Watcher {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
-        let (mut replays, mut outbound) = (Replays::new(), OutboundWarnings::default());
+        let mut replays = Replays::new(data_words(&self.data));
+        let mut outbound = OutboundWarnings::default();
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
@@ -278,11 +281,6 @@ pub(super) async fn statuses<T: DeserializeOwned + Send + 'static>(
     };
     let pages: Vec<Uri> = (0..count).filter_map(|it| page(it).parse().ok()).collect();
     ask(client, &pages, STATUS_TIMEOUT).await
-}
-
-/// Whether a replica is ready and has finished its replay.
-pub(super) fn serves(status: &Status) -> bool {
-    status.ready && status.app.replay.is_none() && !status.app.replay_mismatch
 }
 
 /// Relative to the working directory where that is shorter.

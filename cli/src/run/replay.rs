@@ -4,7 +4,9 @@ use std::time::{Duration, Instant};
 
 use byzantine_sidecar::telemetry::status::Status;
 
+use crate::admin::{self, remedy_advice};
 use crate::console::Console;
+use crate::last_copies;
 
 /// The time between two progress lines.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
@@ -20,14 +22,19 @@ pub(super) struct Replays {
     last_progress: Option<Instant>,
     mismatch_shown: bool,
     differences_shown: bool,
+    /// The arguments that name the service in an advised command.
+    service: String,
+    advice_shown: Option<String>,
 }
 
 impl Replays {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(service: String) -> Self {
         Self {
             last_progress: None,
             mismatch_shown: false,
             differences_shown: false,
+            service,
+            advice_shown: None,
         }
     }
 
@@ -37,11 +44,18 @@ impl Replays {
         let complete = statuses.iter().all(Option::is_some);
         let mismatch = present().find(|status| status.app.replay_mismatch);
         if let Some(status) = mismatch.filter(|_| !self.mismatch_shown) {
-            let (replica, detail) = (status.replica, in_lines(&status.app.detail));
+            let (replica, detail) = (status.replica, in_lines(admin::mismatch(status)));
             let text = format!("replica {replica} stays unready: {detail}");
             console.complain(text).await;
+            if let Some(warning) = last_copies::warning(statuses) {
+                console.warn(warning).await;
+            }
         }
         self.mismatch_shown = mismatch.is_some() || (self.mismatch_shown && !complete);
+        if let Some(advice) = self.new_advice(statuses) {
+            let text = format!("a replay differs\n  next: {advice}");
+            console.announce(text).await;
+        }
         let differences = present()
             .find_map(|status| Some((status.replica, status.app.replay_differences.as_ref()?)));
         if let Some((replica, differences)) = differences.filter(|_| !self.differences_shown) {
@@ -58,6 +72,17 @@ impl Replays {
             console.announce(text).await;
             self.last_progress = Some(Instant::now());
         }
+    }
+
+    /// The next step, when it has changed. It does as the other replays end.
+    fn new_advice(&mut self, statuses: &[Option<Status>]) -> Option<String> {
+        let advice = remedy_advice(statuses, &self.service);
+        let is_unsure = advice.is_none() && statuses.iter().any(Option::is_none);
+        if is_unsure || advice == self.advice_shown {
+            return None;
+        }
+        self.advice_shown.clone_from(&advice);
+        advice
     }
 }
 

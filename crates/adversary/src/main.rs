@@ -22,7 +22,7 @@ const NAME: &str = "byzantine-sidecar-test";
 
 fn main() -> ExitCode {
     program::run_volume_tool()
-        .or_else(program::run_void_tool)
+        .or_else(program::run_order_tool)
         .or_else(program::run_backup_tool)
         .or_else(program::run_recover_tool)
         .or_else(copy::run_if_asked)

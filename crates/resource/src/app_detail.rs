@@ -20,10 +20,25 @@ pub fn awaits_body(detail: &str) -> bool {
     detail.contains("Waiting for the body of request")
 }
 
+/// What has happened, without the sidecar's own advice.
+pub fn without_advice(detail: &str) -> &str {
+    let starts = [" If the app cannot be corrected, ", " Next: "].map(|it| detail.find(it));
+    let end = starts.into_iter().flatten().min();
+    end.map_or(detail, |it| &detail[..it])
+}
+
+/// Whether requests wait at a restart point, because the app has failed to stop. Its replica stays ready.
+pub fn awaits_restart_point(detail: &str) -> bool {
+    detail.contains("restart point") && detail.to_lowercase().contains("requests wait")
+}
+
 /// If a replay has stopped at a write that can be voided: what happened, and the write's
 /// `SEQUENCE.INDEX`, which is safe to put into a command.
 pub fn stopped_write(detail: &str) -> Option<(&str, &str)> {
-    let (cause, rest) = detail.rsplit_once(" If the app cannot be corrected, `byz void ")?;
+    // A replica of a `Directory` app advises no command, since files may hold that write.
+    let (cause, rest) = detail
+        .rsplit_once(" No replay gets past the write `")
+        .or_else(|| detail.rsplit_once(" If the app cannot be corrected, `byz void "))?;
     let (request, _) = rest.split_once('`')?;
     let (sequence, index) = request.split_once('.')?;
     let is_number = |text: &str| {
@@ -40,6 +55,8 @@ mod tests {
     fn only_a_position_is_taken_for_a_request() {
         let detail = |it| format!("It hung. If the app cannot be corrected, `byz void {it}` gives");
         assert_eq!(stopped_write(&detail("12.0")), Some(("It hung.", "12.0")));
+        let directory = "It hung. No replay gets past the write `12.0`. Next: correct the app.";
+        assert_eq!(stopped_write(directory), Some(("It hung.", "12.0")));
         let long = format!("{}.0", "1".repeat(21));
         for request in ["12", "12.", ".0", "12.0 --yes", "1.2.3", &long] {
             assert_eq!(stopped_write(&detail(request)), None, "{request}");

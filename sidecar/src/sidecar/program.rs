@@ -16,8 +16,8 @@ use crate::storage::inputs_record;
 use crate::telemetry::logging;
 
 pub use super::backups::run_backup_tool;
+pub use super::order_tool::{run_order_tool, run_order_tool as run_void_tool};
 pub use super::recover_tool::run_recover_tool;
-pub use super::void_tool::run_void_tool;
 pub use super::volume_tool::run_volume_tool;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.
@@ -89,7 +89,11 @@ fn try_run<E: From<SidecarError>>(
     let runtime = tokio::runtime::Runtime::new();
     let runtime = runtime.map_err(|source| SidecarError::Thread { source })?;
     Ok(runtime.block_on(async {
-        let stop = Signals::new()?.first();
-        sidecar::run_as_process(config, interposer, stop).await
+        let mut signals = Signals::new()?;
+        // Only replicas in pods enrol.
+        if let (Some(directory), Some(_)) = (&config.directory, &config.enrolment) {
+            signals.follow_launcher(&directory.control);
+        }
+        sidecar::run_as_process(config, interposer, signals.first()).await
     })?)
 }

@@ -1,0 +1,94 @@
+//! What `byz void`, `byz snapshot` and `byz recover --from-files` run in a pod, since the images have
+//! no shell. Each subcommand writes a file that the running sidecar polls.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use byzantine_config::Config;
+use byzantine_proof::Digest;
+use byzantine_recovery::Position;
+use clap::{Args, Parser};
+
+use crate::storage::point_orders::{FilesApproval, SnapshotRequest};
+use crate::storage::void_approval::VoidApproval;
+
+#[derive(Debug, Parser)]
+#[command(name = "byzantine-sidecar")]
+enum Order {
+    /// Approve voiding the request at which this replica's replay has stopped.
+    Void {
+        /// The request, as the replica's status names it.
+        #[arg(value_name = "SEQUENCE.INDEX")]
+        request: Position,
+        #[command(flatten)]
+        replica: Replica,
+    },
+    /// Ask for a restart point.
+    RequestSnapshot {
+        /// The call that the snapshot must contain.
+        covering: u64,
+        #[command(flatten)]
+        replica: Replica,
+    },
+    /// Approve continuing from kept files, or from another replica's snapshot.
+    ApproveFiles {
+        /// Their digest, as the replica's status names it.
+        #[arg(value_parser = parse_digest)]
+        digest: Digest,
+        /// They have every write up to this call.
+        finished: u64,
+        /// Approve them even if they lack an acknowledged write.
+        #[arg(long)]
+        accept_loss: bool,
+        #[command(flatten)]
+        replica: Replica,
+    },
+}
+
+#[derive(Debug, Args)]
+struct Replica {
+    /// The sidecar's configuration.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Which replica this is, where all share one configuration.
+    #[arg(long, value_name = "N")]
+    replica: Option<u8>,
+}
+
+/// Runs the subcommand `void`, `request-snapshot` or `approve-files`, if the process was started with it.
+pub fn run_order_tool() -> Option<ExitCode> {
+    let first = std::env::args_os().nth(1)?;
+    if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
+        return None;
+    }
+    if let Err(why) = Order::parse().record() {
+        eprintln!("cannot record it: {why}");
+        return Some(ExitCode::FAILURE);
+    }
+    Some(ExitCode::SUCCESS)
+}
+
+impl Order {
+    fn record(&self) -> Result<(), String> {
+        let (Self::Void { replica, .. }
+        | Self::RequestSnapshot { replica, .. }
+        | Self::ApproveFiles { replica, .. }) = self;
+        let config = Config::load_for(&replica.config, replica.replica);
+        let data = config.map_err(|error| error.to_string())?.data;
+        let written = match *self {
+            Self::Void { request, .. } => VoidApproval::of(&data).give(request),
+            Self::RequestSnapshot { covering, .. } => SnapshotRequest::of(&data).make(covering),
+            Self::ApproveFiles {
+                digest,
+                finished,
+                accept_loss,
+                ..
+            } => FilesApproval::of(&data).give(digest, finished, accept_loss),
+        };
+        written.map_err(|error| format!("{}: {error}", data.display()))
+    }
+}
+
+fn parse_digest(text: &str) -> Result<Digest, &'static str> {
+    Digest::from_hex(text).ok_or("a digest has 64 lower-case hexadecimal digits")
+}
