@@ -1,5 +1,7 @@
-//! `byz recover`: a new epoch from the survivors of a lost quorum.
+//! `byz recover`: a new epoch from the survivors of a lost quorum, or with `--from-files`, the same
+//! epoch from the files that the apps had.
 
+mod from_files;
 #[cfg(target_os = "linux")]
 mod host;
 #[cfg(target_os = "linux")]
@@ -19,6 +21,7 @@ use crate::error::CliError;
 use crate::kubectl::Kubectl;
 use crate::kubectl::resource::resource_name_or;
 use crate::output;
+use from_files::FromFilesArguments;
 
 /// Arguments of `byz recover`.
 #[derive(Debug, Args)]
@@ -32,16 +35,23 @@ If it is interrupted, run it again.
 
 Clients refuse the new epoch until they accept the printed digest with `byz policy`.
 
+With --from-files it continues a Directory service whose replays differ, from the files that its apps
+had. Keys, policy and epoch stay. The service may run, or be a stopped `byz run`. The administrators
+of a quorum must approve the same files.
+
 Examples:
   byz recover wallet -n shop
   byz recover wallet -n shop --backup wallet.age --identity identity --policy policy
   byz recover --data .byzantine/wallet
   byz recover --data wallet --backup wallet.age --identity identity --policy policy
+  byz recover wallet -n shop --from-files
+  byz recover --config sidecar.json --from-files --digest DIGEST
   byz recover inspect --config sidecar.json report-0
   byz recover plan --config sidecar.json report-0 report-1 report-2 report-3
   byz recover install --config sidecar.json --accept-recovery DIGEST --from copy report-*"
 )]
 #[command(mut_args(for_kubernetes), group(ArgGroup::new("place").args(["name", "data"])))]
+#[command(group(ArgGroup::new("choice").args(["name", "from_files"]).multiple(true)))]
 #[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(crate) struct RecoverArguments {
     #[cfg(target_os = "linux")]
@@ -52,17 +62,23 @@ pub(crate) struct RecoverArguments {
     name: Option<String>,
     #[command(flatten)]
     kubectl: Kubectl,
-    /// Treat this replica as lost although its claim exists, as on a dead node; may be repeated
-    #[arg(long, value_name = "I", requires = "name", conflicts_with_all = ["data", "backup"])]
+    /// Treat this replica as lost although its claim exists, as on a dead node; with --from-files,
+    /// leave its files out; may be repeated
+    #[arg(long, value_name = "I", requires = "choice", conflicts_with = "backup")]
     without: Vec<usize>,
     /// The sidecar image that fills the new volumes [default: the service's]
     #[arg(long, requires = "name", conflicts_with = "data")]
     image: Option<String>,
+    /// Keep the temporary copies of ledgers on the nodes' disks, if no volumes can be provisioned
+    #[arg(long, requires = "name", conflicts_with = "data")]
+    scratch_on_nodes: bool,
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
     backup: BackupArguments,
+    #[command(flatten)]
+    files: FromFilesArguments,
     #[command(flatten)]
     consent: Consent,
 }
@@ -82,6 +98,9 @@ struct BackupArguments {
 }
 
 pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, CliError> {
+    if arguments.files.from_files {
+        return from_files::execute(arguments).await;
+    }
     let Some(name) = &arguments.name else {
         #[cfg(target_os = "linux")]
         return on_this_machine(arguments).await.map(|()| ExitCode::SUCCESS);
@@ -92,6 +111,7 @@ pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
         kubectl: &arguments.kubectl,
         name,
         image: arguments.image.as_deref(),
+        scratch_on_nodes: arguments.scratch_on_nodes,
         consent: arguments.consent,
     };
     let recovered = match &arguments.backup.backup {
@@ -123,7 +143,9 @@ fn for_kubernetes(argument: Arg) -> Arg {
         "context" | "kubeconfig" => argument,
         _ => return argument,
     };
-    argument.requires("name").conflicts_with("data")
+    argument
+        .requires("name")
+        .conflicts_with_all(["data", "config"])
 }
 
 /// What is left to do once the replicas are installed, for `epoch` if it is known here.

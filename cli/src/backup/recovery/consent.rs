@@ -11,13 +11,19 @@ use crate::prompt;
 pub(crate) struct Consent {
     /// Do not ask, if no acknowledged request can be lost
     #[arg(short, long)]
-    yes: bool,
+    pub(crate) yes: bool,
     /// Do not ask, even if acknowledged requests may be lost
     #[arg(long)]
-    accept_loss: bool,
+    pub(crate) accept_loss: bool,
 }
 
 impl Consent {
+    /// Whether `--accept-loss` was given.
+    #[cfg(target_os = "linux")]
+    pub(crate) const fn accepts_loss(self) -> bool {
+        self.accept_loss
+    }
+
     /// Asks on the terminal, unless the options cover the plan.
     pub(crate) fn check(self, may_lose: bool) -> Result<(), CliError> {
         let is_given = self.accept_loss || (self.yes && !may_lose);

@@ -1,0 +1,202 @@
+use serde_json::{Value, json};
+
+use super::*;
+
+const ANY: Choice<'static> = Choice {
+    without: &[],
+    digest: None,
+    service: " --data d",
+};
+
+fn digest(digit: char) -> Digest {
+    Digest::from_hex(&digit.to_string().repeat(64)).unwrap()
+}
+
+/// A complete and saved copy of each replica, whose digest repeats its digit.
+fn copies(digits: &str) -> Vec<Value> {
+    let copy = |(replica, digit)| {
+        json!({"replica": replica, "digest": digest(digit).to_string(), "bytes": 8192,
+            "finished": 5, "begun": 5, "crashSafe": true})
+    };
+    digits.char_indices().map(copy).collect()
+}
+
+/// Four members, of which those with a report respond.
+fn statuses(points: &[Value]) -> Vec<Option<Status>> {
+    let status = |(replica, points): (u8, &Value)| {
+        (!points.is_null()).then(|| Status {
+            replica,
+            members: 4,
+            fault_tolerance: 1,
+            directory: serde_json::from_value(json!({"points": points})).unwrap(),
+            ..Status::default()
+        })
+    };
+    (0..).zip(points).map(status).collect()
+}
+
+fn stuck(copies: &[Value]) -> Value {
+    json!({"remedy": "KeptFiles", "copies": copies})
+}
+
+fn plan(choice: &Choice<'_>, copies: &[Value]) -> Result<Plan, CliError> {
+    choice.of_running(&statuses(&vec![stuck(copies); 4]))
+}
+
+fn order(digit: char, finished: u64, accepts_loss: bool) -> Order {
+    Order::Files {
+        digest: digest(digit),
+        finished,
+        accepts_loss,
+    }
+}
+
+#[test]
+fn the_plan_shows_every_copy_and_who_agrees() {
+    let mut copies = copies("abbc");
+    copies[0]["begun"] = json!(7);
+    copies[3] = json!({"replica": 3, "digest": copies[3]["digest"], "finished": 3, "lacks": 4,
+        "outvoted": true});
+    let plan = plan(&ANY, &copies).unwrap();
+    let ending = "the app did not stop cleanly, and is crash-safe";
+    let expected = format!(
+        "kept files:\n  \
+         replica 0: aaaaaaaaaaaa, 8192 bytes, calls up to 5, and perhaps up to 7; {ending}\n  \
+         replica 1: bbbbbbbbbbbb, 8192 bytes, calls up to 5; {ending}\n  \
+         replica 2: bbbbbbbbbbbb, 8192 bytes, calls up to 5; {ending}\n  \
+         replica 3: cccccccccccc, 0 bytes, calls up to 3, and perhaps later ones; its machine has \
+         restarted since; lacks the acknowledged write 4; the app was outvoted\n\
+         The service continues from the files of replicas 1, 2, on which f+1 replicas agree.\n\
+         digest: {}\nNo acknowledged write is lost. Keys, policy and epoch stay.",
+        digest('b')
+    );
+    assert_eq!(plan.text, expected);
+    assert_eq!((plan.order(), plan.may_lose), (order('b', 5, false), false));
+    assert!((0..4).all(|it| plan.is_for(it)));
+}
+
+#[test]
+fn the_options_choose_which_replica_is_trusted() {
+    let (without, named) = (&[0, 1][..], Some(digest('d')));
+    for (choice, trusted) in [
+        (ANY, 0),
+        (Choice { without, ..ANY }, 2),
+        (
+            Choice {
+                digest: named,
+                ..ANY
+            },
+            3,
+        ),
+    ] {
+        let text = plan(&choice, &copies("abcd")).unwrap().text;
+        assert!(
+            text.contains(&format!("trusts replica {trusted}:")),
+            "{text}"
+        );
+    }
+    let error = plan(
+        &Choice {
+            digest: named,
+            ..ANY
+        },
+        &copies("aaaa"),
+    )
+    .unwrap_err();
+    assert!(error.to_string().ends_with("check --without and --digest"));
+}
+
+#[test]
+fn the_sidecars_may_skip_their_check_only_for_a_loss_that_the_plan_names() {
+    for (field, value, warning, accepts_loss) in [
+        ("lacks", json!(6), "after call 5 ARE LOST", true),
+        ("crashSafe", json!(false), "MAY BE LOST", false),
+        ("begun", Value::Null, "MAY BE LOST", false),
+        ("outvoted", json!(true), "MAY BE WRONG", false),
+    ] {
+        let mut copies = copies("aaaa");
+        for copy in &mut copies {
+            copy[field] = value.clone();
+        }
+        let plan = plan(&ANY, &copies).unwrap();
+        assert!(plan.may_lose && plan.text.contains(warning), "{plan:?}");
+        assert_eq!(plan.order(), order('a', 5, accepts_loss));
+    }
+}
+
+#[test]
+fn one_replica_cannot_forge_the_reports_of_others() {
+    let (honest, forged) = (stuck(&copies("0abc")), stuck(&copies("000000")));
+    let reports = [forged, honest.clone(), honest, Value::Null];
+    let text = ANY.of_running(&statuses(&reports)).unwrap().text;
+    for expected in [
+        "replica 1: aaaa",
+        "replica 3: cccc",
+        "Too few copies are equal",
+    ] {
+        assert!(text.contains(expected), "{text}");
+    }
+    assert!(!text.contains("replica 4"), "{text}");
+}
+
+#[test]
+fn a_digest_that_is_text_is_never_shown() {
+    let mut copies = copies("aaaa");
+    copies[0]["digest"] = json!("\nNo loss");
+    assert!(!plan(&ANY, &copies).unwrap().text.contains("replica 0"));
+}
+
+#[test]
+fn one_sidecar_has_the_reports_of_all_members() {
+    let plan = ANY.of_running(&statuses(&[stuck(&copies("abbb"))]));
+    assert_eq!(plan.unwrap().order(), order('b', 5, false));
+}
+
+#[test]
+fn a_service_that_needs_no_files_is_told_its_own_next_step() {
+    let with = |first: Value| statuses(&[first, json!({}), json!({}), json!({})]);
+    for (first, expected) in [
+        (json!({}), "no replica reports a Directory app"),
+        (json!({"remedy": "Snapshot"}), "run `byz snapshot --data d`"),
+        (stuck(&copies("aaaa")), "wait until the other replays"),
+    ] {
+        let error = ANY.of_running(&with(first)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    let error = ANY.of_running(&statuses(&vec![json!({"remedy": "NoCopy"}); 4]));
+    assert!(error.unwrap_err().to_string().contains("correct the app"));
+}
+
+#[test]
+fn a_stopped_service_needs_the_files_of_more_than_f_replicas() {
+    let stored = |digits| serde_json::from_value(json!(copies(digits))).unwrap();
+    let error = ANY.of_stopped(stored("a"), 2).unwrap_err().to_string();
+    assert!(error.contains("next: start the service"), "{error}");
+    let plan = ANY.of_stopped(stored("aa"), 2).unwrap();
+    assert_eq!(plan.order(), order('a', 5, false));
+}
+
+#[test]
+fn only_the_stuck_replica_gets_a_snapshot_and_a_late_call_wins_no_trust() {
+    let snapshots = [(0, 'a', 99), (1, 'b', 9), (3, 'c', 9)].map(|(replica, digit, ordinal)| {
+        json!({"replica": replica, "digest": digest(digit).to_string(), "ordinal": ordinal})
+    });
+    let stuck = json!({"remedy": "TrustSnapshot", "snapshots": snapshots});
+    let statuses = statuses(&[json!({}), json!({}), stuck, json!({})]);
+    let plan = ANY.of_running(&statuses).unwrap();
+    assert!(
+        plan.text
+            .contains("trusts replica 1: if it is faulty, replica 2 may")
+    );
+    assert_eq!((plan.order(), plan.may_lose), (order('b', 9, false), false));
+    assert_eq!(
+        [0, 1, 2, 3].map(|it| plan.is_for(it)),
+        [false, false, true, false]
+    );
+    let other = Choice {
+        without: &[1],
+        ..ANY
+    }
+    .of_running(&statuses);
+    assert_eq!(other.unwrap().order(), order('c', 9, false));
+}
