@@ -1,5 +1,6 @@
 //! `byz status`: what the replicas say about themselves and each other.
 
+mod advice;
 mod configuration;
 mod convictions;
 mod kubernetes;
@@ -26,9 +27,11 @@ use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
 use crate::kubectl::{Kubectl, resource};
+use crate::last_copies;
 use crate::output::{self, OutputFormat};
 use crate::paths::ReplicaDirectory;
 use crate::signals;
+use crate::target::data_words;
 use convictions::Conviction;
 use later::Later;
 use verdict::Verdict;
@@ -211,31 +214,26 @@ fn print_table(
     output::print(table::text(
         addresses,
         statuses,
-        &void_target(arguments),
+        &service_words(arguments),
         is_quorum_lost,
     ));
     convictions::print(convictions);
+    if let Some(warning) = last_copies::warning(statuses) {
+        output::print(format!("warning: {warning}"));
+    }
 }
 
-/// The arguments with which `byz void` finds the same service, each after a space.
-fn void_target(arguments: &StatusArguments) -> String {
-    let mut words = arguments.target.words();
-    if let Some(directory) = &arguments.data {
-        words.extend(["--data".to_owned(), directory.display().to_string()]);
-    } else if !arguments.admin.is_empty() {
+/// The arguments with which an advised command finds the same service, each after a space.
+fn service_words(arguments: &StatusArguments) -> String {
+    if let Some(words) = arguments.target.words() {
+        return words;
+    }
+    if !arguments.admin.is_empty() {
         // An admin address does not tell where the sidecar's files are.
-        words.extend(["--config", "FILE"].map(String::from));
+        return " --config FILE".to_owned();
     }
-    let spaced = words.iter().map(|word| [" ", &shell_word(word)].concat());
-    spaced.collect()
-}
-
-fn shell_word(word: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./:@".contains(it);
-    if word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    let directory = arguments.data.clone().or_else(|| data::find(None).ok());
+    directory.as_deref().map(data_words).unwrap_or_default()
 }
 
 fn as_json(
@@ -263,6 +261,7 @@ fn as_json(
     json!({
         "state": Verdict::of(statuses), "faultsLeft": faults_left(statuses, tolerated),
         "replicas": replicas, "convictions": convictions,
+        "doNotRestart": last_copies::replicas(statuses),
     })
 }
 
@@ -287,7 +286,7 @@ mod tests {
             let command = command.no_binary_name(true);
             let matches = command.try_get_matches_from(given.split_terminator(','));
             let arguments = StatusArguments::from_arg_matches(&matches.unwrap()).unwrap();
-            assert_eq!(void_target(&arguments), expected);
+            assert_eq!(service_words(&arguments), expected);
         }
     }
 }

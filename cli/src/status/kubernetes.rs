@@ -7,6 +7,7 @@ use super::later::{self, Later};
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
 use crate::kubectl::resource::{self, Condition, Member, resource_name_or};
+use crate::target::pod_words;
 
 /// Selects a service on Kubernetes.
 #[derive(Debug, Clone, Args)]
@@ -31,13 +32,9 @@ pub(super) struct Survey {
 }
 
 impl Target {
-    /// The arguments that were given.
-    pub(super) fn words(&self) -> Vec<String> {
-        self.name
-            .iter()
-            .cloned()
-            .chain(self.kubectl.words())
-            .collect()
+    /// The arguments that name it in an advised command, if it is on Kubernetes.
+    pub(super) fn words(&self) -> Option<String> {
+        Some(pod_words(self.name.as_deref()?, &self.kubectl))
     }
 
     /// Reads the resource, and asks all its pods at the same time.

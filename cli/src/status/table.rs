@@ -8,16 +8,16 @@ use std::fmt::{Display, Write as _};
 use byzantine_status::Status;
 use comfy_table::{Table, presets::UTF8_HORIZONTAL_ONLY};
 
-use super::configuration;
 use super::verdict::{self, Verdict};
-use crate::admin::{faults_left, lost_body_advice};
+use super::{advice, configuration};
+use crate::admin::{faults_left, mismatch, points};
 use crate::output;
 use reports::{divergences, observations};
 
 const SEE_OPERATOR: &str =
     "the operator reports QuorumLost; follow the next step in its report below";
 
-/// Everything on one page. `target` has the arguments with which `byz void` finds the same service.
+/// Everything on one page. `target` has the arguments with which a command finds the same service.
 /// `is_quorum_lost` is what an operator reports.
 pub(super) fn text(
     addresses: &[impl Display],
@@ -28,18 +28,11 @@ pub(super) fn text(
     let verdict = Verdict::of(statuses);
     let mut text = headline(statuses, verdict);
     text.push_str(&configuration::headline(statuses));
-    // Writing to a String cannot fail.
-    let voiding = voiding(statuses, target).filter(|_| verdict == Verdict::AppsFail);
     // Only the operator knows whether the missing replicas still have their volumes.
     let defers = is_quorum_lost && verdict == Verdict::NoQuorum;
-    let advice = if defers {
-        Some(SEE_OPERATOR)
-    } else if matches!(verdict, Verdict::NoQuorum | Verdict::AppsFail) {
-        lost_body_advice(statuses).or(verdict.advice())
-    } else {
-        verdict.advice()
-    };
-    if let Some(advice) = voiding.as_deref().or(advice) {
+    let deferred = defers.then(|| SEE_OPERATOR.to_owned());
+    // Writing to a String cannot fail.
+    if let Some(advice) = deferred.or_else(|| advice::next_step(statuses, verdict, target)) {
         let _ = writeln!(text, "next: {advice}");
     }
     let _ = writeln!(text, "{}", replicas(statuses));
@@ -65,21 +58,6 @@ pub(super) fn text(
     text
 }
 
-/// The next step if replays have stopped at a write.
-fn voiding(statuses: &[Option<Status>], target: &str) -> Option<String> {
-    let (request, stopped) = verdict::stopped_write(statuses)?;
-    let quorum = verdict::newest(statuses)?.quorum;
-    let condition = if stopped < quorum {
-        format!(", once {quorum} replicas have stopped there")
-    } else {
-        String::new()
-    };
-    Some(format!(
-        "repair the apps, or run `byz void {request}{target}`\n  to give up the write at which \
-         their replays have stopped{condition}"
-    ))
-}
-
 fn headline(statuses: &[Option<Status>], verdict: Verdict) -> String {
     let Some(any) = verdict::newest(statuses) else {
         return "no replica responds\n".to_owned();
@@ -89,7 +67,11 @@ fn headline(statuses: &[Option<Status>], verdict: Verdict) -> String {
         .flatten()
         .filter(|status| status.ready)
         .count();
-    let state = verdict.label();
+    let state = if verdict == Verdict::Serving && verdict::requests_wait(statuses) {
+        "serving, but requests wait at a restart point: the app has failed to stop"
+    } else {
+        verdict.label()
+    };
     if any.members == 1 {
         let (service, single) = (&any.service, "a single provider, which tolerates no fault");
         return format!("{service}: {state}\n{ready} of 1 replica ready; {single}\n");
@@ -238,11 +220,16 @@ fn directories(statuses: &[Option<Status>]) -> Vec<String> {
 /// Each mismatch and each reported difference once, with the replicas that found it.
 fn replays(statuses: &[Option<Status>]) -> Vec<String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for Status { app, replica, .. } in statuses.iter().flatten() {
-        let mismatch = app.replay_mismatch.then(|| app.detail.clone());
+    for status @ Status { app, replica, .. } in statuses.iter().flatten() {
+        let mismatch = app.replay_mismatch.then(|| mismatch(status).to_owned());
+        let approval = points(status).and_then(|it| it.approval.as_ref());
+        let approval = approval.map(|it| {
+            let verb = if it.refused { "refused" } else { "approved" };
+            format!("files are {verb}: {}", output::quoted(&it.detail))
+        });
         let reported = app.replay_differences.iter();
         let reported = reported.map(|it| format!("{} in total. {}", it.count, it.first));
-        for text in mismatch.into_iter().chain(reported) {
+        for text in mismatch.into_iter().chain(approval).chain(reported) {
             found.entry(text).or_default().push(replica.to_string());
         }
     }
@@ -317,6 +304,59 @@ mod tests {
         assert!(two.contains("once 3 replicas have stopped"), "{two}");
         let none = advice(["3.0", "4.0", "12.0"]);
         assert!(none.starts_with("next: repair the apps: see"), "{none}");
+    }
+
+    /// The text where the replicas with a remedy have stopped at a write, and the others serve.
+    fn with_remedies(remedies: [&str; 3]) -> String {
+        render(|status| {
+            (status.members, status.quorum, status.fault_tolerance) = (4, 2, 1);
+            let remedy = remedies[usize::from(status.replica)];
+            if !remedy.is_empty() {
+                (status.quorum, status.ready, status.app.replay_mismatch) = (3, false, true);
+                "It hung. If the app cannot be corrected, `byz void 12.0` gives up. Next: --fresh"
+                    .clone_into(&mut status.app.detail);
+                let directory = serde_json::json!({"points": {"remedy": remedy}});
+                status.directory = serde_json::from_value(directory).unwrap();
+            }
+        })
+    }
+
+    #[test]
+    fn nothing_advises_giving_up_a_write_while_a_remedy_keeps_it() {
+        let from_files = "`byz recover wallet --from-files`";
+        for (remedies, expected) in [
+            (["", "Snapshot", ""], "`byz snapshot wallet`"),
+            (["", "", "Repair"], "under way, and `byz snapshot wallet`"),
+            (["KeptFiles"; 3], from_files),
+            (["NoCopy", "KeptFiles", "KeptFiles"], from_files),
+            (["Wait", "Wait", ""], "wait until"),
+            (["", "NoCopy", ""], "correct the app"),
+        ] {
+            let text = with_remedies(remedies);
+            let steps: Vec<&str> = text.lines().filter(|it| it.contains("ext: ")).collect();
+            assert!(
+                matches!(steps[..], [step] if step.contains(expected)),
+                "{text}"
+            );
+            for lossy in ["byz void", "--fresh", "Report"] {
+                assert!(!text.contains(lossy), "{text}");
+            }
+        }
+        let text = with_remedies(["NoCopy"; 3]);
+        assert!(text.contains("run `byz void 12.0 wallet`"), "{text}");
+    }
+
+    #[test]
+    fn the_headline_says_when_requests_wait_at_a_restart_point() {
+        for (waiting, expected) in [(1, false), (2, true)] {
+            let text = render(|status| {
+                (status.members, status.quorum) = (4, 3);
+                if status.replica < waiting {
+                    "Requests wait at a restart point".clone_into(&mut status.app.detail);
+                }
+            });
+            assert_eq!(text.starts_with(": serving, but requests wait"), expected);
+        }
     }
 
     /// What a replica reports after replica 0 has served a forged file.

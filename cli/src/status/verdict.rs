@@ -124,6 +124,13 @@ pub(super) fn stopped_write(statuses: &[Option<Status>]) -> Option<(&str, usize)
     (count > tolerated.max()?).then_some((request, count))
 }
 
+/// Whether so many apps have failed to stop at a restart point that the others are no quorum.
+pub(super) fn requests_wait(statuses: &[Option<Status>]) -> bool {
+    let reports = statuses.iter().flatten();
+    let waiting = reports.filter(|it| app_detail::awaits_restart_point(&it.app.detail));
+    newest(statuses).is_some_and(|it| waiting.count() > it.members.saturating_sub(it.quorum))
+}
+
 /// The first report of the newest configuration; that of a member, if any has enrolled.
 pub(super) fn newest(statuses: &[Option<Status>]) -> Option<&Status> {
     let number = |it: &&Status| (it.configuration.as_ref().map(|it| it.number), it.quorum > 0);
