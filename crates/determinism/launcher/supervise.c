@@ -2,6 +2,9 @@
 //
 // The sidecar changes the app's files when the supervisor connects, so a connection is made only
 // while no process of the app is alive.
+//
+// In a pod, the kubelet signals the sidecar only after the app's container has exited. A sidecar that
+// needs the app in order to stop listens on a second socket, and is told of SIGTERM there.
 #include <poll.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -14,6 +17,7 @@
 
 enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000, FOREVER = -1 };
 enum { MAX_GRACE_MS = 100000000 };
+enum { HOLD_MS = 20000 }; // a stopping sidecar leaves after 18 s
 enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
 enum { DONE = 'D', FAILED = 'F', OVERDUE = 'K' };
 
@@ -29,6 +33,8 @@ struct supervisor {
     int was_killed;  // whether SIGKILL ended that process
     int has_failed;  // a process has ended otherwise than with 0 or by SIGTERM
     int is_ending;   // a signal has asked the container to stop
+    int64_t held_until;        // unless 0, SIGTERM waits for the sidecar's end until then
+    struct sockaddr_un notice; // where the sidecar is told of SIGTERM
 };
 
 /// Collects the processes that have exited. Returns whether any child is left.
@@ -52,25 +58,6 @@ static void disconnect(struct supervisor *self) {
     self->connection = -1;
 }
 
-/// Waits for one event and forwards signals. Returns a byte from the sidecar, CLOSED or NOTHING.
-static int next_event(struct supervisor *self, int64_t timeout_ms) {
-    struct pollfd sources[] = {{self->signals, POLLIN, 0}, {self->connection, POLLIN, 0}};
-    struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000};
-    SYSTEM(ppoll, sources, 2, timeout_ms == FOREVER ? NULL : &timeout);
-    struct signalfd_siginfo signal;
-    while (SYSTEM(read, self->signals, &signal, sizeof signal) > 0) {
-        if (BIT(signal.ssi_signo) & ENDING) self->is_ending = 1;
-        if (signal.ssi_signo != SIGCHLD && self->app) SYSTEM(kill, self->app, signal.ssi_signo);
-    }
-    if (!sources[1].revents) return NOTHING;
-    uint8_t byte = 0;
-    long length = SYSTEM(read, self->connection, &byte, 1);
-    if (length == 1) return byte;
-    if (length == -EAGAIN) return NOTHING;
-    disconnect(self);
-    return CLOSED;
-}
-
 static long connect_to(const struct sockaddr_un *address) {
     long file = SYSTEM(socket, AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (file < 0) return file;
@@ -79,11 +66,53 @@ static long connect_to(const struct sockaddr_un *address) {
     return result < 0 ? result : file;
 }
 
+/// Tells the sidecar of a first SIGTERM. Returns 0 if it does not listen for that.
+static int hold_sigterm(struct supervisor *self) {
+    if (self->is_ending || self->held_until || self->connection < 0) return 0;
+    long file = connect_to(&self->notice);
+    if (file < 0) return 0;
+    SYSTEM(close, file);
+    self->held_until = monotonic_ms() + HOLD_MS;
+    return 1;
+}
+
+static void forward(struct supervisor *self, int signal) {
+    if (BIT(signal) & ENDING) {
+        self->is_ending = 1;
+        self->held_until = 0;
+    }
+    if (signal != SIGCHLD && self->app) SYSTEM(kill, self->app, signal);
+}
+
+/// Waits for one event and forwards signals. Returns a byte from the sidecar, CLOSED or NOTHING.
+static int next_event(struct supervisor *self, int64_t timeout_ms) {
+    if (self->held_until && timeout_ms == FOREVER) timeout_ms = RETRY_MS;
+    struct pollfd sources[] = {{self->signals, POLLIN, 0}, {self->connection, POLLIN, 0}};
+    struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000};
+    SYSTEM(ppoll, sources, 2, timeout_ms == FOREVER ? NULL : &timeout);
+    struct signalfd_siginfo signal;
+    while (SYSTEM(read, self->signals, &signal, sizeof signal) > 0) {
+        if (signal.ssi_signo != SIGTERM || !hold_sigterm(self)) forward(self, signal.ssi_signo);
+    }
+    if (self->held_until && monotonic_ms() >= self->held_until) forward(self, SIGTERM);
+    if (!sources[1].revents) return NOTHING;
+    uint8_t byte = 0;
+    long length = SYSTEM(read, self->connection, &byte, 1);
+    if (length == 1) return byte;
+    if (length == -EAGAIN) return NOTHING;
+    disconnect(self);
+    if (!self->held_until) return CLOSED;
+    // The app may shut down instead of being killed: no connection follows, so its files stay alone.
+    forward(self, SIGTERM);
+    return NOTHING;
+}
+
 /// Returns 1 when the sidecar asks for a start, and 0 if the container is to stop.
 static int await_start(struct supervisor *self, const struct sockaddr_un *address) {
     int64_t complain_at = monotonic_ms() + COMPLAIN_MS;
     while (!self->is_ending) {
         self->connection = connect_to(address);
+        if (self->connection < 0 && self->held_until) return 0;
         if (self->connection < 0 && monotonic_ms() > complain_at) {
             SAY("still waiting for the sidecar at ", address->sun_path, ": ",
                 error_text(self->connection), ". Check the sidecar's log.");
@@ -171,6 +200,8 @@ int supervise(const char *socket, char **options, char **command) {
     struct supervisor self = {
         .signals = SYSTEM(signalfd4, -1, &handled, sizeof handled, SFD_CLOEXEC | SFD_NONBLOCK),
     };
+    // Without a family, a truncated path leads nowhere.
+    if (JOIN(self.notice.sun_path, socket, ".stop")) self.notice.sun_family = AF_UNIX;
     long error = self.signals < 0 ? self.signals : 0;
     // Process 1 inherits orphans anyway, also under emulators that lack this call.
     if (!error && SYSTEM(getpid) != 1) error = SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);

@@ -1,7 +1,11 @@
 //! Signals: the first asks for a graceful stop, the second stops at once.
 
+use std::path::Path;
+
+use tokio::net::UnixListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::unix_socket;
 use crate::error::SidecarError;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -14,6 +18,8 @@ const STOPPED_AT_ONCE: i32 = 130;
 pub struct Signals {
     interrupt: Signal,
     terminate: Signal,
+    /// The launcher connects when the app's container gets SIGTERM.
+    notices: Option<UnixListener>,
 }
 
 impl Signals {
@@ -23,18 +29,41 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt()).map_err(failed)?,
             terminate: signal(SignalKind::terminate()).map_err(failed)?,
+            notices: None,
         })
+    }
+
+    /// Also stops when the launcher with this control socket gets SIGTERM. The kubelet signals a
+    /// sidecar only after the app has exited, and the launcher keeps the app until the sidecar has.
+    pub(crate) fn follow_launcher(&mut self, control: &Path) {
+        let mut path = control.as_os_str().to_owned();
+        path.push(".stop");
+        let listener = unix_socket::listen(path.as_ref()).inspect_err(|error| {
+            let text =
+                "cannot listen for the launcher's notice; the app will stop before the sidecar";
+            tracing::warn!(target: LOG_TARGET, %error, "{text}");
+        });
+        self.notices = listener.ok();
     }
 
     /// Resolves at the first signal; a second one then ends the process without ceremony.
     pub async fn first(mut self) {
-        let name = self.next().await;
+        let notices = self.notices.take();
+        let noticed = async { notices?.accept().await.ok() };
+        let (name, is_signaled) = tokio::select! {
+            name = self.next() => (name, true),
+            Some(_) = noticed => ("the launcher's SIGTERM", false),
+        };
         tracing::info!(
             target: LOG_TARGET,
             signal = name,
             "stopping after all accepted requests are finished; signal again to stop at once"
         );
         tokio::spawn(async move {
+            if !is_signaled {
+                // The kubelet's own signal follows if the app's container exits first.
+                self.next().await;
+            }
             let name = self.next().await;
             tracing::warn!(target: LOG_TARGET, signal = name, "stopping at once");
             std::process::exit(STOPPED_AT_ONCE);
@@ -46,5 +75,25 @@ impl Signals {
             _ = self.interrupt.recv() => "SIGINT",
             _ = self.terminate.recv() => "SIGTERM",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_launchers_notice_asks_for_a_stop() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut signals = Signals::new().unwrap();
+        signals.follow_launcher(&directory.path().join("control.sock"));
+        let mut stop = std::pin::pin!(signals.first());
+        let early = tokio::time::timeout(Duration::ZERO, &mut stop).await;
+        assert!(early.is_err());
+        let notice = directory.path().join("control.sock.stop");
+        drop(unix_socket::connect(&notice).await.unwrap());
+        stop.await;
     }
 }

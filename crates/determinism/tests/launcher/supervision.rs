@@ -194,6 +194,41 @@ fn sigterm_reaches_the_app_and_ends_a_waiting_supervisor() {
     assert!(!pod.path("app").exists());
 }
 
+/// A pod whose app runs, and whose sidecar has just been told of SIGTERM.
+fn stopping_pod() -> (Pod, UnixStream) {
+    let pod = Pod::new("trap 'echo clean > stopped; exit 0' TERM; sleep 600 & echo $$ > app; wait");
+    let notices = UnixListener::bind(pod.path("control.sock.stop")).unwrap();
+    notices.set_nonblocking(true).unwrap();
+    let stream = pod.start();
+    pod.take("app");
+    pod.supervisor.terminate();
+    eventually("the notice", || notices.accept().ok());
+    (pod, stream)
+}
+
+#[test]
+fn a_sidecar_that_is_told_of_sigterm_can_restart_the_app_before_it_leaves() {
+    let (mut pod, mut stream) = stopping_pod();
+    stream.write_all(b"T").unwrap();
+    assert_eq!(last_words(stream), "D");
+    assert_eq!(pod.take("stopped"), "clean");
+    let stream = pod.start();
+    pod.take("app");
+    drop(stream);
+    assert_eq!(pod.supervisor.exit_code(), Some(0));
+    assert_eq!(pod.take("stopped"), "clean");
+    assert!(pod.listener.accept().is_err());
+}
+
+#[test]
+fn a_second_sigterm_does_not_wait_for_the_sidecar() {
+    let (mut pod, stream) = stopping_pod();
+    pod.supervisor.terminate();
+    assert_eq!(last_words(stream), "");
+    assert!(pod.supervisor.exit_code().is_some());
+    assert_eq!(pod.take("stopped"), "clean");
+}
+
 #[test]
 fn orphans_are_reaped_while_the_app_runs() {
     let pod = Pod::new("(sh -c 'echo $$ > orphan' &); exec sleep 600");
