@@ -3,6 +3,7 @@
 
 mod catalog;
 mod copy_pods;
+mod exec;
 mod leftovers;
 mod original;
 mod preflight;

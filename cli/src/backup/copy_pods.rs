@@ -8,9 +8,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinSet;
 
 use super::catalog::{Checksum, Folder, Replica, Role, Volume, unwritable};
+use super::exec::{Exec, RETRY};
 use super::failure;
 use crate::error::CliError;
-use crate::kubectl::{CONTAINER_PROGRAM, Kubectl, items, name_of, wait_for};
+use crate::kubectl::{Kubectl, items, name_of, wait_for};
 use crate::output;
 
 /// Marks these pods, with the service's name.
@@ -209,8 +210,7 @@ pub(super) struct Stream {
 impl Stream {
     /// From the volume to the file.
     pub(super) async fn export(self) -> Result<Checksum, CliError> {
-        let words = self.words(&[], &["export", MOUNT]);
-        let mut child = self.kubectl.spawn(&words).await?;
+        let mut child = self.exec(&["volume", "export", MOUNT], false).await?;
         let mut source = child.stdout.take().expect("it is piped");
         let mut file = tokio::fs::File::from_std(self.folder.new_file(&self.file)?);
         let (mut hasher, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; CHUNK_BYTES]);
@@ -228,10 +228,7 @@ impl Stream {
         let (said, sha256) = (child.finish().await?, hex::encode(hasher.finalize()));
         if !String::from_utf8_lossy(&said.stderr).contains(&format!("sha256 {sha256}")) {
             let why = format!("the stream from pod {} was cut short", self.pod);
-            return Err(failure(
-                why,
-                "check the connection to the cluster, and retry",
-            ));
+            return Err(failure(why, RETRY));
         }
         Ok(Checksum { bytes, sha256 })
     }
@@ -240,11 +237,11 @@ impl Stream {
     pub(super) async fn import(self, checksum: Checksum) -> Result<Checksum, CliError> {
         let length = format!("--bytes={}", checksum.bytes);
         let digest = format!("--sha256={}", checksum.sha256);
-        let words = self.words(&["--stdin"], &["import", MOUNT, &length, &digest]);
+        let words = ["volume", "import", MOUNT, &length, &digest];
         let unreadable = |error| self.folder.unusable(&self.file, error);
         let file = tokio::fs::File::open(self.folder.path(&self.file)).await;
         let mut file = file.map_err(unreadable)?;
-        let mut child = self.kubectl.spawn(&words).await?;
+        let mut child = self.exec(&words, true).await?;
         let mut sink = child.stdin.take().expect("it is piped");
         let (mut bytes, mut buffer) = (0, vec![0; CHUNK_BYTES]);
         while let count @ 1.. = file.read(&mut buffer).await.map_err(unreadable)? {
@@ -259,15 +256,9 @@ impl Stream {
         Ok(checksum)
     }
 
-    fn words<'a>(&'a self, flags: &[&'a str], arguments: &[&'a str]) -> Vec<&'a str> {
-        let place = ["exec", &self.pod, "--container", self.role.name()];
-        [
-            &place,
-            flags,
-            &["--", CONTAINER_PROGRAM, "volume"],
-            arguments,
-        ]
-        .concat()
+    async fn exec(&self, arguments: &[&str], reads: bool) -> Result<Exec, CliError> {
+        let place = [&self.pod, "--container", self.role.name()];
+        Ok(Exec::start(&self.kubectl, &place, arguments, reads).await?)
     }
 
     fn advance(&self, bytes: &mut u64, count: usize) {

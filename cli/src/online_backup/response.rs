@@ -45,6 +45,9 @@ impl From<CliError> for Failure {
 }
 
 /// Returns the last sequence and the length; `None` if the response ends early.
+///
+/// `output` stays open until then. In a pod, that keeps the command alive while its last bytes are in
+/// transit.
 pub(super) async fn exchange(
     (input, mut output): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
     request: &BackupRequest,
@@ -53,7 +56,6 @@ pub(super) async fn exchange(
     let line = serde_json::to_string(request).expect("texts always serialise") + "\n";
     // If the other side does not read it, its response says why.
     let _ = timeout(SILENCE_LIMIT, output.write_all(line.as_bytes())).await;
-    drop(output);
     let (mut input, mut hasher) = (BufReader::new(input), ContentHasher::default());
     let mut progress = Progress(Instant::now());
     loop {

@@ -1,19 +1,23 @@
 //! Starts the backup socket, and `byzantine-sidecar backup`, which connects `kubectl exec` to it.
 
-use std::io::{self, BufRead as _, Read as _, Write as _};
+use std::io::{self, BufRead, BufReader, Read as _, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Membership};
+use byzantine_status::BackupMessage;
 use clap::Parser;
 
+use super::relay::Receipt;
 use super::{Foundation, Shared};
 use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};
 use crate::driver::Snapshot;
 
 /// Pass a request of `byz online-backup` to the running sidecar, and print the response.
+///
+/// After a complete response, it exits only when standard input ends.
 #[derive(Debug, Parser)]
 #[command(bin_name = "byzantine-sidecar backup")]
 struct Command {
@@ -88,6 +92,7 @@ fn relay(data: &Path) -> io::Result<()> {
     let mut request = Vec::new();
     let mut input = io::stdin().lock().take(MAX_REQUEST_BYTES);
     input.read_until(b'\n', &mut request)?;
+    drop(input);
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let connect = async { backup::connect(data).await?.into_std() };
     let mut stream = runtime.enable_io().build()?.block_on(connect)?;
@@ -95,7 +100,51 @@ fn relay(data: &Path) -> io::Result<()> {
     // A sidecar that refuses does not read the request, and its response says why.
     let _ = stream.write_all(&request);
     stream.shutdown(std::net::Shutdown::Write)?;
-    let mut output = io::stdout().lock();
-    io::copy(&mut stream, &mut output)?;
-    output.flush()
+    // Only the exit tells `byz` of a response that ends early.
+    if pass_on(BufReader::new(stream), io::stdout().lock())? {
+        Receipt::after(|_| {})?.wait();
+    }
+    Ok(())
+}
+
+/// Copies a response, and returns whether it had a last message.
+fn pass_on(mut response: impl BufRead, mut output: impl Write) -> io::Result<bool> {
+    let mut line = Vec::new();
+    while response.read_until(b'\n', &mut line)? > 0 {
+        output.write_all(&line)?;
+        let message = serde_json::from_slice(&line).ok();
+        if let Some(BackupMessage::Data(length)) = message {
+            io::copy(&mut (&mut response).take(length), &mut output)?;
+        }
+        output.flush()?;
+        if let Some(BackupMessage::Done(_) | BackupMessage::Failed(_)) = message {
+            return Ok(line.ends_with(b"\n"));
+        }
+        line.clear();
+    }
+    Ok(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_last_message_outside_the_data_completes_a_response() {
+        let failed = "{\"failed\":\"full\"}\n";
+        let data = format!("{{\"data\":{}}}\n{failed}", failed.len());
+        let done = "{\"done\":{\"sequence\":9,\"sha256\":\"ab\"}}\n";
+        for (response, is_complete) in [
+            (format!("{data}{{\"progress\":[9,9]}}\n{done}"), true),
+            (format!("{data}{failed}"), true),
+            (format!("{data}{}", done.trim_end()), false),
+            (data, false),
+            (String::new(), false),
+        ] {
+            let mut output = Vec::new();
+            let passed = pass_on(response.as_bytes(), &mut output).unwrap();
+            assert_eq!(passed, is_complete, "{response}");
+            assert_eq!(output, response.as_bytes());
+        }
+    }
 }

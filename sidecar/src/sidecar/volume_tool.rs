@@ -1,6 +1,7 @@
 //! `byzantine-sidecar volume`: what `byz backup` and `byz restore` run in their pods, since the
 //! images have no shell and no tar.
 
+use std::ffi::OsString;
 use std::io::{self, BufWriter, Read as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,6 +9,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use nix::sys::signal::{SigSet, Signal};
 
+use super::relay;
 use crate::storage::archive;
 
 /// Copy the volume of a stopped replica.
@@ -32,6 +34,12 @@ enum Command {
         #[arg(long)]
         sha256: String,
     },
+    /// Run another subcommand with framed streams, and exit only when standard input ends.
+    Relay {
+        /// The subcommand and its arguments.
+        #[arg(last = true, required = true)]
+        arguments: Vec<OsString>,
+    },
 }
 
 /// Runs the subcommand `volume`, if the process was started with it.
@@ -50,6 +58,7 @@ pub fn run_volume_tool() -> Option<ExitCode> {
             bytes,
             sha256,
         } => archive::import(&directory, io::stdin().lock().take(bytes), &sha256),
+        Command::Relay { arguments } => relay::run(&arguments),
     };
     if let Err(error) = done {
         eprintln!("cannot copy the volume: {error}");
