@@ -9,6 +9,7 @@ mod consent;
 mod from_backup;
 mod from_survivors;
 mod remains;
+mod scratch;
 mod workshop;
 
 pub(crate) use blueprint::{BLUEPRINT_FILE, Blueprint};
@@ -26,6 +27,8 @@ pub(crate) struct Task<'a> {
     pub(crate) name: &'a str,
     /// The sidecar image of the pods that do the work.
     pub(crate) image: Option<&'a str>,
+    /// Whether those pods keep their copies of ledgers on the nodes' disks.
+    pub(crate) scratch_on_nodes: bool,
     pub(crate) consent: Consent,
 }
 

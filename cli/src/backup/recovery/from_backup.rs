@@ -19,6 +19,7 @@ use super::super::restore::{RESTORING, Restore, relocated};
 use super::super::secret_owner;
 use super::super::source::{RECORD, portable};
 use super::blueprint::{self, BLUEPRINT_FILE, Blueprint};
+use super::scratch::Scratch;
 use super::workshop::{Layout, Workshop, cut_short};
 use super::{Recovered, Task};
 use crate::error::CliError;
@@ -166,7 +167,8 @@ impl Saved {
             blueprint: &self.blueprint,
             layout: &self.layout,
         };
-        workshop.start(&mut restore.pods, &self.resource).await?;
+        let scratch = Scratch::Backup(self.replica);
+        (workshop.start(&mut restore.pods, &self.resource, scratch)).await?;
         self.upload(&workshop, directory).await?;
         let decision = workshop.decide().await?;
         let plan = &decision.plan;

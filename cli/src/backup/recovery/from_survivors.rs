@@ -14,6 +14,7 @@ use super::super::preflight::is_going;
 use super::super::source::RECORD;
 use super::blueprint::{self, Blueprint, PENDING_LABEL};
 use super::remains::{self, ordinal_of, replica_pods};
+use super::scratch::Scratch;
 use super::workshop::{Layout, Workshop};
 use super::{Recovered, Task};
 use crate::error::CliError;
@@ -142,7 +143,8 @@ impl<'a> Recovery<'a> {
             blueprint: &self.blueprint,
             layout: &layout,
         };
-        workshop.start(&mut self.pods, &self.resource).await?;
+        let scratch = Scratch::Survivors(layout.survivors.len());
+        (workshop.start(&mut self.pods, &self.resource, scratch)).await?;
         let decision = workshop.decide().await?;
         output::print(&decision.plan.text);
         task.consent.obtain(decision.plan.may_lose).await?;
@@ -212,7 +214,8 @@ impl<'a> Recovery<'a> {
             blueprint,
             layout: &layout,
         };
-        workshop.start(&mut self.pods, &self.resource).await?;
+        // What remains to be done copies no ledger.
+        (workshop.start(&mut self.pods, &self.resource, Scratch::OnNodes)).await?;
         Ok(layout)
     }
 

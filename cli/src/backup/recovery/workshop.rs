@@ -11,11 +11,13 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::super::copy_pods::{COPY_LABEL, CopyPods, PROGRESS_BYTES};
+use super::super::exec::{Exec, RETRY};
 use super::super::source::{POD_FIELDS, only};
 use super::Task;
 use super::blueprint::{Blueprint, ledger_claim};
+use super::scratch::Scratch;
 use crate::error::CliError;
-use crate::kubectl::{CONTAINER_PROGRAM, KubectlError, Process, failure};
+use crate::kubectl::{KubectlError, failure};
 use crate::output;
 
 /// Has the mounts `old`, `new` and `scratch`.
@@ -61,11 +63,22 @@ impl Workshop<'_> {
         &self,
         pods: &mut CopyPods<'_>,
         resource: &Value,
+        mut scratch: Scratch,
     ) -> Result<(), CliError> {
-        output::note("starting a pod for each replica");
+        if self.task.scratch_on_nodes {
+            scratch = Scratch::OnNodes;
+        }
+        output::note(match scratch {
+            Scratch::OnNodes => "starting a pod for each replica",
+            _ => {
+                "starting a pod for each replica, with a temporary volume; if the cluster cannot \
+                 provision those, add --scratch-on-nodes"
+            }
+        });
         let own = resource["status"]["sidecarImage"].as_str();
         let image = self.task.image.or(own).unwrap_or_default();
-        let all = self.ordinals().map(|it| self.pod(it, image));
+        let all = self.ordinals();
+        let all = all.map(|it| self.pod(it, image, scratch, resource));
         pods.create(all.collect()).await
     }
 
@@ -179,18 +192,15 @@ impl Workshop<'_> {
             // If it stops reading, its exit status says why.
             let _ = input.write_all(part).await;
         }
-        // The end of the input makes some runtimes cut the output short, so it stays open.
+        // Without the relay, the end of the input makes some runtimes cut the output short.
         let output = process.finish().await.map_err(in_pod(ordinal))?;
         Ok(output.stdout)
     }
 
-    async fn exec(&self, ordinal: usize, arguments: &[&str]) -> Result<Process, CliError> {
+    async fn exec(&self, ordinal: usize, arguments: &[&str]) -> Result<Exec, CliError> {
         let pod = self.name(ordinal);
         let reads = !arguments.contains(&"export") && !arguments.contains(&"complete");
-        let stdin = format!("--stdin={reads}");
-        let place = ["exec", &stdin, &pod, "--", CONTAINER_PROGRAM];
-        let words = [&place, arguments].concat();
-        Ok(self.task.kubectl.spawn(&words).await?)
+        Ok(Exec::start(self.task.kubectl, &[&pod], arguments, reads).await?)
     }
 
     fn ordinals(&self) -> impl Iterator<Item = usize> {
@@ -202,11 +212,10 @@ impl Workshop<'_> {
     }
 
     /// It has the replica's labels, by which the scheduler spreads the new volumes.
-    fn pod(&self, ordinal: usize, image: &str) -> Value {
+    fn pod(&self, ordinal: usize, image: &str, scratch: Scratch, resource: &Value) -> Value {
         let (service, template) = (self.task.name, &self.blueprint.templates()[ordinal]);
         let claim =
             |name, claim| json!({"name": name, "persistentVolumeClaim": {"claimName": claim}});
-        let empty = |name| json!({"name": name, "emptyDir": {}});
         let old = self.layout.survivors.get(&ordinal).cloned();
         let new = ledger_claim(service, ordinal, self.layout.incarnations[ordinal]);
         let mount = |name| json!({"name": name, "mountPath": format!("{ROOT}/{name}")});
@@ -220,9 +229,9 @@ impl Workshop<'_> {
         spec["restartPolicy"] = json!("Never");
         spec["automountServiceAccountToken"] = json!(false);
         spec["volumes"] = json!([
-            old.map_or_else(|| empty("old"), |it| claim("old", it)),
+            old.map_or_else(|| scratch.substitute(ordinal, resource), |it| claim("old", it)),
             claim("new", new),
-            empty("scratch"),
+            scratch.volume(resource),
             {"name": "secret", "secret": {"secretName": format!("{service}-randomness")}},
         ]);
         spec["containers"] = json!([{
@@ -247,7 +256,7 @@ impl Workshop<'_> {
 
 pub(super) fn cut_short(ordinal: usize) -> CliError {
     let why = format!("the stream to the pod of replica {ordinal} was cut short");
-    failure(why, "check the connection to the cluster, and retry")
+    failure(why, RETRY)
 }
 
 /// A step's own refusal has its next step, which is worded for hosts.
