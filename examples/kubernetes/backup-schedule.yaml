@@ -1,5 +1,6 @@
 # Makes an online backup of the service `wallet` every six hours, and keeps those of a week.
 # Set the image and the recipient, and apply it in the service's namespace.
+# For a crash-safe Directory app, also set the image of the job wallet-snapshot, and remove its `suspend`.
 # See docs/operations/backup-and-recovery.md.
 apiVersion: v1
 kind: ServiceAccount
@@ -27,7 +28,7 @@ rules:
     resourceNames: [wallet-3-0]
     verbs: [get]
   - apiGroups: [""]
-    resources: [pods/exec]
+    resources: [pods/exec, pods/portforward]
     resourceNames: [wallet-3-0]
     verbs: [get, create]
 ---
@@ -53,6 +54,42 @@ spec:
   resources:
     requests:
       storage: 50Gi
+---
+# Takes a snapshot first, so that a restore replays only the last minutes. It is a job of its own, so
+# that its failure does not prevent the backup. It is suspended because the wallet is a Durable app.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: wallet-snapshot
+spec:
+  suspend: true
+  schedule: "11 */6 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      activeDeadlineSeconds: 360
+      template:
+        spec:
+          serviceAccountName: wallet-backup
+          restartPolicy: Never
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: snapshot
+              image: registry.invalid/byzantine/byz-kubectl:dev
+              # It warns of the pods that it may not reach.
+              args: [snapshot, wallet]
+              env:
+                - {name: HOME, value: /tmp}
+              resources:
+                requests: {cpu: 100m, memory: 64Mi}
+                limits: {memory: 256Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: {drop: [ALL]}
 ---
 apiVersion: batch/v1
 kind: CronJob

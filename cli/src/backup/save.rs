@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -15,13 +15,17 @@ use super::source::{Source, portable};
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
 use crate::kubectl::{Kubectl, REPLICA_LABEL, is_service_name, items, name_of, wait_for};
-use crate::output;
+use crate::target::Replicas;
+use crate::{output, snapshot};
 
 /// Begins the value of the annotation by which a backup stops a service.
 pub(super) const BACKUP_MARK: &str = "byz backup at";
 
 /// Precedes the time that a backup adds to the annotation of a service that is already stopped.
 const SAVED_MARK: &str = ", backed up at ";
+
+/// How long a backup waits for a snapshot before it goes on without one.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Arguments of `byz backup`.
 #[derive(Debug, Args)]
@@ -99,6 +103,9 @@ impl Backup<'_> {
         secrets::later(kubectl, &source.resource).await?;
         let running = stopped.is_none();
         let (secret, config_maps) = self.save_objects(folder).await?;
+        if running && serves_a_directory(&source.resource) {
+            self.take_snapshot().await;
+        }
         let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
         if running {
             self.stop_at(&time).await?;
@@ -146,6 +153,22 @@ impl Backup<'_> {
             replicas: source.replicas,
             files,
         })
+    }
+
+    /// Sidecars take a snapshot as they stop only if all are signaled together, and only within
+    /// seconds. Without one the backup is still complete, so a failure only earns a warning.
+    async fn take_snapshot(&self) {
+        output::note(format_args!("taking a snapshot of {}", self.name));
+        let taken = async {
+            let replicas = Replicas::in_pods(self.kubectl, self.name).await?;
+            snapshot::take(&replicas, SNAPSHOT_TIMEOUT).await
+        };
+        match taken.await {
+            Ok(call) => output::note(format_args!("no replay needs the calls up to {call}")),
+            Err(error) => output::warn(format_args!(
+                "the backup goes on without a new snapshot, so the app may have to replay: {error}"
+            )),
+        }
     }
 
     /// Starting the service removes the value, so a restore can tell this stop from a later one.
@@ -266,6 +289,13 @@ impl Backup<'_> {
         let next = format!("run kubectl {options} annotate {RESOURCE} {name} {STOPPED}-");
         Err(failure(format_args!("{name} is still stopped"), next))
     }
+}
+
+/// Whether the service has restart points, and the quorum to take one.
+fn serves_a_directory(resource: &Value) -> bool {
+    let is_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
+    resource["spec"]["app"]["state"]["type"] == "Directory"
+        && items(&resource["status"]["conditions"]).any(is_ready)
 }
 
 /// What shows that a replica may still write to its volumes.

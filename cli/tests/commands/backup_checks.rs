@@ -104,6 +104,25 @@ fn check(words: &str, change: impl FnOnce(&mut Objects)) {
 }
 
 #[test]
+fn a_serving_directory_app_is_asked_for_a_snapshot_whose_failure_stops_no_backup() {
+    for (state, ready, is_asked) in [
+        ("Directory", "True", true),
+        ("Directory", "False", false),
+        ("Durable", "True", false),
+    ] {
+        let mut objects = Objects::new();
+        objects.resource["spec"]["app"]["state"]["type"] = json!(state);
+        objects.resource["status"]["conditions"] = json!([{"type": "Ready", "status": ready}]);
+        let cluster = objects.cluster();
+        let text = cluster.check(BACKUP, 1, PASSED);
+        assert_eq!(text.contains("without a new snapshot"), is_asked, "{text}");
+        let runs = cluster.runs();
+        let (before_the_stop, _) = runs.split_once("annotate").unwrap();
+        assert_eq!(before_the_stop.contains("port-forward"), is_asked);
+    }
+}
+
+#[test]
 fn a_pod_that_could_not_stop_or_return_is_refused() {
     check("pod wallet-2-0 is terminating", |it| {
         it.pods[2]["metadata"]["deletionTimestamp"] = json!("noon");
