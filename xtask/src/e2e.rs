@@ -47,7 +47,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
         &["json_server", "recovery::", "app_faults::"],
     ),
     ("httpbin", &["httpbin"]),
-    ("pypiserver", &["pypiserver"]),
+    ("pypiserver", &["pypiserver", "recovery::replays::"]),
     ("orders", &["launcher::go_", "launcher_that_gives_up"]),
     ("django", &["django"]),
     ("nginx", &["nginx"]),

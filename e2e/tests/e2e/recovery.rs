@@ -6,6 +6,7 @@ mod backup;
 pub(crate) mod holder;
 pub(crate) mod lost_quorum;
 mod online_backup;
+mod replays;
 
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::service::LIMIT;

@@ -5,8 +5,10 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::command;
+use byzantine_e2e::payer::Follower;
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::Call;
 use byzantine_harness::programs::{Ran, byz, program};
 use serde_json::{Value, json};
 
@@ -40,8 +42,11 @@ pub(crate) fn says(ran: &Ran, code: i32, parts: &[&str]) {
 
 /// The digest that a completed recovery tells clients to accept.
 pub(crate) fn digest(ran: &Ran) -> String {
-    let (_, rest) = ran
-        .output
+    digest_in(&ran.output)
+}
+
+fn digest_in(output: &str) -> String {
+    let (_, rest) = output
         .split_once("--accept-recovery ")
         .expect("it names one");
     rest.lines().next().unwrap_or_default().to_owned()
@@ -211,14 +216,24 @@ fn mark(service: &Service) -> Value {
 
 /// Runs a recovery, and kills it when it starts a `kubectl` whose arguments match a pattern.
 fn kill_at(service: &Service, pattern: &str) {
+    let ran = intercept(service, pattern, "sleep 2; kill -9 $PPID; exit 1");
+    assert!(
+        !ran.success && !ran.errors.contains("error:"),
+        "{pattern}: {}",
+        ran.errors
+    );
+}
+
+/// Runs a recovery, and shell commands before each `kubectl` whose arguments match a pattern.
+fn intercept(service: &Service, pattern: &str, commands: &str) -> command::Ran {
     let directory = tempfile::tempdir().expect("there is a directory");
     let (wrapper, path) = (
         directory.path().join("kubectl"),
         std::env::var("PATH").unwrap_or_default(),
     );
     let script = format!(
-        "#!/bin/sh\ncase \"$*\" in {pattern}) sleep 2; kill -9 $PPID; exit 1;; esac\n\
-         PATH='{path}' exec kubectl \"$@\"\n"
+        "#!/bin/sh\nPATH='{path}'\ncase \"$*\" in {pattern}) {commands};; esac\n\
+         exec kubectl \"$@\"\n"
     );
     fs::write(&wrapper, script).expect("it is writable");
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).expect("it is ours");
@@ -233,16 +248,53 @@ fn kill_at(service: &Service, pattern: &str) {
         service.name(),
         "--accept-loss",
     ];
-    let ran = command::run(
-        "env",
-        &[&words[..], &["-n", service.namespace()]].concat(),
-        "",
-    );
-    assert!(
-        !ran.success && !ran.errors.contains("error:"),
-        "{pattern}: {}",
-        ran.errors
-    );
+    let words = [&words[..], &["-n", service.namespace()]].concat();
+    command::run("env", &words, "")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn a_ledger_may_exceed_the_ephemeral_storage_of_a_pod() {
+    let namespace = Namespace::new("e2e-small-nodes");
+    let apps = App::start(&namespace, [apps::memory()]).await;
+    let service = &apps[0].service;
+    let mut client = Follower::of(service);
+    for number in 0..48 {
+        let body = json!(format!("{number:04}").repeat(128 << 10));
+        let call = Call::post("/", &body, format!("half-a-mebibyte-{number}"));
+        assert_eq!(client.call(&call).await.leaf.status, 200);
+    }
+    let mut holder = Holder::open_accounts(service);
+    let before = holder.read("/");
+    destroy(&namespace, service, "1,2");
+    await_loss(service);
+    let limits = json!([{"type": "Container", "default": {"ephemeral-storage": "8Mi"}}]);
+    let range = json!({
+        "apiVersion": "v1", "kind": "LimitRange", "spec": {"limits": limits},
+        "metadata": {"name": "small", "namespace": namespace.name()},
+    });
+    namespace.cluster().apply(&range.to_string());
+
+    // The pod has its copy by then. A kubelet measures volumes at least every two minutes.
+    let (file, place) = (holder.file("pod.json"), namespace.name());
+    let look =
+        format!("kubectl get pod memory-1-volume-copy -n {place} -o json >{file}; sleep 135");
+    let recovered = intercept(service, "*-1-volume-copy*prepare*", &look).expected();
+    // Not every kubelet enforces the limit.
+    let pod = fs::read(file).expect("the pod was saved");
+    let pod: Value = serde_json::from_slice(&pod).expect("kubectl writes JSON");
+    let limits = &pod["spec"]["containers"][0]["resources"]["limits"];
+    assert_eq!(limits["ephemeral-storage"], "8Mi");
+    let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    assert!(volumes.any(|it| it["name"] == "scratch" && it["ephemeral"].is_object()));
+
+    assert!(recovered.contains(LOSSLESS), "{recovered}");
+    serves_in(service, 1);
+    holder.refuses(service);
+    holder.accept(&digest_in(&recovered), &[]);
+    assert_eq!(holder.read("/").output, before.output);
+    let claims = kubectl(&namespace, &["get", "pvc", "--output=name"]);
+    assert!(!claims.contains("scratch"), "{claims}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
