@@ -29,7 +29,7 @@ const MAY_LINK: &str = "
     byzantine-benchmarks: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-demos: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
-    byzantine-models:
+    byzantine-models: consensus proof recovery
     byzantine-test-support: proof
     byzantine-operator: config consensus determinism evidence resource proof status switch version
     byzantine-simulator: consensus evidence journal proof recovery

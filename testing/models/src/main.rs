@@ -3,14 +3,19 @@
 //! The rules as they are must keep their promises. Without any one clause they must break one,
 //! which shows that the clause is needed and that the model can fail.
 
+mod adoptions;
 mod beginning;
 mod disputes;
 mod ending;
 mod horizon;
+mod points;
 mod reasons;
 mod restarts;
 mod search;
+mod skip_votes;
+mod skips;
 mod survivors;
+mod wishes;
 
 use std::env::args;
 use std::process::ExitCode;
@@ -20,13 +25,18 @@ use search::{Model, search};
 /// The small and the large searches of a model.
 type Searches = [fn(); 2];
 
-const MODELS: [(&str, Searches); 7] = [
+const MODELS: [(&str, Searches); 12] = [
     ("restarts", [restarts::small, restarts::large]),
     ("reasons", [reasons::small, reasons::large]),
     ("disputes", [disputes::small, disputes::large]),
     ("ending", [ending::small, ending::large]),
     ("beginning", [beginning::small, beginning::large]),
     ("horizon", [horizon::small, horizon::large]),
+    ("points", [points::small, points::large]),
+    ("wishes", [wishes::small, wishes::large]),
+    ("skips", [skips::small, skips::large]),
+    ("skip-votes", [skip_votes::small, skip_votes::large]),
+    ("adoptions", [adoptions::small, adoptions::large]),
     ("survivors", [survivors::small, survivors::large]),
 ];
 
