@@ -2,8 +2,12 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod anchor_search;
+mod copies;
 mod download;
 mod horizon;
+mod points;
 mod restarts;
 mod retention;
+mod skips;
 mod voids;
+mod wishes;
