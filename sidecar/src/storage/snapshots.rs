@@ -207,7 +207,10 @@ impl Snapshots {
     /// The sequence of the newest one that a rebuild would use. Unless it is a directory's, it may
     /// be unverified.
     pub fn newest(&self) -> Option<Sequence> {
-        self.retention().newest()
+        if let Some(directories) = &self.directories {
+            return directories.certified();
+        }
+        lock(&self.state).catalog.retention().newest()
     }
 
     fn retention(&self) -> Retention<Sequence> {
