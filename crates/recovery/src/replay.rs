@@ -276,8 +276,8 @@ impl<I: Clone + PartialEq> Planner<I> {
             Event::Stopped => self.suspects.stopped(),
             Event::Unblocked => self.suspects.explained(),
             Event::Trial(call) => self.skipped.set_trial(Some(call)),
-            Event::Diverged { is_gone } => {
-                self.skipped.clear(is_gone);
+            Event::Diverged { kept } => {
+                self.skipped.clear(kept);
                 self.failed_writes = FailedWrites::default();
             }
         }

@@ -110,12 +110,13 @@ impl SkippedCalls {
         self.has_changed |= self.stored.unconfirmed.remove(&call).is_some();
     }
 
-    /// Forgets all but the void calls, and what a state that is not gone yet lacks.
-    pub(super) fn clear(&mut self, is_gone: bool) {
+    /// Forgets all but the void calls, and the unconfirmed writes that a state up to `kept` lacks.
+    pub(super) fn clear(&mut self, kept: u64) {
         self.witnessed.clear();
         self.set_trial(None);
         self.has_changed |= !mem::take(&mut self.stored.calls).is_empty();
-        self.has_changed |= is_gone && !mem::take(&mut self.stored.unconfirmed).is_empty();
+        let gone = self.stored.unconfirmed.split_off(&kept.saturating_add(1));
+        self.has_changed |= !gone.is_empty();
     }
 }
 
@@ -137,7 +138,7 @@ mod tests {
         let mut calls = SkippedCalls::new(Skipped::default());
         calls.add(7);
         calls.add_void([9]);
-        calls.clear(true);
+        calls.clear(0);
         assert!(calls.stored.calls.is_empty() && calls.lacks_void(9) && !calls.lacks_void(7));
         calls.add_void(10..5000);
         assert!(calls.lacks_void(9) && !calls.lacks_void(5000));

@@ -171,7 +171,7 @@ pub enum Event {
     Trial(u64),
     /// Its state differs from that of the others, who may have executed a skipped call.
     Diverged {
-        /// Whether no process can use that state again.
-        is_gone: bool,
+        /// A state with no later call than this one may still be used.
+        kept: u64,
     },
 }

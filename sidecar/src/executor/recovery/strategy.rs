@@ -97,18 +97,22 @@ impl Strategy {
         instance: Option<Instance>,
         first: u64,
     ) {
-        let is_gone = match (self, instance) {
-            (Self::Memory(memory), Some(instance)) => memory.discard(tracker, app, instance),
+        let kept = match (self, instance) {
+            (Self::Memory(memory), Some(instance)) => {
+                let is_gone = memory.discard(tracker, app, instance);
+                if is_gone { 0 } else { u64::MAX }
+            }
             (Self::Directory(directory), Some(instance)) => {
                 directory.discard(tracker, app, instance).await;
-                true
+                0
             }
             (Self::Durable(durable), _) => {
                 durable.discard_from(tracker, first);
-                true
+                // The app stores no read, so its data may end before that call, and stay.
+                first.saturating_sub(1)
             }
-            _ => false,
+            _ => u64::MAX,
         };
-        tracker.replayer.observe(Event::Diverged { is_gone });
+        tracker.replayer.observe(Event::Diverged { kept });
     }
 }
