@@ -24,7 +24,7 @@ const LOOK: Duration = Duration::from_secs(2);
 
 /// After so long without advice, the clocks skip the time between two automatic repairs.
 const IDLE: Duration = Duration::from_secs(12);
-pub(crate) const BETWEEN_REPAIRS_SECONDS: i64 = 125;
+const BETWEEN_REPAIRS_SECONDS: i64 = 125;
 
 const ACCEPT_LOSS: &str = "--accept-loss";
 
@@ -34,7 +34,6 @@ struct Attempts {
     commands: u8,
     restarts: u8,
     has_seen_difference: bool,
-    has_skipped_time: bool,
 }
 
 impl World {
@@ -61,14 +60,21 @@ impl World {
             } else if attempts.restarts < MAX_RESTARTS && self.has_given_up() {
                 attempts.restarts += 1;
                 self.restart(&[]).await?;
-            } else if since.elapsed() > IDLE && !attempts.has_skipped_time {
-                attempts.has_skipped_time = true;
-                self.machine.advance(BETWEEN_REPAIRS_SECONDS);
+            } else if since.elapsed() > IDLE {
+                self.skip_time_between_repairs();
             }
         }
         self.clients.check()?;
         println!("{}", self.byz_status().await?);
         Ok(false)
+    }
+
+    /// At most once in a run: the times of files do not move, and the file of `byz snapshot` would
+    /// seem to have expired.
+    pub(crate) fn skip_time_between_repairs(&mut self) {
+        if !std::mem::replace(&mut self.has_skipped_time, true) {
+            self.machine.advance(BETWEEN_REPAIRS_SECONDS);
+        }
     }
 
     /// Requests lead to a restart point, which would hide that an idle service stays broken. So

@@ -41,6 +41,7 @@ pub(crate) struct World {
     pub(crate) voidable: Cell<Option<Id>>,
     /// Writes that only the memory of killed apps held.
     pub(crate) unsaved: Vec<Id>,
+    pub(crate) has_skipped_time: bool,
     /// For an administrator's choices.
     pub(crate) random: fastrand::Rng,
     /// After `service`, whose processes must end first.
@@ -97,6 +98,7 @@ impl World {
             patience,
             voidable: Cell::default(),
             unsaved: Vec::new(),
+            has_skipped_time: false,
             random: fastrand::Rng::with_seed(!schedule.seed),
             volumes: Vec::new(),
             launch,

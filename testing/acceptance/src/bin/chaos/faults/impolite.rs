@@ -8,7 +8,6 @@ use nix::sys::signal::Signal;
 
 use super::Fault;
 use crate::Checked;
-use crate::administrator::BETWEEN_REPAIRS_SECONDS;
 use crate::clients::{BRIEFLY, Clients};
 use crate::habits::Habit;
 use crate::history::Outcome;
@@ -80,7 +79,7 @@ async fn set_off_habits(world: &mut World, fault: &Fault) -> Checked {
     let mut random = fault.random();
     // Otherwise the last restart point may be too recent for an automatic repair.
     if random.bool() {
-        world.machine.advance(BETWEEN_REPAIRS_SECONDS);
+        world.skip_time_between_repairs();
     }
     world.clients.traffic(random.u32(..=12)).await;
     pass_near_point(world).await;
