@@ -7,11 +7,13 @@
 
 mod arguments;
 mod base;
+pub(crate) mod duplicate;
 mod error;
 pub(crate) mod home;
 mod mounts;
 mod progress;
 mod relocation;
+mod replayed;
 mod scan;
 mod store;
 mod tree;
@@ -22,6 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use byzantine_config::StateRoot;
+use byzantine_sidecar::executor::SERVED_RECORD;
 
 use crate::files;
 use crate::files::{is_empty, remove_all, write_error};
@@ -53,8 +56,15 @@ const PRISTINE: &str = "pristine";
 const APPLIED: &str = "applied.json";
 
 /// All that belongs to one version of the app in a replica's directory.
-pub(crate) const APP_FILES: [&str; 6] =
-    [DATA, PROJECT, home::LAYER, home::MOUNTED, LAYERS, APPLIED];
+pub(crate) const APP_FILES: [&str; 7] = [
+    DATA,
+    PROJECT,
+    home::LAYER,
+    home::MOUNTED,
+    LAYERS,
+    APPLIED,
+    SERVED_RECORD,
+];
 
 /// The directories of one replica's app.
 #[derive(Clone)]
@@ -78,13 +88,18 @@ impl ProjectCopy {
     /// # Errors
     /// [`FileError::Write`], or [`FileError::DamagedData`] if a copy does not match its digest.
     pub(crate) fn reset(&self) -> Result<(), ProjectError> {
+        self.displace_all(None)?;
+        self.fill_empty_directories()
+    }
+
+    /// Moves the app's directories to `NAME.EXTENSION`, or else to `NAME.first` or `NAME.latest`.
+    fn displace_all(&self, extension: Option<&str>) -> Result<(), ProjectError> {
         self.discard_layers()?;
-        self.displace(DATA)?;
-        self.displace(PROJECT)?;
+        self.displace(DATA, extension)?;
+        self.displace(PROJECT, extension)?;
         // It notes that the layer was used before anything can fail, and then only saves space.
         let _ = home::pack(&self.directory);
-        self.displace(home::LAYER)?;
-        self.fill_empty_directories()
+        self.displace(home::LAYER, extension)
     }
 
     /// Removes what the app wrote to linked directories, such as `node_modules`.
@@ -244,14 +259,14 @@ impl ProjectCopy {
         std::iter::once((working, self.base.working_tree())).chain(data)
     }
 
-    fn displace(&self, name: &str) -> Result<(), ProjectError> {
+    fn displace(&self, name: &str, extension: Option<&str>) -> Result<(), ProjectError> {
         let current = self.directory.join(name);
         if is_empty(&current) {
             return Ok(());
         }
-        let mut aside = current.with_extension("first");
+        let mut aside = current.with_extension(extension.unwrap_or("first"));
         if aside.exists() {
-            aside = current.with_extension("latest");
+            aside = current.with_extension(extension.unwrap_or("latest"));
             remove_all(&aside)?;
         }
         Ok(fs::rename(&current, &aside).map_err(write_error(&aside))?)

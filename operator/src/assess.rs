@@ -15,6 +15,7 @@ mod execution;
 mod independence;
 mod interruption;
 mod keys;
+mod last_copies;
 mod losses;
 mod members;
 mod notes;
@@ -42,7 +43,7 @@ use crate::facts::count;
 use crate::observed::Observed;
 use crate::render::AppVersion;
 use crate::situation::{Claims, Course, Situation, Succession, Switching};
-use conditions::{Conditions, STALLED};
+use conditions::{Conditions, RESTARTABLE, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
@@ -172,6 +173,9 @@ pub fn status(
     let change = &situation.desired.settings;
     if [change.old.state.kind, change.new.state.kind].contains(&StateType::Directory) {
         conditions.set("DirectoriesAgree", &directories::agree(&assessment));
+    }
+    if let Some(verdict) = last_copies::restartable(situation) {
+        conditions.set(RESTARTABLE, &verdict);
     }
     if let Some(verdict) = remote::agree(&assessment) {
         conditions.set("MembersAgree", &verdict);

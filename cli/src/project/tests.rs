@@ -107,6 +107,56 @@ fn every_reset_gives_the_modes_links_and_times_of_the_project() {
 }
 
 #[test]
+fn only_the_files_of_an_instance_that_served_replace_those_of_the_last_one() {
+    let fixture = Fixture::new();
+    fixture.write("app.py", "code");
+    let copy = fixture.copy();
+    // An earlier release has left these, and no record.
+    fixture.write("data/0/app/rows", "oldest");
+    for (rows, record) in [
+        ("good", "equal\n"),
+        ("half", ""),
+        (
+            "changed",
+            byzantine_sidecar::executor::SERVED_AFTER_DIFFERENCES,
+        ),
+        ("third", ""),
+    ] {
+        copy.reset_for_replay().unwrap();
+        fixture.write("data/0/app/rows", rows);
+        fixture.write(&format!("data/0/{SERVED_RECORD}"), record);
+    }
+    let kept = |name| fixture.read(&format!("data/0/app.{name}/rows"));
+    copy.reset_for_replay().unwrap();
+    let all = ["first", "latest", "differed", "unserved"].map(kept);
+    assert_eq!(all, ["oldest", "good", "changed", "third"]);
+
+    fixture.write("data/0/app/rows", "newer");
+    fixture.write(&format!("data/0/{SERVED_RECORD}"), "equal\n");
+    // `byz run` ends between the first reset and the start of the app.
+    for _ in 0..2 {
+        copy.reset_for_replay().unwrap();
+    }
+    assert_eq!(kept("latest"), "newer");
+}
+
+#[test]
+fn the_base_logs_and_bytecode_do_not_count_as_written_files() {
+    let fixture = Fixture::new();
+    fixture.write("app.py", "code");
+    let (copy, start) = (fixture.copy(), fixture.root.join("data/start"));
+    copy.reset().unwrap();
+    let started = File::create(&start).unwrap();
+    started.set_modified(std::time::UNIX_EPOCH).unwrap();
+    for name in ["app.log", "__pycache__/app.pyc"] {
+        fixture.write(&format!("data/0/app/{name}"), "");
+    }
+    assert_eq!(copy.written_after(&start), None);
+    fixture.write("data/0/app/db/rows", "");
+    assert_eq!(copy.written_after(&start), Some("db/rows".into()));
+}
+
+#[test]
 fn an_edit_reaches_the_next_run_but_not_a_restart_within_this_one() {
     let fixture = Fixture::new();
     fixture.write("app.py", "old");
@@ -298,4 +348,60 @@ fn the_first_and_the_latest_content_of_an_edited_file_are_kept() {
     }
     assert_eq!(fixture.read("data/base/replaced/first/site/db"), "1");
     assert_eq!(fixture.read("data/base/replaced/latest/site/db"), "3");
+}
+
+/// What the app of a new run finds at these paths.
+fn seen<const N: usize>(fixture: &Fixture, paths: [&str; N]) -> [String; N] {
+    let copy = fixture.copy();
+    copy.reset().unwrap();
+    paths.map(|it| fs::read_to_string(copy.working_directory().join(it)).unwrap_or_default())
+}
+
+#[test]
+fn a_restored_service_has_each_recorded_file_until_the_user_edits_it() {
+    let (fixture, paths) = (Fixture::new(), ["uploads/old", "rows.db", "code", "new"]);
+    for path in &paths[..3] {
+        fixture.write(path, "recorded");
+    }
+    fixture.record().unwrap();
+    Base::mark_restored(&fixture.root.join("data")).unwrap();
+    fs::remove_dir_all(fixture.root.join("uploads")).unwrap();
+    for path in &paths[1..] {
+        fixture.write(path, "checkout");
+    }
+    for _ in 0..2 {
+        let expected = ["recorded", "recorded", "recorded", "checkout"];
+        assert_eq!(seen(&fixture, paths), expected);
+    }
+    assert!(!fixture.root.join("uploads").exists());
+    for text in ["edited", "checkout"] {
+        fixture.write("code", text);
+        assert_eq!(
+            seen(&fixture, paths),
+            ["recorded", "recorded", text, "checkout"]
+        );
+    }
+    fs::remove_file(fixture.root.join("data/base/restored.json")).unwrap();
+    assert_eq!(
+        seen(&fixture, paths),
+        ["", "checkout", "checkout", "checkout"]
+    );
+}
+
+#[test]
+fn a_restored_service_does_not_start_without_a_project() {
+    let mut fixture = Fixture::new();
+    fixture.write("rows.db", "recorded");
+    fixture.record().unwrap();
+    Base::mark_restored(&fixture.root.join("data")).unwrap();
+    let project = fixture.arguments.project.take();
+    fixture.arguments.no_project = true;
+    let refused = fixture.record().err();
+    assert!(matches!(
+        refused,
+        Some(ProjectError::RestoredWithoutProject)
+    ));
+    (fixture.arguments.project, fixture.arguments.no_project) = (project, false);
+    assert_eq!(seen(&fixture, ["rows.db"]), ["recorded"]);
+    assert!(!fixture.root.join("data/base/restored.json").exists());
 }

@@ -3,7 +3,8 @@
 //! One at a time: those that are down first, backups before the primary, and a replica that serves
 //! only while all others are ready and caught up. A replacement that was written to the status is
 //! never abandoned: whoever comes next goes on with the same replica, so that two operators or one
-//! that was asleep cannot have two replicas down.
+//! that was asleep cannot have two replicas down. The exception is a pod that has become a
+//! [last copy](super::last_copies) before it was deleted.
 //!
 //! A restarted replica sits out its view, which nothing here waits for: that view may last for
 //! ever, and ends at once when too few are left in it. So the primary may change during a rollout.
@@ -13,7 +14,10 @@ use byzantine_resource::OnFailure;
 use super::{Situation, restart};
 use crate::crd::status::Replacement;
 use crate::facts::count;
-use crate::pod::PodView;
+use crate::pod::{PodView, Trouble};
+
+/// Seconds that a repair may take beyond `rollout.timeout`. It may wait two minutes for its restart point.
+const REPAIR: i64 = 300;
 
 /// What is decided about replacements.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -71,9 +75,18 @@ pub(crate) fn course(situation: &Situation<'_>) -> Course {
     }
     match current {
         Some(turn) if is_done(situation, &turn) => next(situation),
-        Some(turn) => proceed(situation, turn),
+        Some(turn) => Some(proceed(situation, turn))
+            .filter(|it| !deletes_last_copy(situation, it))
+            .unwrap_or_else(|| next(situation)),
         None => next(situation),
     }
+}
+
+fn deletes_last_copy(situation: &Situation<'_>, course: &Course) -> bool {
+    course.replacing.as_ref().is_some_and(|turn| {
+        let pod = situation.pods.get(&turn.ordinal);
+        pod.is_some_and(|it| turn.pods.contains(&it.uid)) && situation.is_last_copy(turn.ordinal)
+    })
 }
 
 /// Replicas that do not run what they should.
@@ -101,7 +114,8 @@ fn next(situation: &Situation<'_>) -> Course {
     if let Some((ordinal, reason)) = failure(situation) {
         let step = Step::Failed { ordinal, reason };
         let mut replicas = 0..situation.replicas();
-        let unfinished = replicas.find(|other| can_go_back(situation, *other));
+        let unfinished =
+            replicas.find(|it| can_go_back(situation, *it) && !situation.is_last_copy(*it));
         let replacing = unfinished.and_then(|other| begin(situation, other));
         return Course {
             step,
@@ -117,11 +131,11 @@ fn next(situation: &Situation<'_>) -> Course {
         };
     }
     let mut waiting: Vec<u32> = needs(situation).collect();
-    waiting.sort_by_key(|ordinal| rank(situation, *ordinal));
+    waiting.sort_by_key(|it| (situation.is_last_copy(*it), rank(situation, *it)));
     let Some(first) = waiting.first().copied() else {
         return Course::default();
     };
-    if !is_free(situation, first) {
+    if situation.is_last_copy(first) || !is_free(situation, first) {
         return Course {
             step: Step::Waiting(first),
             ..Course::default()
@@ -151,6 +165,16 @@ fn failure(situation: &Situation<'_>) -> Option<(u32, String)> {
 }
 
 impl Situation<'_> {
+    /// Whether the other replicas are repairing a pod's replica, and have not taken too long.
+    pub(crate) fn awaits_repair(&self, pod: &PodView) -> bool {
+        let unready = pod
+            .timeline
+            .changed
+            .map(|it| self.observed.now.saturating_sub(it));
+        pod.trouble.as_ref().is_some_and(Trouble::is_being_repaired)
+            && unready.is_none_or(|it| it < limit(self).saturating_add(REPAIR))
+    }
+
     /// A diverged replica that runs the version of the app that others are still to get. One more like
     /// it could leave responses without a quorum.
     pub(crate) fn outvoted(&self) -> Option<u32> {
@@ -251,11 +275,18 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
         turn.restart = false;
         turn.started = situation.observed.now;
     }
+    let pod = situation.pods.get(&ordinal);
+    // The replica still has to start after its repair. Each new start is a write of the status.
+    if pod.is_some_and(|it| situation.awaits_repair(it))
+        && age(situation, &turn) >= limit(situation) / 2
+    {
+        turn.started = situation.observed.now;
+    }
     let mut course = Course {
         step: Step::Replacing(ordinal),
         ..Course::default()
     };
-    if is_overdue(situation, &turn) {
+    if age(situation, &turn) >= limit(situation) {
         overdue(situation, &mut turn, &mut course);
     } else if let Some((ordinal, reason)) = failure(situation) {
         course.step = Step::Failed { ordinal, reason };
@@ -265,12 +296,16 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     course
 }
 
-fn is_overdue(situation: &Situation<'_>, turn: &Replacement) -> bool {
+/// `rollout.timeout` in seconds.
+fn limit(situation: &Situation<'_>) -> i64 {
     let limit = situation.observed.service.spec.rollout.timeout.duration();
-    let limit = limit.map_or(i64::MAX, |limit| {
+    limit.map_or(i64::MAX, |limit| {
         i64::try_from(limit.as_secs()).unwrap_or(i64::MAX)
-    });
-    situation.observed.now.saturating_sub(turn.started) >= limit
+    })
+}
+
+fn age(situation: &Situation<'_>, turn: &Replacement) -> i64 {
+    situation.observed.now.saturating_sub(turn.started)
 }
 
 /// Goes back to the revision before, unless the replica was down already: then nothing says that

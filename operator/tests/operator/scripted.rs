@@ -13,6 +13,7 @@ mod convictions;
 mod gateways;
 mod incarnations;
 mod kubelet;
+mod last_copies;
 mod members;
 mod operations;
 mod ordinary;
