@@ -339,6 +339,12 @@ spec:
                         x-kubernetes-validations:
                         - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                      exactSnapshots:
+                        description: |-
+                          Declares that a `Memory` app with `Provided` determinism keeps no random numbers and no
+                          seeded generator between requests, other than in its snapshots. Without it, the requests
+                          before a snapshot are not pruned. Requires `snapshotPath`.
+                        type: boolean
                       exclude:
                         description: |-
                           Patterns of disposable files, such as `*.pid` or `cache/**`. They are left out of snapshots
@@ -406,9 +412,9 @@ spec:
                         default: Memory
                         description: |-
                           `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-                          requests. `Directory`: the app keeps its state in one directory, which is
-                          snapshotted at restart points. `Durable`: the app stores its state on a volume, together
-                          with the ordinal of the last request applied.
+                          requests; that replay is its only copy. `Directory`: the app keeps its state in one
+                          directory, which is snapshotted at restart points. `Durable`: the app stores its state on a
+                          volume, together with the ordinal of the last request applied.
                         enum:
                         - None
                         - Memory
@@ -435,6 +441,8 @@ spec:
                       rule: self.type != 'Durable' || has(self.mountPath)
                     - message: 'app.state: only a Durable app has an appliedPath and a mountPath; remove them, or choose Durable'
                       rule: self.type == 'Durable' || (!has(self.appliedPath) && !has(self.mountPath))
+                    - message: 'app.state.exactSnapshots: it describes the snapshots at snapshotPath; set that, or remove it'
+                      rule: '!has(self.exactSnapshots) || !self.exactSnapshots || has(self.snapshotPath)'
                     - message: 'app.state.snapshotPath: a stateless app has no state to snapshot; remove it, or choose Memory'
                       rule: self.type != 'None' || !has(self.snapshotPath)
                     - message: 'app.state.replay: a stateless app is never replayed; remove it, or choose Memory'
@@ -2040,7 +2048,7 @@ spec:
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-                  `Stalled` are present only while they are true.
+                  `Stalled` are present only while they are true, and `Restartable` only while it is false.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
