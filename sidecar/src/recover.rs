@@ -8,7 +8,10 @@
 //! Each step can be interrupted and repeated. No sidecar starts between the last two. All of them block.
 
 mod agreement;
+mod app_data;
 mod assemble;
+mod bodies;
+mod confirmation;
 mod error;
 mod files;
 mod holdings;
@@ -17,6 +20,8 @@ mod pins;
 mod plan;
 mod pod;
 mod report;
+mod snapshots;
+mod sources;
 mod survivor;
 
 use std::path::{Path, PathBuf};
@@ -40,7 +45,7 @@ type Result<T> = std::result::Result<T, RecoveryError>;
 pub struct Service {
     /// Configuration 0, which accepts the earlier recoveries.
     first: Chain,
-    is_stateless: bool,
+    state: StateKind,
     /// The pins that a new replica would take from beside the secret.
     beside_secret: pins::Pins,
     /// By replica, the incarnation of a member that continues on another volume.
@@ -61,7 +66,7 @@ impl Service {
         let first = first.at(0);
         Self {
             first: Chain::new(first.membership().clone(), first.http().clone()),
-            is_stateless: state == StateKind::None,
+            state,
             beside_secret: Vec::new(),
             incarnations: Vec::new(),
         }

@@ -1,5 +1,6 @@
 //! Builds a new member's data directory from the survivors'. The ledger is written anew from entries
-//! that certificates prove, so no table of a survivor is trusted. Only intact snapshots are copied.
+//! that certificates prove, so no table of a survivor is trusted. Only the snapshots that the plan
+//! allows are copied, each with all files of its name.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,10 +12,11 @@ use byzantine_consensus::{
 };
 use byzantine_proof::{Digest, ReplicaId, Step};
 
+use super::bodies::large_bodies;
 use super::error::{LEAVE_OUT, refused};
 use super::files::{self, BLOBS};
 use super::holdings::Goal;
-use super::survivor::{large_bodies, open_journal};
+use super::survivor::open_journal;
 use super::{Plan, RecoveryError, Result, Survivor};
 use crate::config::Behavior;
 use crate::driver::Opening;
@@ -27,7 +29,7 @@ use crate::storage::versions::{self, SNAPSHOTS};
 /// The small files of a data directory that are about the service, and not about one replica.
 pub(super) const SHARED_RECORDS: [&str; 3] = ["FORMAT", "first-seal", "confirmed-conversion"];
 
-/// The same in a store of directory snapshots.
+/// The same in a store of directory snapshots. Its kept and staged copies are one replica's.
 const SHARED_IN_STORE: [&str; 2] = ["restart-rule", "skipped-points"];
 
 const COPY_MORE: &str = "add --from with a copy of the data directory of each survivor that the \
@@ -56,8 +58,10 @@ pub(super) fn assemble(
         end.is_some_and(|it| it.sequence <= plan.end.sequence)
     });
     let holdings: Vec<_> = sources.iter().map(|it| &it.holdings).collect();
-    let base = plan.goal().base(&holdings);
-    let base = base.map_err(|_| refused("the data that is here is not enough", COPY_MORE))?;
+    let (goal, as_planned) = (plan.goal(), plan.preference);
+    let base = goal.base(&holdings).ok();
+    let base = base.filter(|it| goal.preference(holdings[*it]) <= as_planned);
+    let base = base.ok_or_else(|| refused("the data that is here is not enough", COPY_MORE))?;
     sources.swap(0, base);
     for name in SHARED_RECORDS {
         files::copy(&sources[0].data.join(name), &target.join(name))?;
@@ -74,7 +78,6 @@ pub(super) fn assemble(
     assembly.copy_log()?;
     assembly.copy_snapshots()?;
     assembly.write_journal()?;
-    directory::allow_reconfiguration(target)?;
     // The source of the format may have stopped in an earlier configuration.
     for configuration in plan.chain.configurations() {
         directory::allow(target, configuration)?;
@@ -190,8 +193,10 @@ impl Assembly<'_> {
     fn copy_snapshots(&self) -> Result<()> {
         let (base, label) = (self.sources[0], self.plan.chain.current().app());
         let [from, to] = [&base.data, self.target].map(|it| versions::directory(it, label));
-        let snapshots = base.holdings.snapshots.iter();
-        let kept: Vec<_> = snapshots.filter(|it| self.plan.goal().admits(it)).collect();
+        let (goal, snapshots) = (self.plan.goal(), base.holdings.snapshots.iter());
+        let kept: Vec<_> = snapshots
+            .filter(|it| goal.installs(&base.holdings, it))
+            .collect();
         for store in [Path::new(SNAPSHOTS), &Path::new(STORE).join(RECORDS)] {
             for name in files::names(&from.join(store))? {
                 let stem = Path::new(&name).file_stem().unwrap_or_default();

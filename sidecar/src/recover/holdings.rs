@@ -7,6 +7,10 @@ use byzantine_consensus::{CheckpointCertificate, LedgerState, Sequence, UnixMill
 use byzantine_proof::Chain;
 use byzantine_recovery::{Floor, key_expiry};
 
+use super::confirmation::Confirmation;
+use super::snapshots::Snapshot;
+use crate::config::StateKind;
+
 /// The extent of a survivor's ledger, with the certified entries of its journal.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) struct Holdings {
@@ -17,45 +21,68 @@ pub(super) struct Holdings {
     pub(super) snapshots: Vec<Snapshot>,
 }
 
-/// A snapshot of either kind.
-#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(super) struct Snapshot {
-    /// The app version.
-    pub(super) label: String,
-    pub(super) sequence: Sequence,
-    pub(super) ordinal: u64,
-    /// Whether the place of its restart point may depend on the next sequence (rule 66).
-    pub(super) is_provisional: bool,
-    /// The name of its files, without an extension.
-    pub(super) name: String,
-}
-
 /// The log that the recovered service continues.
 #[derive(Clone, Copy)]
 pub(super) struct Goal<'a> {
     pub(super) chain: &'a Chain,
     pub(super) end: &'a LedgerState,
-    pub(super) is_stateless: bool,
+    pub(super) state: StateKind,
+    pub(super) confirmation: &'a Confirmation,
 }
+
+/// What an app is rebuilt from, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Start<'a> {
+    Confirmed(&'a Snapshot),
+    /// Every call is replayed, or the app has no state.
+    Nothing,
+    Trusted(&'a Snapshot),
+}
+
+/// Orders the survivors by their [`Start`], the best first.
+pub(super) type Preference = (u8, Reverse<u64>);
 
 impl Goal<'_> {
     /// The place in `all` of the survivor to begin with. Otherwise why each one is not enough.
     pub(super) fn base(&self, all: &[&Holdings]) -> Result<usize, Vec<&'static str>> {
         let fitting = (0..all.len()).filter(|it| self.obstacle(all[*it], all).is_none());
         let rank = |it: &Holdings| {
-            let mut certified = it.snapshots.iter().filter(|one| !one.is_provisional);
-            let has_certified = certified.any(|one| self.serves(it, one));
-            let is_doubtful = !has_certified && !self.needs_no_snapshot(it);
             let history = (it.first_bodies, it.horizon.0);
-            (
-                is_doubtful,
-                history,
-                !has_certified,
-                Reverse(it.end.sequence()),
-            )
+            (self.preference(it), history, Reverse(it.end.sequence()))
         };
         let best = fitting.min_by_key(|it| rank(all[*it]));
         best.ok_or_else(|| all.iter().filter_map(|it| self.obstacle(it, all)).collect())
+    }
+
+    /// Absent if the app cannot be rebuilt from this survivor.
+    pub(super) fn start<'a>(&self, base: &'a Holdings) -> Option<Start<'a>> {
+        let serving = || base.snapshots.iter().filter(|it| self.serves(base, it));
+        let confirmed = serving().filter(|it| self.confirmation.confirms(it));
+        let trusted = serving().filter(|it| self.confirmation.trusts(it));
+        (confirmed.max_by_key(|it| it.ordinal).map(Start::Confirmed))
+            .or_else(|| self.needs_no_snapshot(base).then_some(Start::Nothing))
+            .or_else(|| trusted.max_by_key(|it| it.ordinal).map(Start::Trusted))
+    }
+
+    /// For a `Directory` app, a newer snapshot counts for more than a longer history: it may have
+    /// been taken, or adopted, because the calls before it do not replay.
+    pub(super) fn preference(&self, base: &Holdings) -> Preference {
+        let age = |it: &Snapshot| match self.state {
+            StateKind::Directory => Reverse(it.ordinal),
+            _ => Reverse(0),
+        };
+        match self.start(base) {
+            Some(Start::Confirmed(it)) => (0, age(it)),
+            Some(Start::Nothing) => (1, Reverse(0)),
+            Some(Start::Trusted(it)) => (2, age(it)),
+            None => (3, Reverse(0)),
+        }
+    }
+
+    /// Whether the members get this snapshot of the survivor that they begin with.
+    pub(super) fn installs(&self, base: &Holdings, snapshot: &Snapshot) -> bool {
+        self.admits(snapshot) && self.confirmation.confirms(snapshot)
+            || self.start(base) == Some(Start::Trusted(snapshot))
     }
 
     /// Whether a snapshot is of the service's version, and depends on nothing above the log's end.
@@ -78,7 +105,7 @@ impl Goal<'_> {
             Some("it lags, and no survivor has the bodies of the entries that it lacks")
         } else if horizon.0 > 0 && key_expiry(self.chain, horizon, time) >= self.end.time {
             Some(self.lacks_keys())
-        } else if !self.can_rebuild(base) {
+        } else if self.start(base).is_none() {
             Some("it has neither all requests nor a snapshot with the requests after it")
         } else {
             None
@@ -108,12 +135,9 @@ impl Goal<'_> {
         }
     }
 
-    fn can_rebuild(&self, base: &Holdings) -> bool {
-        self.needs_no_snapshot(base) || base.snapshots.iter().any(|it| self.serves(base, it))
-    }
-
     fn needs_no_snapshot(&self, base: &Holdings) -> bool {
-        self.is_stateless || (Floor::of(self.chain).is_none() && base.first_bodies.0 <= 1)
+        self.state == StateKind::None
+            || (Floor::of(self.chain).is_none() && base.first_bodies.0 <= 1)
     }
 
     fn serves(&self, base: &Holdings, snapshot: &Snapshot) -> bool {
@@ -127,51 +151,128 @@ impl Goal<'_> {
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::Certificate;
-    use byzantine_proof::{Digest, HttpSettings};
+    use byzantine_proof::{Digest, HttpSettings, ReplicaId};
 
+    use super::super::confirmation::Trusted;
+    use super::super::snapshots::Mark;
+    use super::super::snapshots::tests::snapshot;
     use super::*;
     use crate::message::void_vote::tests::membership;
 
     const MINUTE: u64 = 60_000;
 
-    /// Judges a survivor whose log ends half an hour after its horizon.
-    fn base(key_retention_ms: u64) -> Result<usize, Vec<&'static str>> {
-        let mut http = HttpSettings::placeholder();
-        http.key_retention_ms = key_retention_ms;
-        let end = LedgerState {
-            sequence: Sequence(9),
-            time: UnixMillis(30 * MINUTE),
-            ..LedgerState::default()
-        };
+    /// A log that ends at sequence 20.
+    fn holdings(first_bodies: u64, snapshots: &[(u64, &str, Mark)]) -> Holdings {
         let certificate = Certificate {
-            sequence: end.sequence,
-            size: 18,
+            sequence: Sequence(20),
+            size: 40,
             root: Digest::of(b""),
             cosignatures: Vec::new(),
         };
-        let holdings = Holdings {
+        Holdings {
             end: CheckpointCertificate {
                 certificate,
                 batch_leaf: String::new(),
                 path: Vec::new(),
             },
-            horizon: (Sequence(4), UnixMillis(0)),
-            first_bodies: Sequence(6),
-            snapshots: Vec::new(),
+            horizon: (Sequence(0), UnixMillis(0)),
+            first_bodies: Sequence(first_bodies),
+            snapshots: snapshots
+                .iter()
+                .map(|it| snapshot(it.0, it.1, it.2))
+                .collect(),
+        }
+    }
+
+    /// Judges survivors whose log ends half an hour after it began.
+    fn judge<T>(
+        (state, key_retention_ms, trusted): (StateKind, u64, Trusted),
+        all: &[&Holdings],
+        question: impl FnOnce(Goal<'_>) -> T,
+    ) -> T {
+        let mut http = HttpSettings::placeholder();
+        http.key_retention_ms = key_retention_ms;
+        let end = LedgerState {
+            sequence: Sequence(20),
+            ordinal: 20,
+            time: UnixMillis(30 * MINUTE),
+            ..LedgerState::default()
         };
-        let goal = Goal {
+        let reported = (0..).map(ReplicaId).zip(all);
+        let reported =
+            reported.flat_map(|(id, it)| it.snapshots.iter().map(move |one| (id, one.clone())));
+        let mut confirmation = Confirmation::new(reported.collect(), 2, None);
+        confirmation.trusted = trusted;
+        question(Goal {
             chain: &Chain::new(membership(0), http),
             end: &end,
-            is_stateless: true,
-        };
-        goal.base(&[&holdings])
+            state,
+            confirmation: &confirmation,
+        })
+    }
+
+    /// The survivor to begin with, and the sequences of the snapshots that the members get.
+    fn chosen(state: StateKind, all: [&Holdings; 2]) -> (usize, Vec<u64>) {
+        judge((state, MINUTE, Trusted::Any), &all, |goal| {
+            let place = goal.base(&all).unwrap();
+            let installed = all[place]
+                .snapshots
+                .iter()
+                .filter(|it| goal.installs(all[place], it));
+            (place, installed.map(|it| it.sequence.0).collect())
+        })
     }
 
     #[test]
     fn a_refusal_after_the_key_retention_was_raised_names_that_setting() {
+        let mut pruned = holdings(6, &[]);
+        pruned.horizon.0 = Sequence(4);
+        let all = [&pruned];
+        let base = |ms| {
+            judge((StateKind::None, ms, Trusted::Any), &all, |it| {
+                it.base(&all)
+            })
+        };
         assert_eq!(base(MINUTE), Ok(0));
         let why = base(60 * MINUTE).unwrap_err()[0];
         assert!(why.contains("idempotency keys"), "{why}");
         assert!(why.contains("http.keyRetention was raised"), "{why}");
+    }
+
+    #[test]
+    fn a_confirmed_snapshot_comes_before_a_whole_replay_and_that_before_trust() {
+        let deviating = holdings(1, &[(8, "wrong", Mark::None), (16, "worse", Mark::None)]);
+        let correct = holdings(9, &[(8, "right", Mark::Certified), (16, "new", Mark::None)]);
+        let pruned = holdings(9, &[(8, "own", Mark::None), (16, "late", Mark::None)]);
+        let useless = holdings(9, &[]);
+        for state in [StateKind::Memory, StateKind::Durable, StateKind::Directory] {
+            assert_eq!(chosen(state, [&deviating, &correct]), (1, vec![8]));
+            assert_eq!(chosen(state, [&pruned, &deviating]), (1, vec![]));
+            assert_eq!(chosen(state, [&useless, &pruned]), (1, vec![16]));
+            assert_eq!(chosen(state, [&pruned, &pruned]), (0, vec![8, 16]));
+        }
+    }
+
+    #[test]
+    fn only_a_directory_app_gives_up_history_for_a_newer_snapshot() {
+        let long = holdings(1, &[(8, "old", Mark::Certified)]);
+        let recent = holdings(9, &[(16, "new", Mark::Certified)]);
+        assert_eq!(chosen(StateKind::Memory, [&recent, &long]), (1, vec![8]));
+        assert_eq!(
+            chosen(StateKind::Directory, [&long, &recent]),
+            (1, vec![16])
+        );
+    }
+
+    #[test]
+    fn an_installation_uses_no_unconfirmed_snapshot_but_the_one_that_the_plan_names() {
+        let [named, other] = ["named", "other"].map(|it| holdings(9, &[(8, it, Mark::None)]));
+        let base = |trusted: Option<&Snapshot>, all: &[&Holdings]| {
+            let terms = (StateKind::Memory, MINUTE, Trusted::Only(trusted.cloned()));
+            judge(terms, all, |it| it.base(all).ok())
+        };
+        assert_eq!(base(named.snapshots.first(), &[&other, &named]), Some(1));
+        assert_eq!(base(named.snapshots.first(), &[&other]), None);
+        assert_eq!(base(None, &[&named]), None);
     }
 }

@@ -16,10 +16,12 @@ use super::{Plan, Result, Site, Survivor};
 use crate::storage::configurations::{Configurations, PROOFS};
 use crate::storage::directory::{self, JOURNAL, LEDGER, RECOVERING, VOTE_MARK};
 use crate::storage::keystore::{KEYS, Keystore, NEXT_KEYS};
+use crate::storage::point_orders::{FILES_APPROVED, SNAPSHOT_REQUESTED};
+use crate::storage::serving_record::SERVING_FILES;
 use crate::storage::versions::{self, INSTANCE_RECORD, VERSIONS};
 
 /// What a data directory holds besides the files of the first app version. Evidence stays in place.
-const OLD_FILES: [&str; 7] = [
+const OLD_FILES: [&str; 10] = [
     LEDGER,
     "ledger.corrupt",
     "ledger.unchecked",
@@ -27,6 +29,9 @@ const OLD_FILES: [&str; 7] = [
     BLOBS,
     VERSIONS,
     "void-approved",
+    FILES_APPROVED,
+    SNAPSHOT_REQUESTED,
+    SERVING_FILES,
 ];
 
 /// Whether [`prepare`] has nothing left to do for a replica, and so needs no survivors.

@@ -1,5 +1,6 @@
 //! Decides from the reports where the log continues, and what that may lose. It does no I/O.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use byzantine_consensus::limits::WINDOW;
@@ -7,14 +8,20 @@ use byzantine_consensus::{Carried, Ending, LedgerState, Members, Obstacle, Recor
 use byzantine_proof::{
     Chain, ChainError, Checkpoint, Digest, Member, Membership, Reconfiguration, Recovery, ReplicaId,
 };
+use byzantine_recovery::Floor;
 
-use super::agreement;
+use super::confirmation::{Confirmation, Trusted};
 use super::error::{LEAVE_OUT, refused};
-use super::holdings::Goal;
+use super::holdings::{Goal, Preference};
 use super::pins::Pins;
 use super::report::Remains;
-use super::{Report, Result, Service};
+use super::sources::Sources;
+use super::{Report, Result, Service, agreement, app_data};
+use crate::config::StateKind;
 use crate::storage::ledger_copy::verifier;
+
+/// More than a replica keeps for all its app versions.
+const MAX_SNAPSHOTS: usize = 128;
 
 const NEVER_AGAIN: &str = "The lost members must never start again";
 
@@ -24,7 +31,10 @@ pub struct Plan {
     pub(super) chain: Chain,
     pub(super) end: LedgerState,
     pub(super) carried: Carried,
-    pub(super) is_stateless: bool,
+    state: StateKind,
+    confirmation: Confirmation,
+    /// No member may begin worse than this.
+    pub(super) preference: Preference,
     /// By replica, that of a backup last.
     pub(super) reports: Vec<Report>,
     /// The end of each log that a survivor has proved.
@@ -35,13 +45,19 @@ pub struct Plan {
     findings: Vec<String>,
     /// The survivors whose data an installation needs, and how messages call them.
     pub(super) sources: Vec<(ReplicaId, String)>,
-    risks: Vec<String>,
+    /// What the app is rebuilt from.
+    remarks: Vec<String>,
+    /// By survivor, the highest ordinal with which the data of its `Durable` app can be used.
+    pub(super) usable_calls: BTreeMap<ReplicaId, u64>,
+    /// What becomes of the data of a `Durable` app.
+    pub(super) app_data: Option<String>,
+    pub(super) risks: Vec<String>,
 }
 
 /// A report whose certificate is valid.
-struct Proved<'a> {
-    report: &'a Report,
-    remains: &'a Remains,
+pub(super) struct Proved<'a> {
+    pub(super) report: &'a Report,
+    pub(super) remains: &'a Remains,
     end: LedgerState,
 }
 
@@ -56,40 +72,42 @@ impl Plan {
         let end = end_of_log(&longest, &proved)?;
         let chain = chain_up_to(&longest, &end)?;
         let old = chain.current().membership();
-        let voters = proved.iter().filter(|it| it.remains.remembers_votes);
-        let voters = voters.filter(|it| old.members().iter().any(|m| it.report.is_of(m)));
-        let voters = voters.count();
         let is_newest = chain.steps().len() == longest.steps().len();
-        if voters >= old.order_quorum() && is_newest {
-            return Err(refused(
-                format!(
-                    "the quorum is not lost: {voters} of {} members are intact",
-                    old.n()
-                ),
-                "start the service, and replace any lost members with `byz reconfigure`",
-            ));
-        }
+        let voters = voters(old, &proved, is_newest)?;
         let records = proved.iter().flat_map(|it| &it.remains.window);
         let records: Vec<Record> = records.cloned().collect();
         let members = Members::of(&chain, verifier);
         let carried = Carried::above(end.sequence, &members, WINDOW, &records);
+        let mut confirmation = confirmation(&chain, &proved);
         let goal = Goal {
             chain: &chain,
             end: &end,
-            is_stateless: service.is_stateless,
+            state: service.state,
+            confirmation: &confirmation,
+        };
+        let sources = Sources::choose(goal, &proved)?;
+        let needed = old.n() - old.order_quorum() + 1;
+        let mut risks = risks(needed, voters, carried.obstacle, is_newest);
+        let (trusted, risk) = sources.trusted.unzip();
+        confirmation.trusted = Trusted::Only(trusted);
+        risks.extend(risk);
+        let usable_call = |it: &Proved<'_>| {
+            let label = chain.current().app();
+            let last = app_data::last_usable_call(it.remains, label, (end.ordinal, &carried));
+            Some((it.report.replica, last?))
         };
         Ok(Self {
-            sources: sources(goal, &proved)?,
-            risks: risks(
-                old.n() - old.order_quorum() + 1,
-                voters,
-                carried.obstacle,
-                is_newest,
-            ),
+            sources: sources.survivors,
+            preference: sources.preference,
+            remarks: sources.remarks,
+            usable_calls: proved.iter().filter_map(usable_call).collect(),
+            app_data: (service.state == StateKind::Durable).then(|| app_data::SET_ASIDE.to_owned()),
             pins: agreement::pins(&reports, &service.beside_secret)?,
             chain: with_record(service, chain.clone(), (&end, &carried), &reports)?,
             witnesses: proved.into_iter().map(|it| it.end).collect(),
-            is_stateless: service.is_stateless,
+            state: service.state,
+            confirmation,
+            risks,
             end,
             carried,
             findings,
@@ -107,7 +125,8 @@ impl Plan {
         &self.chain
     }
 
-    /// Whether an acknowledged request may be lost even if the survivors are correct.
+    /// Whether an acknowledged request may be lost even if the survivors are correct, or the plan
+    /// relies on one survivor's app.
     pub const fn may_lose(&self) -> bool {
         !self.risks.is_empty()
     }
@@ -121,7 +140,8 @@ impl Plan {
         Goal {
             chain: &self.chain,
             end: &self.end,
-            is_stateless: self.is_stateless,
+            state: self.state,
+            confirmation: &self.confirmation,
         }
     }
 
@@ -153,6 +173,9 @@ impl fmt::Display for Plan {
             sources.join(" and "),
             self.carried.batches.len(),
         )?;
+        for line in self.remarks.iter().chain(&self.app_data) {
+            writeln!(out, "{line}")?;
+        }
         if self.risks.is_empty() {
             let but = "unless a survivor was faulty or was restored from an old copy";
             writeln!(out, "No acknowledged request is lost, {but}.")?;
@@ -239,6 +262,9 @@ fn verify<'a>(chain: &Chain, reports: &'a [Report]) -> (Vec<Proved<'a>>, Vec<Str
             .as_ref()
             .map_err(String::as_str)
             .and_then(|remains| {
+                if remains.holdings.snapshots.len() > MAX_SNAPSHOTS {
+                    return Err("it reports more snapshots than a replica keeps");
+                }
                 let end = LedgerState::proved(remains.holdings.end.clone(), &members);
                 let why = "its log does not end with a certificate of the service's members";
                 Ok((remains, end.ok_or(why)?))
@@ -320,34 +346,28 @@ fn chain_up_to(longest: &Chain, end: &LedgerState) -> Result<Chain> {
     Ok(chain)
 }
 
-/// The survivor to begin with, and those that have what it lacks.
-fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<(ReplicaId, String)>> {
-    let source = |it: &Proved<'_>| (it.report.replica, it.report.name());
-    let all: Vec<_> = proved.iter().map(|it| &it.remains.holdings).collect();
-    let alone = |it: &&Proved<'_>| goal.base(&[&it.remains.holdings]).is_ok();
-    let has_bodies = |it: &&Proved<'_>| {
-        let needed = proved.iter().flat_map(|other| &other.remains.window);
-        let mut needed = needed.filter(|record| super::survivor::large_bodies(record).count() > 0);
-        needed.all(|record| it.remains.window.contains(record))
-    };
-    let enough: Vec<_> = proved.iter().filter(alone).filter(has_bodies).collect();
-    let holdings: Vec<_> = enough.iter().map(|it| &it.remains.holdings).collect();
-    if let Ok(best) = goal.base(&holdings) {
-        return Ok(vec![source(enough[best])]);
+/// The number of members that have their keys and votes, unless they need no recovery.
+fn voters(old: &Membership, proved: &[Proved<'_>], is_newest: bool) -> Result<usize> {
+    let voters = proved.iter().filter(|it| it.remains.remembers_votes);
+    let voters = voters.filter(|it| old.members().iter().any(|m| it.report.is_of(m)));
+    let (voters, members) = (voters.count(), old.n());
+    if voters >= old.order_quorum() && is_newest {
+        return Err(refused(
+            format!("the quorum is not lost: {voters} of {members} members are intact"),
+            "start the service, and replace any lost members with `byz reconfigure`",
+        ));
     }
-    goal.base(&all).map_err(|obstacles| {
-        let lines = proved.iter().zip(obstacles);
-        let lines = lines.map(|(it, why)| format!("\n  {}: {why}", it.report.name()));
-        refused(
-            format!(
-                "no survivor is enough to continue:{}",
-                lines.collect::<Vec<_>>().concat()
-            ),
-            "add a backup; or move the survivors with the longest logs away, and lose what only \
-             they have",
-        )
-    })?;
-    Ok(proved.iter().map(source).collect())
+    Ok(voters)
+}
+
+fn confirmation(chain: &Chain, proved: &[Proved<'_>]) -> Confirmation {
+    let reported = proved.iter().flat_map(|it| {
+        let snapshots = it.remains.holdings.snapshots.iter();
+        snapshots.map(|one| (it.report.replica, one.clone()))
+    });
+    let enough = chain.current().membership().f() + 1;
+    let floor = Floor::of(chain).map(|it| it.digest);
+    Confirmation::new(reported.collect(), enough, floor)
 }
 
 fn risks(needed: usize, voters: usize, obstacle: Option<Obstacle>, is_newest: bool) -> Vec<String> {

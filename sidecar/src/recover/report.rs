@@ -12,6 +12,7 @@ use byzantine_proof::{
 use super::error::refused;
 use super::holdings::Holdings;
 use super::pins::{self, PINS};
+use super::snapshots::Claim;
 use super::{Result, Site, Survivor, files};
 use crate::error::SidecarError;
 use crate::storage::configurations::PROOFS;
@@ -24,7 +25,9 @@ pub const MAX_REPORT_BYTES: u64 = 128 << 20;
 /// In the key directory: the keys of the next epoch, until the recovery is complete.
 pub(super) const NEW_KEYS: &str = "recovery";
 
-const FIRST_LINE: &[u8] = b"byzantine-recovery-report/1\n";
+/// The first lines of the two formats. The second has [`Additions`] before the body of the first.
+const FORMAT_1: &[u8] = b"byzantine-recovery-report/1\n";
+const FORMAT_2: &[u8] = b"byzantine-recovery-report/2\n";
 
 /// A member's vote, cosigner and link key in base64.
 type Keys = [String; 3];
@@ -54,6 +57,22 @@ pub(super) struct Remains {
     pub(super) remembers_votes: bool,
     /// The number of the newest configuration in which its ledger was used.
     pub(super) configuration: u64,
+    /// The large body after which its bodies begin, because it is corrupt.
+    #[borsh(skip)]
+    pub(super) corrupt_body: Option<Digest>,
+    /// The versions of a `Durable` app against whose data nothing is recorded.
+    #[borsh(skip)]
+    pub(super) sound_versions: Vec<String>,
+}
+
+/// The parts of [`Remains`] that the first format lacks. A report without any is written in that
+/// format, so each report has one encoding.
+#[derive(Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+struct Additions {
+    /// In the order of the snapshots.
+    claims: Vec<Claim>,
+    corrupt_body: Option<Digest>,
+    sound_versions: Vec<String>,
 }
 
 impl Report {
@@ -106,6 +125,8 @@ impl Report {
                 window: survivor.window.clone(),
                 remembers_votes: survivor.remembers_votes,
                 configuration: survivor.ledger.configuration()?,
+                corrupt_body: survivor.corrupt_body,
+                sound_versions: survivor.sound_versions.clone(),
             }),
             Err(why) => Err(why.clone()),
         };
@@ -130,16 +151,26 @@ impl Report {
 
     /// The contents of its file.
     pub fn encode(&self) -> Vec<u8> {
-        let body = borsh::to_vec(self).expect("writing to memory cannot fail");
-        [FIRST_LINE, Digest::of(&body).as_bytes(), &body].concat()
+        let (line, body) = match self.additions() {
+            Some(additions) => (FORMAT_2, borsh::to_vec(&(additions, self))),
+            None => (FORMAT_1, borsh::to_vec(self)),
+        };
+        let body = body.expect("writing to memory cannot fail");
+        [line, Digest::of(&body).as_bytes(), &body].concat()
     }
 
-    /// Reads what [`Report::encode`] wrote.
+    /// Reads what [`Report::encode`] wrote, in this release or an earlier one.
     pub fn decode(bytes: &[u8]) -> Result<Self> {
-        let parts = bytes.strip_prefix(FIRST_LINE);
-        let parts = parts.and_then(<[u8]>::split_first_chunk::<32>);
-        let intact = parts.filter(|(sum, body)| Digest::of(body).as_bytes() == *sum);
-        let report = intact.and_then(|(_, body)| borsh::from_slice(body).ok());
+        let body = |line: &[u8]| {
+            let (sum, body) = bytes.strip_prefix(line)?.split_first_chunk::<32>()?;
+            (Digest::of(body).as_bytes() == sum).then_some(body)
+        };
+        let report = match body(FORMAT_2) {
+            Some(body) => borsh::from_slice::<(Additions, Self)>(body)
+                .ok()
+                .and_then(|(additions, report)| report.with_additions(additions)),
+            None => body(FORMAT_1).and_then(|it| borsh::from_slice(it).ok()),
+        };
         report.ok_or_else(|| {
             let next = "copy the file that `byz recover inspect` wrote, unchanged";
             refused(
@@ -147,6 +178,31 @@ impl Report {
                 next,
             )
         })
+    }
+
+    fn additions(&self) -> Option<Additions> {
+        let remains = self.remains.as_ref().ok()?;
+        let snapshots = remains.holdings.snapshots.iter();
+        let additions = Additions {
+            claims: snapshots.filter_map(|it| it.claim).collect(),
+            corrupt_body: remains.corrupt_body,
+            sound_versions: remains.sound_versions.clone(),
+        };
+        (additions != Additions::default()).then_some(additions)
+    }
+
+    fn with_additions(mut self, additions: Additions) -> Option<Self> {
+        let remains = self.remains.as_mut().ok()?;
+        let snapshots = &mut remains.holdings.snapshots;
+        if snapshots.len() != additions.claims.len() {
+            return None;
+        }
+        for (snapshot, claim) in snapshots.iter_mut().zip(additions.claims) {
+            snapshot.claim = Some(claim);
+        }
+        remains.corrupt_body = additions.corrupt_body;
+        remains.sound_versions = additions.sound_versions;
+        self.additions().map(|_| self)
     }
 
     /// The member that the replica becomes.

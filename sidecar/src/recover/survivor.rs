@@ -5,21 +5,22 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_consensus::{Ending, KnownRequest, Record, Recovered};
-use byzantine_proof::{INITIAL_VERSION, MAX_MEMBERS, ReplicaId, is_version_label};
+use byzantine_consensus::{Blob, Ending, Record, Recovered, Request, Sequence};
+use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use prometheus::{Histogram, HistogramOpts};
 
+use super::bodies::{self, large_bodies};
 use super::error::failed;
 use super::files::{self, BLOBS, Scratch};
-use super::holdings::{Holdings, Snapshot};
-use super::{RecoveryError, Result, Service};
+use super::holdings::Holdings;
+use super::snapshots::{self, Snapshot};
+use super::{RecoveryError, Result, Service, app_data};
+use crate::config::StateKind;
 use crate::driver::{JournalLog, Opening};
+use crate::message::point_request::is_point_request;
 use crate::storage::blobs::{BlobStore, PackedBodies};
 use crate::storage::directory::{self, JOURNAL, LEDGER};
-use crate::storage::directory_snapshots::{self, CHUNKS, RECORDS, STORE};
 use crate::storage::ledger::{Ledger, LedgerError};
-use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::{self, SNAPSHOTS, VERSIONS};
 
 /// The data directory of a stopped replica, a copy of one, or an unpacked backup.
 pub struct Survivor {
@@ -31,6 +32,10 @@ pub struct Survivor {
     pub(super) window: Vec<Record>,
     /// Whether its journal has every vote that it cast.
     pub(super) remembers_votes: bool,
+    /// The large body after which its bodies begin, because it is corrupt.
+    pub(super) corrupt_body: Option<Digest>,
+    /// The versions of a `Durable` app against whose data nothing is recorded.
+    pub(super) sound_versions: Vec<String>,
     /// After `ledger`, whose file is in it.
     _scratch: Scratch,
     _lock: Option<File>,
@@ -111,13 +116,28 @@ impl Survivor {
         records.retain(|it| is_in_window(it, &ledger));
         let count = records.len();
         let packed = files::packed_bodies(data);
-        records.retain(|it| has_bodies(it, data, &packed));
+        let is_intact = |blob: &Blob| bodies::is_intact(blob, data, &packed);
+        records.retain(|it| large_bodies(it).all(|blob| is_intact(&blob)));
+        let mut snapshots = snapshots::intact(data, scratch.path())?;
+        for snapshot in snapshots.iter_mut().filter(|it| it.is_provisional) {
+            snapshot.is_provisional = !follows_point_request(&ledger, snapshot);
+        }
+        let covered = covered(service.state, &snapshots, ledger.sequence());
+        let corrupt = bodies::last_corrupt(&ledger, covered, is_intact);
+        if let Some((sequence, _)) = corrupt {
+            ledger.set_first_bodies(sequence.next());
+        }
         Ok(Some(Self {
             holdings: Holdings {
                 end,
                 horizon: (anchor.sequence, anchor.time),
                 first_bodies: ledger.first_bodies(),
-                snapshots: snapshots(data, scratch.path())?,
+                snapshots,
+            },
+            corrupt_body: corrupt.map(|(_, digest)| digest),
+            sound_versions: match service.state {
+                StateKind::Durable => app_data::sound_versions(data)?,
+                _ => Vec::new(),
             },
             remembers_votes: remembers_votes && records.len() == count,
             window: records,
@@ -184,99 +204,27 @@ fn is_in_window(record: &Record, ledger: &Ledger) -> bool {
     sequence > Some(ledger.sequence())
 }
 
-fn has_bodies(record: &Record, data: &Path, packed: &PackedBodies) -> bool {
-    large_bodies(record)
-        .all(|it| packed.read(&it).is_some() || files::find_body(data, &it).is_some())
+/// The place of a requested point depends on no later sequence.
+fn follows_point_request(ledger: &Ledger, snapshot: &Snapshot) -> bool {
+    let sequence = snapshot.sequence;
+    let piece = (sequence >= ledger.first_bodies() && sequence <= ledger.sequence())
+        .then(|| ledger.entries_between((sequence, sequence), true).ok()?);
+    let last = piece
+        .flatten()
+        .and_then(|mut it| it.entries.pop()?.requests.pop());
+    last.and_then(|it| Request::decode(&it))
+        .is_some_and(|it| is_point_request(&it))
+        && ledger
+            .stored_entry(sequence)
+            .is_ok_and(|it| it.ordinal == snapshot.ordinal)
 }
 
-/// Those of the requests in the record of a batch.
-pub(super) fn large_bodies(record: &Record) -> impl Iterator<Item = byzantine_consensus::Blob> {
-    let requests = match record {
-        Record::Batch(_, requests) => &requests[..],
-        _ => &[],
-    };
-    requests
-        .iter()
-        .filter_map(|it| KnownRequest::parse(it)?.blob)
-}
-
-/// The snapshots of all versions whose content matches their digests.
-fn snapshots(data: &Path, scratch: &Path) -> Result<Vec<Snapshot>> {
-    let later = files::names(&data.join(VERSIONS))?.into_iter();
-    let later = later.filter_map(|it| it.into_string().ok().filter(|it| is_version_label(it)));
-    let mut all = Vec::new();
-    for label in later.chain([INITIAL_VERSION.to_owned()]) {
-        let (version, copy) = (versions::directory(data, &label), scratch.join(SNAPSHOTS));
-        let snapshot = |(sequence, ordinal), is_provisional, name| Snapshot {
-            label: label.clone(),
-            sequence,
-            ordinal,
-            is_provisional,
-            name,
-        };
-        files::remove(&copy)?;
-        files::copy(&version.join(SNAPSHOTS), &copy)?;
-        let store = Snapshots::open(copy.clone())?;
-        let mut intact = store.newest_first();
-        intact.retain(|it| store.checked(&it.manifest).is_ok());
-        for stored in intact {
-            let (sequence, ordinal) = (stored.manifest.sequence, stored.manifest.ordinal);
-            all.push(snapshot(
-                (sequence, ordinal),
-                false,
-                format!("{:020}", sequence.0),
-            ));
-        }
-        files::remove(&copy)?;
-        files::copy(&version.join(STORE).join(RECORDS), &copy)?;
-        for offer in directory_snapshots::intact_in(copy, &version.join(STORE).join(CHUNKS))? {
-            let (point, name) = (offer.summary.point, offer.summary.digest().to_string());
-            all.push(snapshot(
-                (point.sequence, point.ordinal),
-                !offer.certified,
-                name,
-            ));
-        }
+/// The sequence up to which an app can be rebuilt without bodies.
+fn covered(state: StateKind, snapshots: &[Snapshot], end: Sequence) -> Sequence {
+    if state == StateKind::None {
+        return end;
     }
-    all.sort_by_key(|it| it.sequence);
-    Ok(all)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use byzantine_consensus::Sequence;
-    use byzantine_proof::Digest;
-
-    use super::*;
-
-    #[test]
-    fn a_corrupt_snapshot_of_the_right_length_is_not_listed() {
-        let (data, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let directory = data.path().join(SNAPSHOTS);
-        let store = Arc::new(Snapshots::open(directory.clone()).unwrap());
-        let mut writer = store.begin(Sequence(8), 80).unwrap();
-        writer.write(b"state").unwrap();
-        writer.finish().unwrap();
-        assert_eq!(snapshots(data.path(), scratch.path()).unwrap().len(), 1);
-        for name in files::names(&directory).unwrap() {
-            let path = directory.join(name);
-            if fs::read(&path).unwrap() == b"state" {
-                fs::write(path, b"stale").unwrap();
-            }
-        }
-        assert!(snapshots(data.path(), scratch.path()).unwrap().is_empty());
-    }
-
-    #[test]
-    fn a_corrupt_chunk_is_not_read_and_stays() {
-        let (chunks, digest) = (tempfile::tempdir().unwrap(), Digest::of(b"state"));
-        let path = chunks.path().join(digest.to_string());
-        fs::write(&path, b"state").unwrap();
-        assert!(directory_snapshots::intact_chunk(chunks.path(), &digest).is_some());
-        fs::write(&path, b"stale").unwrap();
-        assert!(directory_snapshots::intact_chunk(chunks.path(), &digest).is_none());
-        assert!(path.exists());
-    }
+    let within = |it: &&Snapshot| it.sequence + u64::from(it.is_provisional) <= end;
+    let newest = snapshots.iter().rfind(within);
+    newest.map_or(Sequence(0), |it| it.sequence)
 }
