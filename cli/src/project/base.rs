@@ -4,6 +4,7 @@
 //! made from the record alone, so an edit during a run reaches no replica.
 
 mod audited;
+mod restored;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -177,6 +178,7 @@ impl Base {
     /// Drops the record, so that the next one is a first record.
     pub(crate) fn forget(directory: &Path) -> Result<(), ProjectError> {
         Self::confirm(directory)?;
+        files::remove_all(&directory.join(restored::FILE))?;
         Ok(files::remove_all(&directory.join(RECORD_FILE))?)
     }
 
@@ -184,6 +186,12 @@ impl Base {
     pub(crate) fn confirm(directory: &Path) -> Result<(), ProjectError> {
         files::remove_all(&directory.join(SERVED_FILE))?;
         Ok(files::remove_all(&directory.join(FALLBACK_FILE))?)
+    }
+
+    /// Whether a file of the project was ever edited in place, so that today's files may not replay
+    /// the log.
+    pub(crate) fn was_edited(directory: &Path) -> bool {
+        directory.join(REPLACED_DIRECTORY).exists()
     }
 
     /// The project's canonical path, if there is a project.
@@ -237,8 +245,12 @@ impl Scan {
             store: &store,
             directory: &real,
         };
+        let mut record = recorder.record(project.as_deref(), earlier.as_ref())?;
+        if let Some(earlier) = &earlier {
+            restored::keep_recorded_files(directory, earlier, &mut record)?;
+        }
         Ok(Self {
-            record: recorder.record(project.as_deref(), earlier.as_ref())?,
+            record,
             served: read_record(&real.join(SERVED_FILE))?,
             directory: directory.to_owned(),
             store,

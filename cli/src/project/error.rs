@@ -31,6 +31,12 @@ pub(crate) enum ProjectError {
         largest: PathBuf,
         next: &'static str,
     },
+    #[error(
+        "the service was restored with the files of a project, and this run has no project\n  \
+         next: name the app's directory with --project DIR; the files that it lacks come from the \
+         backup"
+    )]
+    RestoredWithoutProject,
 }
 
 impl ProjectError {
@@ -38,7 +44,10 @@ impl ProjectError {
     pub(crate) const fn exit_code(&self) -> u8 {
         match self {
             Self::File(error) => error.exit_code(),
-            Self::Directory { .. } | Self::Mount { .. } | Self::TooLargeToCopy { .. } => 2,
+            Self::Directory { .. }
+            | Self::Mount { .. }
+            | Self::TooLargeToCopy { .. }
+            | Self::RestoredWithoutProject => 2,
         }
     }
 }

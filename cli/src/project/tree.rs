@@ -119,7 +119,7 @@ impl Tree {
     }
 
     /// Whether `path` lies directly in a directory of this tree.
-    fn can_hold(&self, path: &Path) -> bool {
+    pub(super) fn can_hold(&self, path: &Path) -> bool {
         let is_name = |part| matches!(part, Component::Normal(_));
         let is_directory = |parent| {
             self.entry(parent)

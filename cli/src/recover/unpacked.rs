@@ -13,6 +13,7 @@ use crate::backup::recovery::{Recovered, Task, recover_from_backup};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::paths::{ReplicaDirectory, SERVICE_FILE};
+use crate::project::Base;
 use crate::scratch::Scratch;
 use crate::unpacking;
 use crate::{input, output, signals};
@@ -88,5 +89,6 @@ fn arrange(plain: &Path, unpacked: &Unpacked) -> Result<PathBuf, CliError> {
         .filter_map(|it| it.proof().recovery_digest())
         .collect();
     Configurations::new(&service).accept(&recoveries)?;
+    Base::mark_restored(&service)?;
     Ok(service)
 }

@@ -50,7 +50,7 @@ impl Base {
     pub(crate) fn publish_digests(directory: &Path) -> Result<(), ProjectError> {
         let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let file = directory.join(BASE_DIGESTS);
-        match record.filter(|_| !directory.join(REPLACED_DIRECTORY).exists()) {
+        match record.filter(|_| !Self::was_edited(directory)) {
             Some(record) => Ok(files::write_atomically(
                 &file,
                 digests(&record).join(" ").as_bytes(),
