@@ -32,6 +32,9 @@ pub(crate) const RECOVERY_DIRECTORY: &str = "recovery";
 /// Exists from the consent to a recovery until that is complete.
 pub(crate) const RECOVERY_REPORTS: &str = "recovery/reports";
 
+/// In a replica's directory: the label of the version that its app's files belong to.
+pub(crate) const LABEL_FILE: &str = "version";
+
 /// `DIR/replica-I`.
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
@@ -56,6 +59,13 @@ impl ReplicaDirectory {
 
     pub(crate) fn configuration(&self) -> PathBuf {
         self.0.join("sidecar.json")
+    }
+
+    /// The version that its app's files belong to.
+    pub(crate) fn active_label(&self) -> String {
+        let label = std::fs::read_to_string(self.0.join(LABEL_FILE)).ok();
+        let label = label.filter(|label| byzantine_proof::is_version_label(label));
+        label.unwrap_or_else(|| byzantine_proof::INITIAL_VERSION.to_owned())
     }
 
     /// Tells the app time and randomness.

@@ -18,6 +18,7 @@ use crate::files::{FileError, remove_all, write_atomically};
 use layer::{Packing, kept_file};
 
 pub(crate) use layer::is_cached;
+pub(super) use layer::{OPAQUE, is_whiteout, make_whiteout};
 
 /// The layer's name in a replica's directory, and in snapshots.
 pub(crate) const LAYER: &str = "home";

@@ -39,10 +39,23 @@ pub(super) enum Step {
         /// A copy of another survivor's data directory; may be repeated
         #[arg(long, value_name = "DIR")]
         from: Vec<PathBuf>,
-        /// Confirm that the data of this replica's Durable app has been moved away
-        #[arg(long)]
-        app_is_empty: bool,
+        #[command(flatten)]
+        app: AppArguments,
     },
+}
+
+/// What the administrator has done with the data of a `Durable` app.
+#[derive(Debug, Args)]
+pub(super) struct AppArguments {
+    /// Confirm that the data of this replica's Durable app has been moved away
+    #[arg(long, conflicts_with = "app_data_of")]
+    app_is_empty: bool,
+    /// Continue this replica's Durable app from that survivor's data, which is in place
+    #[arg(long, value_name = "I", requires = "app_ordinal")]
+    app_data_of: Option<u8>,
+    /// The ordinal that the app reports with that data
+    #[arg(long, value_name = "N", requires = "app_data_of")]
+    app_ordinal: Option<u64>,
 }
 
 /// What a plan is made from.
@@ -84,8 +97,8 @@ pub(super) fn run(step: &Step) -> Result<(), CliError> {
         Step::Install {
             decision,
             from,
-            app_is_empty,
-        } => install(decision, from, *app_is_empty),
+            app,
+        } => install(decision, from, app),
     }
 }
 
@@ -120,7 +133,7 @@ fn plan(decision: &Decision) -> Result<(), CliError> {
     Ok(())
 }
 
-fn install(decision: &Decision, copies: &[PathBuf], is_app_empty: bool) -> Result<(), CliError> {
+fn install(decision: &Decision, copies: &[PathBuf], app: &AppArguments) -> Result<(), CliError> {
     let host = Host::of(&decision.replica)?;
     let (plan, data) = (host.decide(decision)?, &host.config.data);
     if !decision.accept_recovery.contains(&plan.digest()) {
@@ -130,11 +143,8 @@ fn install(decision: &Decision, copies: &[PathBuf], is_app_empty: bool) -> Resul
              with its digest",
         ));
     }
-    if host.config.app.state.kind == StateKind::Durable && !is_app_empty {
-        return Err(refusal(
-            "the data of a Durable app may hold requests that the recovered log lacks",
-            "stop the app, move its data away, and add --app-is-empty; the sidecar rebuilds it",
-        ));
+    if host.is_durable() {
+        app.check(&plan)?;
     }
     if !recover::is_prepared(&plan, &host.site) {
         let mut survivors: Vec<Survivor> = host.open(data, 0)?.into_iter().collect();
@@ -159,7 +169,55 @@ fn install(decision: &Decision, copies: &[PathBuf], is_app_empty: bool) -> Resul
     Ok(())
 }
 
+impl AppArguments {
+    fn check(&self, plan: &Plan) -> Result<(), CliError> {
+        const INSTEAD: &str = "use the data of another survivor that `byz recover plan` names; or \
+            move the app's data away, and give --app-is-empty";
+        match self.app_data_of.zip(self.app_ordinal) {
+            None if self.app_is_empty => Ok(()),
+            None => Err(refusal(
+                "the data of a Durable app may hold requests that the recovered log lacks",
+                "to continue from a survivor's data, add --app-data-of and --app-ordinal; otherwise \
+                 stop the app, move its data away, and add --app-is-empty, and the sidecar rebuilds it",
+            )),
+            Some((replica, ordinal)) => match plan.last_usable_call(ReplicaId(replica)) {
+                Some(limit) if ordinal <= limit => Ok(()),
+                Some(limit) => Err(refusal(
+                    format!(
+                        "the app data has call {ordinal}, and the log allows none after call {limit}"
+                    ),
+                    INSTEAD,
+                )),
+                None => Err(refusal(
+                    format!(
+                        "the report of replica {replica} does not show that its app data is usable"
+                    ),
+                    INSTEAD,
+                )),
+            },
+        }
+    }
+}
+
+/// What a plan says about the data of a `Durable` app, which only its administrators can reach.
+fn app_data_text(plan: &Plan) -> String {
+    let usable = plan.chain().current().membership().ids().filter_map(|id| {
+        let limit = plan.last_usable_call(id)?;
+        Some(format!(
+            "The app data of replica {id} can be used if its ordinal is at most {limit}. Giving it \
+             to other members trusts that replica.\n"
+        ))
+    });
+    let rebuilt = "An app without data is rebuilt, which is not rehearsed: if its code or settings \
+        have changed, the replay may differ.";
+    usable.chain([rebuilt.to_owned()]).collect()
+}
+
 impl Host {
+    fn is_durable(&self) -> bool {
+        self.config.app.state.kind == StateKind::Durable
+    }
+
     fn of(replica: &Replica) -> Result<Self, CliError> {
         let config = Config::load_for(&replica.config, replica.replica);
         let config = config.map_err(SidecarError::from)?;
@@ -183,7 +241,12 @@ impl Host {
         let reports = decision.reports.iter().map(|it| read_report(it));
         let service = self.service.clone();
         let service = service.accepting(decision.accept_recovery.iter().copied());
-        Ok(Plan::decide(&service, reports.collect::<Result<_, _>>()?)?)
+        let plan = Plan::decide(&service, reports.collect::<Result<_, _>>()?)?;
+        if !self.is_durable() {
+            return Ok(plan);
+        }
+        let text = app_data_text(&plan);
+        Ok(plan.with_app_data(text, None))
     }
 
     /// Reports from empty directories would hide members that still serve.

@@ -3,10 +3,14 @@
 //! The reports are stored once the user has consented. From then on `byz run` does not start, and
 //! the next `byz recover` continues the same plan.
 
+mod app_data;
+mod choice;
+mod trial;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use byzantine_config::Config;
+use byzantine_config::{Config, StateKind};
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
 use byzantine_sidecar::storage::configurations::Configurations;
@@ -15,7 +19,7 @@ use super::host::{read_report, refusal};
 use super::{RecoverArguments, print_next_steps};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
-use crate::files::{self, read_error, write_error};
+use crate::files::{self, write_error};
 use crate::kubectl::failure;
 use crate::paths::{
     NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
@@ -23,11 +27,15 @@ use crate::paths::{
 use crate::reconfiguration::Local;
 use crate::versions::Description;
 use crate::{membership, output};
+use app_data::AppData;
+use choice::Choice;
 
 /// A stopped service.
 struct Stopped {
     directory: PathBuf,
     service: Service,
+    is_durable: bool,
+    apps: AppData,
     /// The number of replicas that there are, or were.
     count: u8,
 }
@@ -96,6 +104,8 @@ impl Stopped {
         ];
         Ok(Self {
             service: service.accepting(Configurations::new(&directory).accepted()?),
+            is_durable: config.app.state.kind == StateKind::Durable,
+            apps: AppData::of(&directory)?,
             count: u8::try_from(count.into_iter().max().unwrap_or(0)).unwrap_or(u8::MAX),
             directory,
         })
@@ -106,17 +116,16 @@ impl Stopped {
         let (plan, survivors) = if stored.exists() {
             output::note("continuing an interrupted recovery");
             let plan = Plan::decide(&self.service, read_reports(&stored)?)?;
+            let plan = self.as_accepted(plan);
             output::print(&plan);
             (plan, None)
         } else {
+            self.apps.discard()?;
             let survivors = self.open_all()?;
             let found = (0..self.count).zip(&survivors);
             let reports = found.map(|(replica, it)| Report::inspect(&self.site(replica), it));
             let reports = reports.collect::<Result<Vec<_>, _>>()?;
-            let plan = Plan::decide(&self.service, reports.clone())?;
-            output::print(&plan);
-            self.check_version(&plan)?;
-            self.ask(arguments, &plan)?;
+            let plan = self.propose(arguments, reports.clone())?;
             write_reports(&stored, &reports)?;
             (plan, Some(survivors))
         };
@@ -125,6 +134,34 @@ impl Stopped {
         files::move_over(&stored, &stored.with_extension("done"))?;
         files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
         Ok(plan)
+    }
+
+    /// Obtains the consent to a plan, and copies the app data that it names.
+    fn propose(
+        &self,
+        arguments: &RecoverArguments,
+        reports: Vec<Report>,
+    ) -> Result<Plan, CliError> {
+        let (mut plan, mut choice) = (Plan::decide(&self.service, reports)?, Choice::Nothing);
+        self.check_version(&plan)?;
+        if self.is_durable {
+            (plan, choice) = self.apps.choose(plan, arguments.consent.accepts_loss())?;
+        }
+        output::print(&plan);
+        self.ask(arguments, &plan)?;
+        let staged = self.apps.stage(&plan, &choice);
+        // The cause matters more than a failure to clean up.
+        staged.inspect_err(|_| drop(self.apps.discard()))?;
+        Ok(plan)
+    }
+
+    /// The app data of an interrupted recovery is chosen already.
+    fn as_accepted(&self, plan: Plan) -> Plan {
+        if !self.is_durable {
+            return plan;
+        }
+        let text = "The apps get the data that the accepted plan named, if any.";
+        plan.with_app_data(text.to_owned(), None)
     }
 
     /// A backup is unpacked by now, so the same command would find the directory in use.
@@ -192,13 +229,10 @@ impl Stopped {
             .filter_map(|it| it.proof().recovery_digest())
             .collect();
         Configurations::new(&self.directory).accept(&digests)?;
-        for (replica, site) in self.members(plan).enumerate() {
-            set_app_aside(
-                &ReplicaDirectory::of(&self.directory, replica),
-                &plan.aside(),
-            )?;
-            recover::complete(plan, &site)?;
-        }
+        self.apps.set_aside(plan)?;
+        self.members(plan)
+            .try_for_each(|it| recover::complete(plan, &it))?;
+        self.apps.install(plan)?;
         Local::new(&self.directory).withdraw()
     }
 
@@ -245,17 +279,4 @@ fn read_reports(directory: &Path) -> Result<Vec<Report>, CliError> {
         .take_while(|it| it.exists())
         .map(|it| read_report(&it))
         .collect()
-}
-
-/// The app may have executed requests that the recovered log lacks, so it is rebuilt.
-fn set_app_aside(replica: &ReplicaDirectory, aside: &str) -> Result<(), CliError> {
-    let stays = [replica.keys(), replica.ledger(), replica.configuration()];
-    for entry in fs::read_dir(&replica.0).map_err(read_error(&replica.0))? {
-        let entry = entry.map_err(read_error(&replica.0))?;
-        let (path, name) = (entry.path(), entry.file_name());
-        if !stays.contains(&path) && !name.to_string_lossy().starts_with("before-recovery-") {
-            files::move_over(&path, &replica.0.join(aside).join(name))?;
-        }
-    }
-    Ok(())
 }

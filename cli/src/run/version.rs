@@ -14,8 +14,7 @@ use crate::app::command::Template;
 use crate::error::CliError;
 use crate::executable;
 use crate::output::summary;
-use crate::paths::ReplicaDirectory;
-use crate::paths::{NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
+use crate::paths::{LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
 use crate::project::{self, Base, Scan, Stage};
 use crate::reconfiguration::Local;
 use crate::versions::{Description, directory_annotations, discard_next};
@@ -24,9 +23,6 @@ use crate::{files, output};
 /// In the data directory, the descriptions; in a replica's directory, the data of versions that are
 /// not running.
 const VERSIONS: &str = "versions";
-
-/// In a replica's directory: the label of the version whose data is in place.
-const LABEL_FILE: &str = "version";
 
 /// All that is needed to start the replicas with one version of the app.
 #[derive(Clone)]
@@ -136,14 +132,14 @@ impl Version {
 
     /// Whether a replica last ran this version.
     pub(super) fn is_active(&self, replica: usize) -> bool {
-        active_label(&self.run.replica(replica)) == self.label
+        self.run.replica(replica).active_label() == self.label
     }
 
     /// Rule 43: puts this version's data in place, which is none at first, and keeps that of the
     /// other one. Can be repeated after a crash.
     pub(super) fn activate(&self, replica: usize) -> Result<(), CliError> {
         let directory = self.run.replica(replica);
-        let active = active_label(&directory);
+        let active = directory.active_label();
         let kept = |label: &str| directory.0.join(VERSIONS).join(label);
         let move_all = |from: &Path, to: &Path| {
             let mut names = project::APP_FILES.into_iter();
@@ -251,10 +247,4 @@ impl Description {
             plan,
         })
     }
-}
-
-fn active_label(replica: &ReplicaDirectory) -> String {
-    let label = std::fs::read_to_string(replica.0.join(LABEL_FILE)).ok();
-    let label = label.filter(|label| byzantine_proof::is_version_label(label));
-    label.unwrap_or_else(|| INITIAL_VERSION.to_owned())
 }

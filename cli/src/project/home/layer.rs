@@ -24,7 +24,7 @@ const DELETED: &str = ".byzantine-deleted.";
 const DELETED_AT: i64 = 946_684_800;
 
 /// Marks a directory that hides the lower one of its name.
-const OPAQUE: &str = "user.overlay.opaque";
+pub(in crate::project) const OPAQUE: &str = "user.overlay.opaque";
 
 /// Where package managers and build tools keep what they can fetch or compute again.
 const CACHES: [&str; 11] = [
@@ -169,14 +169,14 @@ fn is_mark(path: &Path) -> bool {
     about.is_ok_and(|it| it.is_file() && it.len() == 0 && it.mtime() == DELETED_AT)
 }
 
-fn make_whiteout(path: &Path) -> io::Result<()> {
+pub(in crate::project) fn make_whiteout(path: &Path) -> io::Result<()> {
     match mknod(path, SFlag::S_IFCHR, Mode::empty(), 0).map_err(io::Error::from) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         made => made,
     }
 }
 
-fn is_whiteout(about: &Metadata) -> bool {
+pub(in crate::project) fn is_whiteout(about: &Metadata) -> bool {
     about.file_type().is_char_device() && about.rdev() == 0
 }
 
