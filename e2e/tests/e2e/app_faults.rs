@@ -73,9 +73,9 @@ async fn one_command_voids_a_fatal_write() {
     let leaf = counter.client.call(&fatal).await.leaf;
     assert_eq!(leaf.status, 200);
     let request = format!("{}.{}", leaf.sequence, leaf.index);
-    let advice = format!("`byz void {request}`");
+    let advice = format!("the write `{request}`");
     let advises = |it: &Value| it["app"].to_string().contains(&advice);
-    all(&counter.service, "it names the command", advises).await;
+    all(&counter.service, "it names the write", advises).await;
 
     let (byz, name) = (program("byz").display().to_string(), counter.service.name());
     let words = ["void", &request, name, "-n", namespace.name(), "--yes"];

@@ -313,7 +313,7 @@ impl Replayer {
         let detail = match remedy {
             Some(Remedy::Void) => {
                 self.offer_void(item);
-                finding.blocked()
+                finding.blocked(self.kind)
             }
             Some(Remedy::Repair(first)) => {
                 let detail = finding.rejected(self.kind);

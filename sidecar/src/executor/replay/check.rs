@@ -25,6 +25,9 @@ const CAUSES: &str = " Likely causes: the app's code or settings changed; it fou
     earlier run outside its own directory; or it depends on timers, on work after a response or \
     on other services.";
 
+/// Ends the advice for a `Directory` app. Files may hold every write, which no single replica can tell.
+const OTHER_REMEDIES: &str = "; or run `byz status`, which names the remedy that keeps most data.";
+
 /// The certified answer that a replayed call must reproduce.
 pub(in crate::executor) struct Expected<'a> {
     pub(in crate::executor) answer: &'a Answer,
@@ -146,12 +149,16 @@ impl Finding<'_> {
 
     /// For a write that the app does not survive, and that an administrator may void. `byz status`
     /// and the operator match its second sentence.
-    pub(super) fn blocked(&self) -> String {
+    pub(super) fn blocked(&self, kind: StateKind) -> String {
         let request = position(self.item);
-        self.followed_by(&format!(
-            " If the app cannot be corrected, `byz void {request}` gives up this write. \
-             Next: correct the app, or restore it as it was, and restart it."
-        ))
+        let next = "Next: correct the app, or restore it as it was, and restart it";
+        self.followed_by(&if kind == StateKind::Directory {
+            format!(" No replay gets past the write `{request}`. {next}{OTHER_REMEDIES}")
+        } else {
+            format!(
+                " If the app cannot be corrected, `byz void {request}` gives up this write. {next}."
+            )
+        })
     }
 
     /// For a state that must not be used.
@@ -168,7 +175,10 @@ impl Finding<'_> {
         let restart = match kind {
             StateKind::Durable => "remove the data that this replay wrote, and restart it",
             StateKind::Directory => {
-                "check that no state.exclude pattern (--state-exclude) matches its data, and restart it"
+                return format!(
+                    "Next: restore the app as it was, check that no state.exclude pattern \
+                     (--state-exclude) matches its data, and restart it{OTHER_REMEDIES}"
+                );
             }
             StateKind::Memory | StateKind::None => "and restart it",
         };

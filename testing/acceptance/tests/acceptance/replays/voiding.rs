@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use byzantine_harness::Call;
+use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
@@ -22,7 +23,8 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
         let mut counter = Counter::start(kind).await;
         let request = counter.explode().await;
         let status = counter.service.status(0).await.unwrap();
-        assert!(status.app.detail.contains(&format!("`byz void {request}`")));
+        let advises = status.app.detail.contains(&format!("`byz void {request}`"));
+        assert_eq!(advises, kind != "Directory", "{status:#?}");
         let data = counter.service.data().display().to_string();
         let status = async || byz(["status", "--data", &data]);
         let fails = |it: &Ran| it.output.contains("NO QUORUM of apps");
@@ -55,6 +57,27 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
         counter.has(2).await;
     };
     tokio::join!(check("Memory"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_of_a_directory_app_never_advises_giving_up_writes() {
+    let mut counter = Counter::start("Directory").await;
+    assert_eq!(counter.write("/skewed").await, 200);
+    caught_up(&mut counter.service, 0).await;
+    counter.service.kill_everything();
+    for replica in counter.service.replicas() {
+        fs::write(counter.faults.path().join(format!("skewed-{replica}")), "").unwrap();
+    }
+    counter.service.spawn();
+    let stopped = async || {
+        let app = counter.service.status(0).await?.app;
+        app.replay_mismatch.then_some(app.detail)
+    };
+    let detail = eventually("the replay differs", stopped).await;
+    assert!(detail.contains("`byz status`"), "{detail}");
+    for advice in ["byz void", "--replay", "--fresh"] {
+        assert!(!detail.contains(advice), "{detail}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
