@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
+use byzantine_status::Remedy;
 use kube::ResourceExt as _;
 
 use crate::claim_names::ClaimNames;
@@ -103,9 +104,18 @@ impl Observed {
     fn view(&self, ordinal: u32, pod: &Existing) -> PodView {
         let mut view = PodView::of(pod);
         if let Some(report) = self.reports.get(&ordinal) {
-            view.explain(report);
+            let (name, namespace) = (self.service.name_any(), self.service.namespace_name());
+            let remedy = report.remedy().and_then(|_| self.remedy());
+            view.explain(report, remedy, &format!(" {name} -n {namespace}"));
         }
         view
+    }
+
+    /// The way on that most replicas report, if that keeps every write.
+    pub(crate) fn remedy(&self) -> Option<Remedy> {
+        let remedies: Vec<Remedy> = self.reports.values().filter_map(Report::remedy).collect();
+        let (remedy, _) = Remedy::most_reported(&remedies)?;
+        (remedy != Remedy::NoCopy).then_some(remedy)
     }
 
     /// What the reports amount to.

@@ -18,6 +18,13 @@ pub use timeline::Timeline;
 /// Ends the detail of a [`Trouble::ReplayMismatch`] at a write that the app does not survive.
 const ACKNOWLEDGED: &str = "; that write was acknowledged";
 
+/// Precedes the next step in the detail of a [`Trouble::ReplayMismatch`] that has a remedy. No quoted
+/// text has it.
+const ADVICE: char = '\n';
+
+/// Precedes that, if the remedy needs no administrator.
+const REPAIRING: &str = "; it is being repaired";
+
 /// Seconds after a pod's grace period in which a working kubelet has removed it.
 const REMOVAL: i64 = 30;
 
@@ -165,7 +172,8 @@ impl fmt::Display for Trouble {
             }
             Self::ReplayMismatch { detail } => write!(
                 formatter,
-                "the app did not reproduce a certified response during replay ({detail})"
+                "the app did not reproduce a certified response during replay ({})",
+                detail.split(ADVICE).next().unwrap_or_default()
             ),
         }
     }
@@ -223,6 +231,23 @@ impl Trouble {
                  Durable app, its app volume claim; or accept the difference with \
                  spec.app.state.replay: Report"
             }
+        }
+    }
+
+    /// The next step of its remedy, or else the general one.
+    pub(crate) fn advice(&self) -> &str {
+        self.remedied().map_or_else(|| self.next_step(), |it| it.1)
+    }
+
+    /// Whether the other replicas are repairing it, without an administrator.
+    pub(crate) fn is_being_repaired(&self) -> bool {
+        self.remedied().is_some_and(|it| it.0.ends_with(REPAIRING))
+    }
+
+    fn remedied(&self) -> Option<(&str, &str)> {
+        match self {
+            Self::ReplayMismatch { detail } => detail.split_once(ADVICE),
+            _ => None,
         }
     }
 

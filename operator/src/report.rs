@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_status::Remedy;
 use serde::Deserialize;
 
 /// The longest answer that is read, in bytes.
@@ -71,6 +72,11 @@ impl Report {
     pub fn misses_app(&self) -> bool {
         let silent = |reason: &String| reason.starts_with("the app does not answer");
         self.reasons.iter().any(silent)
+    }
+
+    /// The way on, while the replay of its `Directory` app differs.
+    pub(crate) fn remedy(&self) -> Option<Remedy> {
+        self.directory.as_ref()?.points.remedy
     }
 
     /// Whether the sidecar says that it rejects new requests for lack of disk space.
@@ -173,6 +179,14 @@ pub struct DirectoryReport {
     pub difference: Option<DirectoryDifference>,
     /// The label of the app's version, while its conversion from `Memory` awaits confirmation.
     pub unconfirmed_conversion: Option<String>,
+    points: PointReport,
+}
+
+/// What a sidecar reports about restart points.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+struct PointReport {
+    remedy: Option<Remedy>,
 }
 
 /// How two snapshots of a directory differ.

@@ -49,7 +49,7 @@ impl Assessment<'_> {
         let (changed, progressed) = (pod.timeline.changed, pod.timeline.progressed);
         let (start, limit) = match &pod.trouble {
             _ if pod.ready || pod.going => return false,
-            Some(Trouble::ReplayMismatch { .. }) => return true,
+            Some(Trouble::ReplayMismatch { .. }) => return !self.situation.awaits_repair(pod),
             // Replaying and catching up take as long as the ledger requires.
             Some(Trouble::Replaying { .. }) => return false,
             None if pod.running => return false,

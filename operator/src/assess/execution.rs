@@ -35,10 +35,12 @@ pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
     })
 }
 
-/// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped.
+/// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped, unless a
+/// remedy keeps that write.
 pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict) -> Verdict {
     let observed = assessment.situation.observed;
     let claim = observed.facts().claimed(stopped_at);
+    let claim = claim.filter(|_| observed.remedy().is_none());
     let Some((request, stopped)) = claim.filter(|_| verdict.reason == Reason::ReplayMismatch)
     else {
         return verdict;

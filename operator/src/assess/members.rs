@@ -174,7 +174,7 @@ fn trouble(situation: &Situation<'_>, pod: Option<&PodView>) -> String {
 }
 
 pub(super) fn described(trouble: &Trouble) -> String {
-    format!("{trouble}. Next: {}", trouble.next_step())
+    format!("{trouble}. Next: {}", trouble.advice())
 }
 
 /// The reasons for pods that are not ready, the most specific first.

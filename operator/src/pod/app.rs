@@ -2,9 +2,10 @@
 
 use std::net::SocketAddr;
 
-use byzantine_resource::app_detail::stopped_write;
+use byzantine_resource::app_detail::{stopped_write, without_advice};
+use byzantine_status::Remedy;
 
-use super::{ACKNOWLEDGED, PodView, Trouble};
+use super::{ACKNOWLEDGED, ADVICE, PodView, REPAIRING, Trouble};
 use crate::names;
 use crate::report::{Report, quoted};
 
@@ -16,9 +17,11 @@ const NAMED_ADDRESSES: usize = 4;
 
 impl PodView {
     /// Adds what the sidecar reports, unless the pod is ready or the kubelet names a cause.
-    pub(crate) fn explain(&mut self, report: &Report) {
+    /// `service` has the arguments of the command for the `remedy`.
+    pub(crate) fn explain(&mut self, report: &Report, remedy: Option<Remedy>, service: &str) {
         if !self.ready && self.trouble.is_none() {
-            self.trouble = self.app_trouble(report);
+            let remedied = remedy.map(|it| remedied(report, it, service));
+            self.trouble = remedied.or_else(|| self.app_trouble(report));
         }
     }
 
@@ -74,6 +77,14 @@ impl PodView {
         others.truncate(NAMED_ADDRESSES);
         others
     }
+}
+
+fn remedied(report: &Report, remedy: Remedy, service: &str) -> Trouble {
+    let cause = quoted(without_advice(&report.app.detail));
+    let is_automatic = matches!(remedy, Remedy::Fetch | Remedy::Repair);
+    let repairing = if is_automatic { REPAIRING } else { "" };
+    let detail = format!("{cause}{repairing}{ADVICE}{}", remedy.next_step(service));
+    Trouble::ReplayMismatch { detail }
 }
 
 fn refused_address(detail: &str) -> Option<SocketAddr> {

@@ -10,6 +10,7 @@ use byzantine_operator::plan::plan;
 use byzantine_operator::render::{Subject, secret};
 use serde_json::{Value, json};
 
+use super::cluster::Inner;
 use super::kubelet::{self, NAME, REPLICAS};
 use super::story::Story;
 
@@ -83,6 +84,104 @@ fn voiding_is_advised_only_as_far_as_it_can_work() {
     let two = status(&unready(&[1, 2], &stopped_at("12.0")));
     let (_, message) = condition(&two, "Ready");
     assert!(message.contains("once 3 replicas have"), "{message}");
+}
+
+/// These replicas have stopped at a write, and report this remedy.
+fn with_remedy(mut observed: Observed, ordinals: &[u32], remedy: &str) -> Observed {
+    for ordinal in ordinals {
+        let pod = (Kind::Pod, names::pod(NAME, *ordinal));
+        let condition =
+            &mut observed.objects.get_mut(&pod).unwrap().body["status"]["conditions"][0];
+        let since = jiff::Timestamp::from_second(observed.now)
+            .unwrap()
+            .to_string();
+        *condition = json!({"type": "Ready", "status": "False", "lastTransitionTime": since});
+        let report = observed.reports.get_mut(ordinal).unwrap();
+        report.app = serde_json::from_value(stopped_at("12.0")).unwrap();
+        report.directory = serde_json::from_value(json!({"points": {"remedy": remedy}})).unwrap();
+    }
+    observed
+}
+
+#[test]
+fn the_conditions_name_the_remedy_that_keeps_the_writes() {
+    let namespace = serving().service.metadata.namespace.unwrap();
+    let service = format!("{NAME} -n {namespace}");
+    let all = with_remedy(serving(), &[1, 2, 3], "KeptFiles");
+    for (observed, kinds, command) in [
+        (
+            with_remedy(all, &[0], "NoCopy"),
+            &["Ready", "Degraded", "Stalled", "RepliesAgree"][..],
+            format!("byz recover {service} --from-files"),
+        ),
+        (
+            with_remedy(serving(), &[2], "Snapshot"),
+            &["Degraded", "Stalled", "RepliesAgree"],
+            format!("byz snapshot {service}"),
+        ),
+    ] {
+        let status = status(&observed);
+        for kind in kinds {
+            let (reason, message) = condition(&status, kind);
+            assert_eq!(reason, "ReplayMismatch", "{kind}");
+            assert_eq!(message.matches("Next: ").count(), 1, "{message}");
+            assert_eq!(message.split('`').nth(1), Some(&*command), "{message}");
+        }
+        let all = json!(status).to_string();
+        assert!(!all.contains("byz void") && !all.contains("replay: Report"));
+    }
+    let hopeless = status(&with_remedy(serving(), &[0, 1, 2, 3], "NoCopy"));
+    assert!(condition(&hopeless, "Ready").1.contains("byz void 12.0"));
+}
+
+#[test]
+fn a_rollout_waits_a_limited_time_for_a_repair_and_then_goes_on() {
+    let mut story = Story::new(1);
+    story.until("serving", |inner| {
+        let status = inner.state.service.status.as_ref();
+        status.is_some_and(|it| it.ready_replicas == REPLICAS)
+    });
+    story.change(|inner| {
+        inner.edit(|service| {
+            let resources = &mut service.spec.0.app.resources;
+            resources.insert("requests".to_owned(), json!({"cpu": "10m"}));
+        });
+    });
+    let replacing = |inner: &Inner| inner.state.service.status.as_ref()?.replacing.clone();
+    story.until("one is replaced", |it| replacing(it).is_some());
+    let turn = story.observe(false).status().replacing.unwrap();
+    story.until("the next is due", |inner| {
+        replacing(inner).is_some_and(|it| it.ordinal != turn.ordinal)
+    });
+    // As before the operator saw that.
+    let mut healed = story.observe(false);
+    healed.service.status.as_mut().unwrap().replacing = Some(turn.clone());
+    let timeout = healed.service.spec.rollout.timeout.duration().unwrap();
+    let timeout = i64::try_from(timeout.as_secs()).unwrap();
+    let after = |remedy, seconds| {
+        let mut observed = with_remedy(healed.clone(), &[turn.ordinal], remedy);
+        observed.now += seconds;
+        status(&observed)
+    };
+    let is_stalled = |it: &Status| {
+        it.condition("Stalled")
+            .is_some_and(|it| it.status == "True")
+    };
+
+    let waiting = after("Repair", timeout);
+    assert!(!is_stalled(&waiting), "{waiting:#?}");
+    assert!(condition(&waiting, "Degraded").1.contains("under way"));
+    let kept = waiting.replacing.as_ref().unwrap();
+    assert_eq!(
+        (kept.ordinal, &kept.revision),
+        (turn.ordinal, &turn.revision)
+    );
+    assert!(is_stalled(&after("Snapshot", timeout)));
+    assert!(is_stalled(&after("Repair", timeout + 300)));
+
+    let mut repaired = healed.clone();
+    (repaired.now, repaired.service.status) = (healed.now + timeout, Some(waiting));
+    assert_ne!(status(&repaired).replacing.unwrap().ordinal, turn.ordinal);
 }
 
 #[test]
