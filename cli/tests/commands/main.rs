@@ -37,6 +37,7 @@ mod local;
 mod lost_output;
 #[cfg(target_os = "linux")]
 mod online_backups;
+mod orders;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
 mod replace;
