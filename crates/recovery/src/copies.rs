@@ -16,6 +16,8 @@ pub struct KeptCopy {
     pub is_complete: bool,
     /// Whether the app is crash-safe, and its machine has run since.
     pub is_saved: bool,
+    /// Whether an app that is not crash-safe got SIGTERM after its last write, and so could save.
+    pub is_terminated: bool,
     /// Whether the app had given a response that the others did not.
     pub is_outvoted: bool,
 }
@@ -45,13 +47,9 @@ impl KeptCopy {
             finished,
             is_complete: true,
             is_saved: true,
+            is_terminated: false,
             is_outvoted: false,
         }
-    }
-
-    /// The better copy has the greater value.
-    const fn quality(&self) -> (bool, bool, bool) {
-        (self.is_complete, !self.is_outvoted, self.is_saved)
     }
 
     /// Whether it has the same files, and says everything in their favor that the other one says.
@@ -60,28 +58,30 @@ impl KeptCopy {
             && self.finished >= other.finished
             && (self.is_complete || !other.is_complete)
             && (self.is_saved || !other.is_saved)
+            && (self.is_terminated || !other.is_terminated)
             && (other.is_outvoted || !self.is_outvoted)
     }
 }
 
 /// The best of the copies of distinct members: one with every acknowledged write, then one that was
-/// not outvoted, one that f+1 have, a saved one, and the one with the most calls.
+/// not outvoted, one that f+1 have, a saved one, and the one with the most calls. But killed apps that
+/// save only at SIGTERM agree on files without their writes, so one that got that signal comes before them.
 ///
 /// What is said for a copy that f+1 have is said by f+1, so a faulty member cannot improve it.
 pub fn choose_copy(copies: &[KeptCopy], weak_quorum: usize) -> Option<ChosenCopy> {
-    let rank = |one: &KeptCopy| {
-        let is_agreed = copies.iter().filter(|it| it.backs(one)).count() >= weak_quorum;
-        let (is_complete, is_right, is_saved) = one.quality();
-        (is_complete, is_right, is_agreed, is_saved, one.finished)
-    };
-    let best = copies.iter().rev().max_by_key(|it| rank(it))?;
-    let (is_complete, is_right, is_agreed, is_saved, finished) = rank(best);
+    let is_agreed = |one| copies.iter().filter(|it| it.backs(one)).count() >= weak_quorum;
+    let best = copies.iter().rev().max_by_key(|it| {
+        let is_agreed = is_agreed(it);
+        let saving = (is_agreed && it.is_saved, it.is_terminated);
+        let fitness = (it.is_complete, !it.is_outvoted);
+        (fitness, saving, is_agreed, it.is_saved, it.finished)
+    })?;
     let holders = copies.iter().filter(|it| it.backs(best));
     Some(ChosenCopy {
         digest: best.digest,
-        finished,
+        finished: best.finished,
         holders: holders.map(|it| it.replica).collect(),
-        is_agreed,
-        may_lose: !(is_complete && is_right && is_saved),
+        is_agreed: is_agreed(best),
+        may_lose: !best.is_complete || best.is_outvoted || !best.is_saved,
     })
 }

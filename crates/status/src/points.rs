@@ -46,7 +46,7 @@ pub enum Remedy {
     Snapshot,
     /// The service must adopt behavior version 5 first, or reach its next restart point.
     Upgrade,
-    /// `byz recover --from-files`, which trusts one replica's snapshot, since theirs differ.
+    /// `byz recover --from-files`, which trusts one replica's snapshot, since too few have the same.
     TrustSnapshot,
     /// `byz recover --from-files`, since a quorum's replays differ.
     KeptFiles,
@@ -78,6 +78,8 @@ pub struct KeptFiles {
     pub lacks: Option<u64>,
     /// Whether the app is declared crash-safe. It was killed, or failed to stop.
     pub crash_safe: bool,
+    /// Whether the app got SIGTERM after its last write.
+    pub terminated: bool,
     /// Whether the app had given a response that the others did not.
     pub outvoted: bool,
 }

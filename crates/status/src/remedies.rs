@@ -38,7 +38,7 @@ impl Remedy {
             ),
             Self::TrustSnapshot => format!(
                 "run `byz recover{service} --from-files` to trust one replica's snapshot, since \
-                 theirs differ"
+                 too few have the same"
             ),
             Self::KeptFiles => format!(
                 "run `byz recover{service} --from-files` to continue from the files that the apps had"

@@ -20,8 +20,8 @@ pub(crate) struct AcknowledgedWrites {
 }
 
 impl AcknowledgedWrites {
-    /// The first one after a call, in a ledger of certified calls. Where that cannot be read, any
-    /// call may be one. It blocks.
+    /// The first one after a call, among the certified calls. Where those cannot be read, any
+    /// call may be one. It blocks. Only a search in a ledger can be continued.
     pub(crate) fn first_after(&mut self, after: u64, ledger: &dyn History) -> Option<u64> {
         if self.after != after {
             (self.after, self.searched, self.found) = (after, after, None);

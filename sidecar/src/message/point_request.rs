@@ -122,3 +122,114 @@ impl Signed {
 fn encode(value: &impl BorshSerialize) -> Vec<u8> {
     borsh::to_vec(value).expect("writing to memory cannot fail")
 }
+
+#[cfg(test)]
+mod tests {
+    use byzantine_consensus::{Place, Sequence, UnixMillis};
+    use byzantine_proof::HttpSettings;
+
+    use super::*;
+    use crate::message::void_vote::tests::{key, membership};
+
+    fn body(request: Request) -> Vec<u8> {
+        let Body::Inline(body) = request.body else {
+            panic!("the body is short")
+        };
+        body.to_vec()
+    }
+
+    fn adoption(after: u64) -> Statement {
+        Statement::Adoption {
+            digest: Digest::of(b"files"),
+            finished: 5,
+            after,
+        }
+    }
+
+    /// Each statement is signed with the key of its place in `signers`.
+    fn request(statements: &[Statement], signers: &[u8], epoch: u64) -> Request {
+        let signed = statements.iter().zip(signers);
+        let signed = signed.map(|(it, signer)| it.sign(&membership(epoch), &key(*signer)));
+        to_request(&(0..).zip(signed).collect(), 1, [0; 16])
+    }
+
+    /// As the call with the ordinal 8.
+    fn read(request: Request, behavior: u32) -> PointRequest {
+        let item = ExecutionItem {
+            place: Place {
+                sequence: Sequence(3),
+                index: 0,
+                time: UnixMillis(1),
+                until: UnixMillis(2),
+            },
+            request_id: request.identity(),
+            request,
+            judgement: Judgement::Call(8),
+        };
+        let mut http = HttpSettings::placeholder();
+        http.behavior = behavior;
+        read_point_request(&item, &Chain::new(membership(0), http)).unwrap()
+    }
+
+    fn with_body(body: Vec<u8>) -> Request {
+        Request {
+            body: Body::Inline(body.into()),
+            ..request(&[], &[], 0)
+        }
+    }
+
+    #[test]
+    fn an_adoption_needs_a_quorum_for_its_exact_place_in_any_behavior_version() {
+        let adopted = PointRequest::Adoption(Digest::of(b"files"));
+        assert_eq!(read(request(&[adoption(7); 3], &[0, 1, 2], 0), 3), adopted);
+        let wrong = [
+            request(&[adoption(7); 2], &[0, 1], 0),
+            request(&[adoption(6); 3], &[0, 1, 2], 0),
+            request(&[adoption(8); 3], &[0, 1, 2], 0),
+            request(&[adoption(7), adoption(7), adoption(6)], &[0, 1, 2], 0),
+            request(&[adoption(7); 3], &[0, 1, 1], 0),
+            request(&[adoption(7); 3], &[0, 1, 2], 1),
+        ];
+        for request in wrong {
+            assert_eq!(read(request, 3), PointRequest::Nothing);
+        }
+    }
+
+    #[test]
+    fn wishes_count_once_for_each_member_and_only_from_behavior_version_5() {
+        let wishes = [Wish::demand(4), Wish::repair(2)];
+        let request = request(&wishes.map(Statement::Wish), &[0, 1], 0);
+        let counted = PointRequest::Wishes(wishes.to_vec(), 2);
+        assert_eq!(read(request.clone(), 5), counted);
+        assert_eq!(read(request, 4), PointRequest::Nothing);
+
+        let signed = Statement::Wish(wishes[0]).sign(&membership(0), &key(0));
+        let twice = with_body(encode(&vec![(0_u8, signed); 2]));
+        assert_eq!(read(twice, 5), PointRequest::Wishes(Vec::new(), 2));
+    }
+
+    #[test]
+    fn the_bytes_in_logs_never_change() {
+        let [demand, repair] = [Wish::demand(4), Wish::repair(2)].map(Statement::Wish);
+        let written = body(request(&[demand, repair, adoption(7)], &[0, 1, 2], 0));
+        assert_eq!(
+            hex::encode(written),
+            include_str!("point_request.hex").trim()
+        );
+    }
+
+    #[test]
+    fn no_edit_of_an_adoption_counts() {
+        let mut random = fastrand::Rng::with_seed(7);
+        let intact = body(request(&[adoption(7); 3], &[0, 1, 2], 0));
+        for _ in 0..300 {
+            let (mut body, place) = (intact.clone(), random.usize(..intact.len()));
+            match random.u8(..3) {
+                0 => body[place] ^= random.u8(1..),
+                1 => body.truncate(place),
+                _ => body.insert(place, random.u8(..)),
+            }
+            assert_eq!(read(with_body(body), 3), PointRequest::Nothing);
+        }
+    }
+}

@@ -35,13 +35,6 @@ impl Releases {
         self.last_linked(move |it| it.behavior() < version)
     }
 
-    /// Whether a peer has had a link, and had behavior version 5 on its latest one. This replica is
-    /// not its own peer.
-    pub(crate) fn has_behavior_5(&self, peer: ReplicaId) -> bool {
-        let mut peers = self.last_linked(|it| it >= Release::Behavior5);
-        peers.any(|id| id == peer)
-    }
-
     fn last_linked(&self, has: impl Fn(Release) -> bool) -> impl Iterator<Item = ReplicaId> {
         let lanes = self.0.iter();
         let lanes = lanes.filter(move |(_, lane)| lane.last_release().is_some_and(&has));
@@ -72,7 +65,6 @@ mod tests {
     fn a_release_has_the_features_of_earlier_ones() {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
-        assert!(!releases.has_behavior_5(ReplicaId(1)));
         for (release, lacking) in [
             (Release::Voiding, (1, [1, 1])),
             (Release::Scheduling, (0, [1, 1])),
@@ -84,8 +76,6 @@ mod tests {
             let schedules = releases.without_schedules().count();
             let versions = [4, 5].map(|it| releases.without_behavior(it).count());
             assert_eq!((schedules, versions), lacking);
-            assert_eq!(releases.has_behavior_5(ReplicaId(1)), versions[1] == 0);
-            assert!(!releases.has_behavior_5(ReplicaId(2)));
             assert!(releases.all_have_voiding());
         }
     }

@@ -57,15 +57,20 @@ impl PointMember {
     pub(super) async fn run(self) {
         let board = self.store.board();
         let (mut facts, mut peers) = (board.facts.subscribe(), board.peers.subscribe());
-        let (mut adopter, mut record) = (Adopter::new(&self.data), KeptFilesRecord::new(&self.data));
+        let (mut adopter, mut record) =
+            (Adopter::new(&self.data), KeptFilesRecord::new(&self.data));
         let (mut submitting, mut due_since) = (JoinSet::new(), None);
         loop {
-            let (known, others) = (*facts.borrow_and_update(), peers.borrow_and_update().clone());
+            let (known, others) = (
+                *facts.borrow_and_update(),
+                peers.borrow_and_update().clone(),
+            );
             let mut stance = self.plain_stance(&known);
             let (adoption, approval) = adopter.review(&self, &mut stance, &others).await;
             let wish = || self.wish(&known, &stance, &others).map(Statement::Wish);
             stance.signed = adoption.or_else(wish).map(|it| self.sign(it));
-            let status = report::status(&self, (&known, &stance), &others, approval);
+            let files = (approval, adopter.unusable());
+            let status = report::status(&self, (&known, &stance), &others, files);
             record.update(&stance, &status, self.member);
             board.set_status(status);
 
@@ -138,8 +143,12 @@ impl PointMember {
         let mut wisher = Wisher::default();
         (wisher.last_point, wisher.last_call) = (facts.last_point, facts.last_call);
         // A wish for a later call would count again after each point until then.
-        wisher.demanded = asked.filter(|it| *it <= facts.last_call).max(facts.stop_covers);
-        wisher.differs_at = facts.differs_at.filter(|_| stance.app == Condition::Differs);
+        wisher.demanded = asked
+            .filter(|it| *it <= facts.last_call)
+            .max(facts.stop_covers);
+        wisher.differs_at = facts
+            .differs_at
+            .filter(|_| stance.app == Condition::Differs);
         wisher.is_serving = stance.app == Condition::Serving;
         wisher.is_crash_safe = self.is_crash_safe;
         let others = peers.all().filter_map(|(_, it)| it.signed.as_ref());

@@ -4,7 +4,6 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use byzantine_proof::Digest;
 
@@ -13,9 +12,6 @@ pub(crate) const SNAPSHOT_REQUESTED: &str = "snapshot-requested";
 
 /// The name of the file of a [`FilesApproval`].
 pub(crate) const FILES_APPROVED: &str = "files-approved";
-
-/// How long a request for a snapshot counts.
-const REQUEST_LIFETIME: Duration = Duration::from_mins(5);
 
 const ACCEPT_LOSS: &str = "accept-loss";
 
@@ -41,7 +37,7 @@ impl SnapshotRequest {
         Self(data.join(SNAPSHOT_REQUESTED))
     }
 
-    /// Asks for a restart point at or after this call, for five minutes.
+    /// Asks for a restart point at or after this call. Once there is one, the request has no effect.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -49,14 +45,7 @@ impl SnapshotRequest {
         byzantine_files::write_atomically(&self.0, format!("{covering}\n").as_bytes())
     }
 
-    /// The call of a request that still counts. An older one is removed.
     pub(crate) fn covering(&self) -> Option<u64> {
-        let written = std::fs::metadata(&self.0).ok()?.modified().ok()?;
-        if written.elapsed().is_ok_and(|age| age > REQUEST_LIFETIME) {
-            // One that stays is ignored again.
-            let _ = std::fs::remove_file(&self.0);
-            return None;
-        }
         std::fs::read_to_string(&self.0).ok()?.trim().parse().ok()
     }
 }

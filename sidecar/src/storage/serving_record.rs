@@ -26,6 +26,8 @@ pub(crate) struct Extent {
     pub(crate) begun: Option<u64>,
     /// Whether the app has given a response that was not the certified one.
     pub(crate) is_outvoted: bool,
+    /// Whether it got SIGTERM after its last write.
+    pub(crate) is_terminated: bool,
 }
 
 /// What the app's directories hold.
@@ -103,17 +105,25 @@ impl ServingRecord {
             finished: applied,
             begun: Some(applied),
             is_outvoted,
+            is_terminated: false,
         }))
     }
 
     /// A write is about to be sent.
     pub(crate) fn begin(&mut self, call: u64) {
-        self.update(|it| (it.finished, it.begun) = (call.saturating_sub(1), Some(call)));
+        self.update(|it| {
+            (it.finished, it.begun) = (call.saturating_sub(1), Some(call));
+            it.is_terminated = false;
+        });
     }
 
     /// The app has responded to that write.
     pub(crate) fn finish(&mut self, call: u64) {
         self.update(|it| it.finished = call);
+    }
+
+    pub(crate) fn note_terminated(&mut self) {
+        self.update(|it| it.is_terminated = true);
     }
 
     pub(crate) fn note_outvoted(&mut self) {
@@ -191,7 +201,7 @@ mod tests {
         Held::Served(Extent {
             finished,
             begun,
-            is_outvoted: false,
+            ..Extent::default()
         })
     }
 

@@ -251,7 +251,8 @@ impl Exchange {
     /// Whether the administrator, or an adoption in the log, vouches for a snapshot.
     fn is_vouched_for(&self, digest: Digest, summary: &Summary) -> bool {
         let facts = self.store.board().facts();
-        let is_adopted = |(copy, point)| summary.point == point && summary.as_copy().digest() == copy;
+        let is_adopted =
+            |(copy, point)| summary.point == point && summary.as_copy().digest() == copy;
         facts.approved == Some(digest) || facts.adopted.is_some_and(is_adopted)
     }
 

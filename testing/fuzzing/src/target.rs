@@ -16,6 +16,7 @@ mod manifest;
 mod migration;
 mod pack;
 mod plain;
+mod point;
 mod policy;
 mod proof;
 mod read;
@@ -33,7 +34,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 27] = [
+pub const DECODERS: [(&str, Check); 28] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -50,6 +51,7 @@ pub const DECODERS: [(&str, Check); 27] = [
     ("migration", migration::check),
     ("pack", pack::check),
     ("plain", plain::check),
+    ("point", point::check),
     ("policy", policy::check),
     ("proof", proof::check),
     ("read", read::check),

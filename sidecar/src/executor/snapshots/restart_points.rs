@@ -99,7 +99,8 @@ impl RestartPoints {
             placing,
             started_after: 0,
             started_in: None,
-            is_replay_strict: replay.map_or(behavior > Behavior::V1, |it| it == ReplayCheck::Strict),
+            is_replay_strict: replay
+                .map_or(behavior > Behavior::V1, |it| it == ReplayCheck::Strict),
         })
     }
 
@@ -137,7 +138,9 @@ impl RestartPoints {
     }
 
     /// The next restart point, if the history has reached it.
-    pub(in crate::executor) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
+    pub(in crate::executor) async fn find(
+        &mut self,
+    ) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
         let found = self.placing.find().await?;
         Ok(found.map(|(place, cause)| (place.into(), cause)))
     }
@@ -193,6 +196,14 @@ impl RestartPoints {
         };
         let stop = self.stop_for(occasion, point, app).await;
         let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
+        // Rule 83: the others may have counted this replica's support during the stop.
+        let supports = self.store.gave_up_at();
+        let board = self.store.board();
+        if supports == Some(point.ordinal)
+            && board.skips(|it| it.is_agreed(point.ordinal, supports))
+        {
+            return Err(StopFailure::Unusable);
+        }
         if shutdown == Shutdown::Clean && self.has_unclean_origin() {
             self.store.warn(Topic::Shutdown, Stops::descent_warning());
             shutdown = Shutdown::Unclean;
@@ -235,7 +246,7 @@ impl RestartPoints {
 
     async fn stop_for(
         &mut self,
-        occasion: Occasion,
+        mut occasion: Occasion,
         point: RestartPoint,
         app: &mut Caller,
     ) -> Result<(Stopped, Shutdown), StopFailure> {
@@ -248,6 +259,16 @@ impl RestartPoints {
         app.client().close_all();
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
+        app.serving().note_terminated();
+        if ending != Ending::Orderly
+            && matches!(occasion, Occasion::AgreedPoint | Occasion::RequestedPoint)
+            && self
+                .placing
+                .has_acknowledged_write_after(point.ordinal)
+                .await
+        {
+            occasion = Occasion::PastPoint;
+        }
         let shutdown = match self
             .stops
             .judge(ending, occasion, self.store.last_shutdown())

@@ -1,8 +1,10 @@
 //! Rule 85: takes an administrator's approval of kept files to this member's signature.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use byzantine_proof::Digest;
 use byzantine_status::FilesApprovalStatus;
 
 use super::PointMember;
@@ -18,6 +20,7 @@ pub(super) struct Adopter {
     approved: Option<Approved>,
     after_own: AcknowledgedWrites,
     after_approved: AcknowledgedWrites,
+    unusable: HashSet<Digest>,
 }
 
 /// Why a member does not sign.
@@ -33,7 +36,13 @@ impl Adopter {
             approved: None,
             after_own: AcknowledgedWrites::default(),
             after_approved: AcknowledgedWrites::default(),
+            unusable: HashSet::new(),
         }
+    }
+
+    /// The approved copies on which the app has not started.
+    pub(super) const fn unusable(&self) -> &HashSet<Digest> {
+        &self.unusable
     }
 
     /// Adds the kept files to the stance. Returns the adoption to sign, and what to tell the
@@ -79,7 +88,9 @@ impl Adopter {
             })
         };
         let mut approved = self.approval.read();
-        if approved.take_if(|it| app == Condition::Serving || is_used(it)).is_some()
+        if approved
+            .take_if(|it| app == Condition::Serving || is_used(it))
+            .is_some()
             && let Err(error) = self.approval.withdraw()
         {
             tracing::debug!(%error, "cannot withdraw the approval of kept files");
@@ -112,7 +123,9 @@ impl Adopter {
         // First the end of the log, so that the search covers all calls up to there.
         let tip = of.ledger.tip();
         if finished > tip.ordinal {
-            return Err(Obstacle::Waiting("the log does not have the files' last call"));
+            return Err(Obstacle::Waiting(
+                "the log does not have the files' last call",
+            ));
         }
         if !approved.accepts_loss
             && let Some(call) = first_write(&mut self.after_approved, finished, of).await
@@ -133,11 +146,12 @@ impl Adopter {
         board.post(|it| it.to_try = it.to_try.or(Some((digest, point))));
         match board.facts().tried.filter(|it| it.0 == digest) {
             None => Err(Obstacle::Waiting("starting the app on the files")),
-            Some((_, false)) => Err(Obstacle::Refused(
-                "the app does not start on these files; see its log, and choose another copy with \
-                 --without"
-                    .to_owned(),
-            )),
+            Some((_, false)) => {
+                self.unusable.insert(digest);
+                let why = "the app does not start on these files; see its log, and choose another \
+                           copy with --without";
+                Err(Obstacle::Refused(why.to_owned()))
+            }
             Some((_, true)) => {
                 let promised = of.store.promise(Some(files), tip.ordinal);
                 promised.map_err(|error| Obstacle::Refused(error.to_string()))?;

@@ -59,7 +59,11 @@ impl LastPointTaker {
     async fn take(&self) {
         let board = self.store.board();
         let quorum = self.chain.borrow().current().membership().order_quorum();
-        let patience = if self.is_in_pod { PATIENCE_IN_POD } else { PATIENCE };
+        let patience = if self.is_in_pod {
+            PATIENCE_IN_POD
+        } else {
+            PATIENCE
+        };
         // When there last was a reason to wait.
         let mut waited = Instant::now();
         while self.health.borrow().healthy && waited.elapsed() < patience {
@@ -74,7 +78,13 @@ impl LastPointTaker {
             if is_together && draining > 0 {
                 waited = Instant::now();
             } else if status.certified_ordinal.unwrap_or(0) >= covering
-                || self.store.skipped_points().runs().last().map(|it| *it.end()) >= Some(covering)
+                || self
+                    .store
+                    .skipped_points()
+                    .runs()
+                    .last()
+                    .map(|it| *it.end())
+                    >= Some(covering)
             {
                 return;
             } else if status.snapshot_ordinal < Some(covering)

@@ -1,5 +1,6 @@
 //! What a member tells its administrator about restart points, and the remedy for a replay that differs.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Digest, ReplicaId};
@@ -20,6 +21,7 @@ struct Situation {
     differing: usize,
     /// The digests of the others' newest snapshots, where those have the call that differs.
     later_snapshots: Vec<Digest>,
+    /// Whether there are kept files on which the app has not failed to start here.
     has_copy: bool,
     can_request: bool,
     is_crash_safe: bool,
@@ -36,7 +38,7 @@ pub(super) fn status(
     of: &PointMember,
     (facts, own): (&Facts, &Stance),
     peers: &Peers,
-    approval: Option<FilesApprovalStatus>,
+    (approval, unusable): (Option<FilesApprovalStatus>, &HashSet<Digest>),
 ) -> PointStatus {
     let mut status = PointStatus::default();
     (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
@@ -53,13 +55,14 @@ pub(super) fn status(
         newest.filter(|(_, (ordinal, _))| *ordinal >= call)
     };
     status.snapshots = later().map(|(id, it)| peer_snapshot(id, it)).collect();
+    let is_usable = |it: &KeptFiles| unusable.iter().all(|bad| bad.to_string() != it.digest);
     let situation = Situation {
         weak_quorum: of.members().weak_quorum(),
         quorum: of.members().order_quorum(),
         serving: peers.count(|it| it.app == Condition::Serving),
         differing: peers.count(|it| it.app == Condition::Differs) + 1,
         later_snapshots: later().map(|(_, (_, digest))| digest).collect(),
-        has_copy: !status.copies.is_empty(),
+        has_copy: status.copies.iter().any(is_usable),
         can_request: of.can_request,
         is_crash_safe: of.is_crash_safe,
     };
@@ -68,15 +71,17 @@ pub(super) fn status(
 }
 
 impl Situation {
-    /// A later snapshot comes first, then a requested point, and then the kept files.
+    /// A later snapshot comes first, then a requested point, and then the kept files. Those of an
+    /// app that is not crash-safe may lack writes, so even a single replica's snapshot is better.
     fn remedy(&self) -> Remedy {
         let later = &self.later_snapshots;
         let holders = |one: &Digest| later.iter().filter(|it| *it == one).count();
+        let is_stopped = self.differing >= self.quorum;
         if later.iter().any(|it| holders(it) >= self.weak_quorum) {
             Remedy::Fetch
-        } else if self.differing >= self.quorum && self.has_copy {
+        } else if is_stopped && self.has_copy && (self.is_crash_safe || later.is_empty()) {
             Remedy::KeptFiles
-        } else if later.len() >= self.weak_quorum {
+        } else if later.len() >= self.weak_quorum || (is_stopped && !later.is_empty()) {
             Remedy::TrustSnapshot
         } else if self.serving >= self.weak_quorum {
             match (self.can_request, self.is_crash_safe) {
@@ -84,7 +89,7 @@ impl Situation {
                 (true, true) => Remedy::Repair,
                 (true, false) => Remedy::Snapshot,
             }
-        } else if self.differing >= self.quorum && self.serving == 0 {
+        } else if is_stopped && self.serving == 0 {
             Remedy::NoCopy
         } else {
             Remedy::Wait
@@ -125,6 +130,7 @@ fn kept_files(member: ReplicaId, stance: &Stance) -> Option<KeptFiles> {
     (files.bytes, files.lacks) = (kept.summary.bytes, *lacks);
     (files.finished, files.begun) = (kept.extent.finished, kept.extent.begun);
     (files.crash_safe, files.outvoted) = (kept.is_crash_safe, kept.extent.is_outvoted);
+    files.terminated = kept.extent.is_terminated;
     Some(files)
 }
 
@@ -169,6 +175,9 @@ mod tests {
         let mut one = among_four(3, 1, &[]);
         one.is_crash_safe = false;
         assert_eq!(one.remedy(), Remedy::Snapshot);
+        let mut all_but_one = among_four(1, 3, &["a"]);
+        all_but_one.is_crash_safe = false;
+        assert_eq!(all_but_one.remedy(), Remedy::TrustSnapshot);
         one.can_request = false;
         assert_eq!(one.remedy(), Remedy::Upgrade);
     }

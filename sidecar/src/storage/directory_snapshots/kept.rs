@@ -77,7 +77,7 @@ impl DirectorySnapshots {
     /// run. `time` is given to files whose own time is not agreed.
     pub(crate) fn keep(
         &self,
-        extent: Extent,
+        mut extent: Extent,
         time: u64,
         is_crash_safe: bool,
     ) -> Result<(), SnapshotError> {
@@ -90,6 +90,11 @@ impl DirectorySnapshots {
         // The directories were emptied or replaced since the app served.
         if summary.bytes == 0 {
             return Ok(());
+        }
+        // An app that saves only at SIGTERM has left the files as it found them.
+        let unchanged = self.newest_summary().filter(|it| it.as_copy() == summary);
+        if let Some(snapshot) = unchanged.filter(|_| !is_crash_safe) {
+            extent.finished = extent.finished.min(snapshot.point.ordinal);
         }
         let kept = Kept {
             summary,
@@ -143,5 +148,103 @@ impl DirectorySnapshots {
             summary: Summary { point, ..files },
             certified: true,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::directory_snapshots::tests::{Replica, point};
+
+    const EXTENT: Extent = Extent {
+        finished: 150,
+        begun: Some(151),
+        is_outvoted: false,
+        is_terminated: false,
+    };
+
+    fn keep(replica: &Replica) -> Option<Summary> {
+        replica.store.keep(EXTENT, point(1).time, true).unwrap();
+        replica.store.kept().map(|it| it.summary)
+    }
+
+    fn read(replica: &Replica) -> Option<String> {
+        std::fs::read_to_string(replica.path("notes")).ok()
+    }
+
+    #[test]
+    fn a_copy_outlasts_restores_and_discards_and_becomes_a_certified_snapshot() {
+        let mut replica = Replica::new();
+        replica.write("notes", "earlier");
+        replica.capture(1);
+        replica.write("notes", "acknowledged");
+        replica.write("app.log", "excluded");
+        let before = replica.view();
+        let copy = keep(&replica).unwrap();
+        assert_eq!(replica.view(), before);
+
+        for _ in 0..2 {
+            replica.store.discard_uncertified();
+            replica.store.collect_garbage().unwrap();
+            replica.reopen();
+            assert_eq!(replica.store.restore().unwrap(), None);
+            assert_eq!(read(&replica), None);
+        }
+        assert_eq!(replica.store.kept().unwrap().extent, EXTENT);
+        replica.store.adopt(point(2), Digest::of(b"other")).unwrap();
+        assert_eq!(replica.store.newest(), None);
+        replica.store.adopt(point(2), copy.digest()).unwrap();
+        replica.store.release_kept();
+        replica.store.discard_uncertified();
+        replica.store.collect_garbage().unwrap();
+        assert_eq!(replica.store.restore().unwrap(), Some(point(2)));
+        assert_eq!(read(&replica).unwrap(), "acknowledged");
+    }
+
+    #[test]
+    fn equal_files_give_equal_copies_whichever_process_keeps_them() {
+        let [one, mut other] = [Replica::new(), Replica::new()];
+        for replica in [&one, &other] {
+            replica.capture(1);
+            replica.write("notes", "acknowledged");
+        }
+        other.reopen();
+        assert_eq!(keep(&one).unwrap(), keep(&other).unwrap());
+    }
+
+    #[test]
+    fn unchanged_files_claim_later_writes_only_for_a_crash_safe_app() {
+        let replica = Replica::new();
+        replica.write("notes", "earlier");
+        replica.capture(1);
+        for (is_crash_safe, finished) in [(true, 150), (false, 100)] {
+            replica.store.keep(EXTENT, 0, is_crash_safe).unwrap();
+            assert_eq!(replica.store.kept().unwrap().extent.finished, finished);
+        }
+    }
+
+    #[test]
+    fn emptied_directories_replace_no_copy() {
+        let replica = Replica::new();
+        assert_eq!(keep(&replica), None);
+        replica.write("notes", "acknowledged");
+        let copy = keep(&replica).unwrap();
+        std::fs::remove_file(replica.path("notes")).unwrap();
+        assert_eq!(keep(&replica), Some(copy));
+    }
+
+    #[test]
+    fn promised_files_stay_until_the_log_has_outrun_the_promise() {
+        let mut replica = Replica::new();
+        replica.write("notes", "acknowledged");
+        let copy = keep(&replica).unwrap();
+        replica.store.promise(Some(copy), 160).unwrap();
+        replica.store.release_kept();
+        replica.reopen();
+        for (last, is_here) in [(160, true), (161, false)] {
+            replica.store.promise(None, last).unwrap();
+            replica.store.collect_garbage().unwrap();
+            assert_eq!(replica.chunk_path(b"acknowledged").exists(), is_here);
+        }
     }
 }

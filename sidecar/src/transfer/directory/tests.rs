@@ -125,6 +125,32 @@ fn an_unclean_snapshot_is_certified_only_by_a_quorum_of_clean_ones() {
 }
 
 #[test]
+fn the_snapshot_of_a_single_peer_is_fetched_only_if_the_administrator_or_the_log_names_it() {
+    for is_adopted in [false, true] {
+        let mut group = Group::new();
+        group.capture(1, 1, |_, it| it.write("notes", "single"));
+        let summary = group.replicas[0].store.newest_summary().unwrap();
+        let store = Arc::clone(&group.replicas[LAST].store);
+        let vouch = |summary: &Summary| {
+            store.board().post(|it| match is_adopted {
+                true => it.adopted = Some((summary.as_copy().digest(), summary.point)),
+                false => it.approved = Some(summary.digest()),
+            });
+        };
+        vouch(&Summary {
+            point: point(2),
+            ..summary.clone()
+        });
+        group.want();
+        group.run(15, |_, message| Some(message));
+        assert_eq!(store.newest(), None);
+        vouch(&summary);
+        group.settle();
+        assert_eq!(store.newest(), Some(point(1)));
+    }
+}
+
+#[test]
 fn a_replica_notices_that_correct_peers_have_restarted_where_it_has_not() {
     for (holders, interval, differs) in [(2, 1..101, true), (1, 1..101, false), (3, 1..100, false)]
     {

@@ -67,6 +67,10 @@ async fn count(service: &Service, numbers: Range<usize>) {
     }
 }
 
+fn skipped(status: &DirectoryStatus) -> Option<u64> {
+    status.points.as_ref()?.skipped_ordinal
+}
+
 fn status(service: &Service) -> String {
     byz(["status", "--data", &service.data().display().to_string()]).output
 }
@@ -85,6 +89,59 @@ async fn a_save_that_fails_on_all_replicas_loses_no_write() {
         fs::remove_file(&full).unwrap();
     };
     tokio::join!(count(&service, 20..21), mend);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_that_keeps_failing_after_a_clean_one_is_skipped_by_agreement() {
+    let faults = tempfile::tempdir().unwrap();
+    let mut service = launch(faults.path(), &[]).start().await;
+    count(&service, 0..15).await;
+    fs::write(faults.path().join("full"), "").unwrap();
+    count(&service, 15..22).await;
+    for replica in service.replicas() {
+        let skipped = snapshots(&service, replica, |it| skipped(it) == Some(20)).await;
+        assert_eq!(skipped.snapshot_ordinal, Some(10));
+    }
+
+    // A replica that has forgotten the skip learns it from the others, although its app now stops.
+    service.kill_everything();
+    fs::remove_file(faults.path().join("full")).unwrap();
+    let ledger = service.replica_directory(3).join("ledger");
+    fs::remove_file(ledger.join("directory-snapshots/skipped-points")).unwrap();
+    service.start().await;
+    snapshots(&service, 3, |it| skipped(it) == Some(20)).await;
+    service.ready(3).await;
+    service.pause(0);
+    let last = Call::post("/", &json!(0), "last");
+    assert_eq!(service.client().call(&last, 1).await.json(), 23);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn where_half_of_the_stops_fail_all_go_on_from_the_snapshot_of_the_others() {
+    let faults = tempfile::tempdir().unwrap();
+    for name in ["full-2", "full-3"] {
+        fs::write(faults.path().join(name), "").unwrap();
+    }
+    let service = launch(faults.path(), &[]).start().await;
+    count(&service, 0..12).await;
+    for replica in service.replicas() {
+        let passed = snapshots(&service, replica, |it| it.certified_ordinal == Some(10)).await;
+        assert_eq!(skipped(&passed), None);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_save_that_fails_at_the_stop_of_the_service_loses_no_write() {
+    let faults = tempfile::tempdir().unwrap();
+    let mut service = launch(faults.path(), &[]).start().await;
+    count(&service, 0..3).await;
+    fs::write(faults.path().join("full"), "").unwrap();
+    service.stop().await;
+    assert!(faults.path().join("failures-0").exists());
+    service.start().await;
+    count(&service, 3..5).await;
+    let seen = snapshots(&service, 0, |it| skipped(it).is_some()).await;
+    assert_eq!(seen.snapshot_ordinal, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -65,7 +65,12 @@ impl RestartPoints {
     }
 
     /// The app has every call that is known here, up to `applied`.
-    pub(in crate::executor) fn note_serving(&self, app: &mut Caller, health: &Health, applied: u64) {
+    pub(in crate::executor) fn note_serving(
+        &self,
+        app: &mut Caller,
+        health: &Health,
+        applied: u64,
+    ) {
         let kept = self.store.kept().map(|it| it.extent.finished);
         // Until the app has passed the copy, a later call may still differ.
         if kept > Some(applied) {
@@ -105,7 +110,9 @@ impl RestartPoints {
         let imported = beside(move || store.import(&store, &Summary { point, ..files })).await;
         if let Err(error) = imported {
             self.report.note_trouble(&error.to_string());
-            self.store.board().post(|it| it.tried = Some((digest, false)));
+            self.store
+                .board()
+                .post(|it| it.tried = Some((digest, false)));
             return None;
         }
         app.inputs().start_at(Some(point));
@@ -115,7 +122,9 @@ impl RestartPoints {
         let prober = app.prober();
         let up = prober.wait_for_start(&instance, &unseen, Duration::ZERO);
         let is_up = tokio::time::timeout(app.late_timeout(), up).await == Ok(true);
-        self.store.board().post(|it| it.tried = Some((digest, is_up)));
+        self.store
+            .board()
+            .post(|it| it.tried = Some((digest, is_up)));
         Some(instance)
     }
 }

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use crate::config::StateDirectory;
 use crate::error::LedgerError;
+use crate::executor::acknowledged::AcknowledgedWrites;
 use crate::executor::app::stamp::ordinal;
 use crate::message::point_request::{has_requested_points, is_point_request, read_point_request};
 use crate::message::void_vote::is_vote;
@@ -86,7 +87,10 @@ impl Placing {
 
     /// Rule 85: the adoption in a batch, which concerns an app wherever its replay has stopped.
     pub(super) fn adoption_in(&self, batch: &Execution) -> Option<(Digest, RestartPoint)> {
-        let mut requests = batch.items.iter().filter(|it| is_point_request(&it.request));
+        let mut requests = batch
+            .items
+            .iter()
+            .filter(|it| is_point_request(&it.request));
         requests.find_map(|item| {
             let PointRequest::Adoption(digest) = read_point_request(item, &self.chain.borrow())?
             else {
@@ -132,6 +136,12 @@ impl Placing {
         let later = move || history.call_ranges(history.batch_of_call(call + 1)?, READ_AT_ONCE);
         let later = beside(later).await.unwrap_or_default();
         later.iter().any(|(.., calls)| calls.contains(&(call + 1)))
+    }
+
+    pub(super) async fn has_acknowledged_write_after(&self, call: u64) -> bool {
+        let history = Arc::clone(&self.history);
+        let first = move || AcknowledgedWrites::default().first_after(call, &*history);
+        beside(first).await.is_some()
     }
 
     /// The agreed time of a call, or else of the last one that the ledger has; 0 if it has none.

@@ -120,7 +120,10 @@ impl RestartPoints {
     /// Rule 83: whether the app was restarted at a point that the members have skipped.
     pub(in crate::executor) fn is_overruled(&self) -> bool {
         self.started_in.is_some()
-            && self.store.board().skips(|it| it.is_skipped(self.started_after))
+            && self
+                .store
+                .board()
+                .skips(|it| it.is_skipped(self.started_after))
             && self.store.status().certified_ordinal < Some(self.started_after)
     }
 

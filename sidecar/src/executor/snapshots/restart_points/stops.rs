@@ -44,6 +44,8 @@ pub(super) enum Occasion {
     AgreedPoint,
     /// The same for a point that nothing depends on, so its stop is not tried again.
     RequestedPoint,
+    /// One of those two behind which a write was acknowledged. A skip could now change the history.
+    PastPoint,
     /// Its files go to another version. No replay can repair that, and a switch may fail.
     Handover,
     /// It has migrated another version's files, and served no call.
@@ -53,8 +55,8 @@ pub(super) enum Occasion {
 impl Occasion {
     const fn failed_attempts(self) -> u32 {
         match self {
-            Self::RestartPoint | Self::AgreedPoint | Self::RequestedPoint => FAILED_ATTEMPTS,
             Self::Handover | Self::Migration => u32::MAX,
+            _ => FAILED_ATTEMPTS,
         }
     }
 }
@@ -148,6 +150,7 @@ impl Stops {
             Occasion::RestartPoint => is_typical && self.is_strict,
             Occasion::AgreedPoint => is_typical || failures >= attempts,
             Occasion::RequestedPoint => true,
+            Occasion::PastPoint => is_typical,
             Occasion::Handover | Occasion::Migration => false,
         };
         if skips {
@@ -204,6 +207,29 @@ mod tests {
         ));
         let mut migrate = || stops.judge(Ending::Failed, Occasion::Migration, None);
         assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
+    }
+
+    #[test]
+    fn with_agreed_skips_attempts_are_limited_unless_the_history_has_passed_the_point() {
+        for is_strict in [false, true] {
+            let given_up_at = |occasion| {
+                let mut stops = Stops {
+                    grace: Duration::from_secs(1),
+                    crash_safe: false,
+                    is_strict,
+                    failures: 0,
+                };
+                let last = Some(Shutdown::Clean);
+                (1..=100).find(|_| match stops.judge(Ending::Failed, occasion, last) {
+                    Verdict::Retry { .. } => false,
+                    Verdict::Skip { .. } => true,
+                    verdict => panic!("the files are used: {verdict:?}"),
+                })
+            };
+            assert_eq!(given_up_at(Occasion::AgreedPoint), Some(4));
+            assert_eq!(given_up_at(Occasion::RequestedPoint), Some(1));
+            assert_eq!(given_up_at(Occasion::PastPoint), None);
+        }
     }
 
     #[test]
