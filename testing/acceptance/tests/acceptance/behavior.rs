@@ -62,6 +62,27 @@ async fn a_new_service_gives_a_retry_with_another_deadline_its_first_response() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_service_of_version_3_adopts_version_5_in_one_step() {
+    let (launch, _manifest) = of_version(journal(), 3);
+    let mut service = launch.start().await;
+    let first = post(&service, 0, "old", &FIRST).expect("the first attempt runs");
+    apply(&service, &["--behavior", "5"]).await;
+    all_in(&mut service, 1, 0).await;
+    assert_eq!(post(&service, 1, "old", &RETRY), Some(first));
+    assert_retry_gets_the_first_response(&service, "new");
+
+    let state = entries(&service, 0, &[]).expect("the state can be read");
+    service.stop().await;
+    let format = std::fs::read_to_string(service.replica_directory(0).join("ledger/FORMAT"));
+    let format = format.expect("the data directory names its format");
+    assert_eq!(format, "byzantine-data/10 behavior=3\n");
+    service.start().await;
+    assert_eq!(service.status(0).await.expect("it is ready").behavior, 5);
+    assert_eq!(entries(&service, 0, &[]), Some(state));
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_service_keeps_version_2_until_it_adopts_version_3_and_replays_both() {
     let (launch, _manifest) = of_version(journal(), 2);
     let mut service = launch.start().await;

@@ -2,6 +2,7 @@
 //! one program, since linking all of the sidecar nine times takes minutes.
 
 mod audit;
+mod audited_points;
 mod bad_input;
 mod banks;
 mod behavior;
@@ -27,6 +28,7 @@ mod kept_app;
 mod kept_connections;
 mod keys;
 mod large_bodies;
+mod memory_apps;
 mod nondeterminism;
 mod online_backups;
 mod outbound;
@@ -41,6 +43,7 @@ mod reads;
 mod reconfiguration;
 mod recovery;
 mod refusals;
+mod remedies;
 mod replays;
 mod run_switch;
 mod saving;
@@ -48,6 +51,7 @@ mod schedules;
 mod sidecars;
 mod signatures;
 mod single;
+mod slow_link;
 mod snapshots;
 mod stages;
 mod state;
