@@ -15,7 +15,7 @@ use super::{LOSSLESS, copy, digest, says, text};
 /// that may be every second time.
 const MAX_KILLS: usize = 30;
 
-fn step(service: &Service, name: &str, replica: u8, arguments: &[&str]) -> Ran {
+pub(super) fn step(service: &Service, name: &str, replica: u8, arguments: &[&str]) -> Ran {
     let config = text(&service.replica_directory(replica).join("sidecar.json"));
     byz([&["recover", name, "--config", &config], arguments].concat())
 }

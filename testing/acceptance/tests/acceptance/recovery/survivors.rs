@@ -77,9 +77,9 @@ async fn a_directory_app_is_recovered_by_a_command_that_is_killed_at_every_step(
 }
 
 /// The files of a service, without those that each attempt makes anew.
-fn progress(service: &Service) -> BTreeSet<PathBuf> {
+pub(super) fn progress(service: &Service) -> BTreeSet<PathBuf> {
     let is_lasting = |path: &PathBuf| {
-        let scratch = ["/copy-", "/recovery.new/", "/reports.new/"];
+        let scratch = ["/copy-", "/trial/", "/recovery.new/", "/reports.new/"];
         !scratch.iter().any(|it| text(path).contains(it))
     };
     files_below(&service.data())
@@ -89,7 +89,7 @@ fn progress(service: &Service) -> BTreeSet<PathBuf> {
 }
 
 /// Runs `byz recover` until a new file appears; `false` once it has nothing left to do.
-fn is_killed_at_the_next_step(service: &Service, seen: &mut BTreeSet<PathBuf>) -> bool {
+pub(super) fn is_killed_at_the_next_step(service: &Service, seen: &mut BTreeSet<PathBuf>) -> bool {
     let mut command = Command::new(program("byz"));
     command
         .args(["recover", "--yes", "--data"])
