@@ -8,6 +8,7 @@ mod blame;
 mod configurations;
 mod convictions;
 mod cosignatures;
+mod directories;
 mod history;
 mod horizons;
 mod judgements;
@@ -29,6 +30,7 @@ use crate::executor::Called;
 
 pub use agreement::{rebuild, stands_at};
 pub use configurations::Group;
+pub use directories::DirectoryChecks;
 pub use history::{Runs, witness};
 pub use horizons::{expires_in_time, is_a_state_of, judges_with_all_keys};
 pub use judgements::{AROUND_EXPIRY, EXPIRED_KEY_REUSED, judged_rightly};

@@ -142,7 +142,7 @@ pub struct Response {
 #[derive(Debug)]
 pub struct Ran {
     /// Which batch.
-    pub sequence: Sequence,
+    pub execution: Rc<Execution>,
     /// What the core is told; `None` when its log has it.
     pub outcomes: Option<Vec<Outcome>>,
     /// Each call that reached the app.
@@ -272,7 +272,7 @@ impl Executor {
         let held = self.release(&execution, &outcomes)?;
         let outcomes = execution.recorded.is_none().then_some(outcomes);
         Ok(Some(Ran {
-            sequence,
+            execution,
             outcomes,
             calls,
             held,

@@ -114,6 +114,9 @@ pub enum Fault {
     IdlePoints,
     /// The apps split into two groups again and again. Drawn only with `context` and `odd-app`.
     Split,
+    /// The app has `Directory` snapshots, and replays that differ. Drawn only with `context`. It
+    /// excludes `snapshots`, `odd-app`, `idle-points`, changes and schedules.
+    Directory,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -148,7 +151,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::Split as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Directory as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

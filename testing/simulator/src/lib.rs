@@ -17,6 +17,7 @@ pub mod blobs;
 pub mod check;
 pub mod client;
 pub mod command;
+pub mod directory;
 pub mod disk;
 pub mod executor;
 pub mod fault;

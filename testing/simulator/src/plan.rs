@@ -45,6 +45,14 @@ const FALSE_TICKS_PER_MILLE: u32 = 500;
 const EARLIER_PER_MILLE: u32 = 300;
 const ADOPTING_PER_MILLE: u32 = 700;
 
+/// How many of the runs that can have a `Directory` app have one, and what such a run lacks.
+const DIRECTORY_PER_MILLE: u32 = 600;
+const NOT_WITH_DIRECTORY: Faults = Faults::NONE
+    .with(Fault::Snapshots)
+    .with(Fault::OddApp)
+    .with(Fault::Split)
+    .with(Fault::IdlePoints);
+
 /// What a run is asked to be.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
@@ -275,10 +283,38 @@ impl Plan {
             behavior,
             adopts,
         };
-        if faults.has(Fault::Snapshots) {
-            plan.with_snapshots()
+        plan.with_state()
+    }
+
+    fn with_state(self) -> Self {
+        let Options { seed, allowed, .. } = self.options;
+        let is_possible = self.faults.has(Fault::Context)
+            && self.faults.and(NOT_WITH_DIRECTORY) == Faults::NONE
+            && self.changes == 0
+            && self.options.attack.is_none()
+            && allowed.has(Fault::Directory);
+        if self.faults.has(Fault::Directory)
+            || self.attack == Some(AttackKind::FalseFiles)
+            || (is_possible && Random::new(seed, "has directory").chance(DIRECTORY_PER_MILLE))
+        {
+            self.with_directory()
+        } else if self.faults.has(Fault::Snapshots) {
+            self.with_snapshots()
         } else {
-            plan
+            self
+        }
+    }
+
+    /// Its members never change, so the attacks that need changes give way to that on its files.
+    fn with_directory(self) -> Self {
+        let excluded = NOT_WITH_DIRECTORY.iter().chain(Fault::OF_SNAPSHOTS);
+        Self {
+            faults: excluded.fold(self.faults.with(Fault::Directory), Faults::without),
+            attack: self.attack.map(|it| it.min(AttackKind::FalseFiles)),
+            changes: 0,
+            has_ticks: false,
+            adopts: false,
+            ..self
         }
     }
 
@@ -354,7 +390,7 @@ impl Plan {
 
     /// Whether requests are spread over the whole chaos.
     pub const fn is_spread(&self) -> bool {
-        self.changes > 0 || self.snapshots.is_some()
+        self.changes > 0 || self.snapshots.is_some() || self.faults.has(Fault::Directory)
     }
 
     /// q.

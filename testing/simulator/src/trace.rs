@@ -26,6 +26,13 @@ pub struct Trace {
 }
 
 impl Trace {
+    pub fn new(verbose: bool) -> Self {
+        Self {
+            verbose,
+            ..Self::default()
+        }
+    }
+
     /// Mixes an event into the hash.
     pub fn event(&mut self, at: u64, [kind, place]: [usize; 2]) {
         self.events += 1;

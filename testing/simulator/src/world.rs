@@ -14,6 +14,7 @@ mod lie;
 mod links;
 mod reading;
 mod recovering;
+mod repairing;
 mod scheduling;
 mod switching;
 mod transferring;
@@ -51,6 +52,7 @@ use administer::Administration;
 use aging::Aging;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
+use repairing::Repairing;
 use scheduling::Scheduling;
 use switching::{Attempt, Switches};
 use transition::Stage;
@@ -191,6 +193,7 @@ struct World {
     excused: BTreeSet<usize>,
     switches: Switches,
     voting: Option<Voting>,
+    repairing: Option<Box<Repairing>>,
     aging: Aging,
     scheduling: Scheduling,
 }
@@ -210,8 +213,6 @@ impl World {
         checks.faulty = plan.liars.iter().map(|liar| replica_id(*liar)).collect();
         checks.impaired.clone_from(&checks.faulty);
         checks.groups.push(first.group());
-        let mut trace = Trace::default();
-        trace.verbose = verbose;
         // Each change may follow one that is withdrawn.
         let most = machines.len() + 2 * plan.changes * MOST_JOINING;
         let mut world = Self {
@@ -236,13 +237,14 @@ impl World {
             excused: BTreeSet::new(),
             switches: Switches::default(),
             voting: Voting::of(&plan),
+            repairing: Repairing::of(&plan),
             aging: Aging::new(&plan),
             scheduling: Scheduling::new(&plan),
             witnesses: BTreeMap::new(),
             misjudged: None,
             places: Vec::new(),
             checks,
-            trace,
+            trace: Trace::new(verbose),
             notary,
             log: Rc::default(),
             stages: vec![first],
@@ -318,7 +320,8 @@ impl World {
         }
         self.at(self.plan.disturbance / 4, Happening::Disturb);
         self.at(self.plan.chaos, Happening::Heal);
-        if self.plan.snapshots.is_some() || self.voting.is_some() || self.plan.has_ticks {
+        let has_tasks = self.voting.is_some() || self.repairing.is_some() || self.plan.has_ticks;
+        if self.plan.snapshots.is_some() || has_tasks {
             self.at(0, Happening::Tick);
         }
         Ok(())
@@ -487,6 +490,7 @@ impl World {
             if power { "loses power" } else { "is killed" },
         );
         self.trace.line(self.now, || format!("r{id} {how}"));
+        self.keep_files(slot, power);
         let longest = self
             .random
             .pick(&[10 * MILLISECOND, 2 * SECOND, 2 * SECOND]);

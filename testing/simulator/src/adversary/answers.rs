@@ -118,3 +118,9 @@ impl Attack for LyingGateway {
         Some(proven)
     }
 }
+
+/// Lies only about the files of a `Directory` app, as every [liar](crate::directory::Liar) does in a
+/// run that has one.
+pub(super) struct FalseFiles;
+
+impl Attack for FalseFiles {}

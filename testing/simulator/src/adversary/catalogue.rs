@@ -116,6 +116,7 @@ catalogue! {
     PrepareAtOne "prepare-at-one" prepare_at_one();
     StaleReads "stale-reads" stale_reads();
     EmptyBatches "empty-batches" proposals::empty_batches();
+    FalseFiles "false-files" answers::FalseFiles;
     FalseTicks "false-ticks" false_ticks();
     LateCopies "late-copies" late_copies();
     CertifyAtOne "certify-at-one" successors::certify_at_one();

@@ -10,6 +10,7 @@ use super::workers::{Until, run_all};
 use super::{Output, Verdict, reproduction};
 use crate::adversary::AttackKind;
 use crate::check::AROUND_EXPIRY;
+use crate::directory::AROUND_DIRECTORIES;
 use crate::fault::Faults;
 use crate::plan::Options;
 use crate::say::say;
@@ -169,6 +170,8 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(AROUND_HORIZONS)
         .chain([TICKS])
         .chain(AROUND_TICKS)
+        .chain(["directory"])
+        .chain(AROUND_DIRECTORIES)
         .chain([ADOPTED])
         .chain(AROUND_EXPIRY);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));

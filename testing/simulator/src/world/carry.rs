@@ -143,11 +143,13 @@ impl World {
             .node
             .executor
             .run(&place.node.ledger, place.accident.take())?;
-        let Some(ran) = ran else {
+        let Some(mut ran) = ran else {
             self.start_app(slot);
             return Ok(());
         };
-        let (id, sequence, calls) = (place.node.id(), ran.sequence, ran.calls.len());
+        let (id, sequence, calls) = (place.node.id(), ran.execution.sequence, ran.calls.len());
+        let outcomes = ran.outcomes.as_deref_mut().unwrap_or_default();
+        self.run_on_files(slot, &ran.execution, outcomes);
         self.trace.line(self.now, || {
             format!("r{id} ran s{sequence} ({calls} calls)")
         });

@@ -95,6 +95,7 @@ impl World {
             && standings.iter().all(|at| rests(at) && alike(at))
             && self.abstainers_follow(alike)
             && self.whole().into_iter().all(|slot| self.is_recovered(slot))
+            && self.files_serve()
     }
 
     /// A replica that abstains takes no part, and yet must be where the others are.
@@ -149,8 +150,13 @@ impl World {
             .map(|slot| self.state_of(slot))
             .collect();
         format!(
-            "{} requests are unanswered; {}",
+            "{} requests are unanswered; {}{}",
             self.clients.unanswered(),
+            if self.files_serve() {
+                ""
+            } else {
+                "an app lacks its files; "
+            },
             places.join("; ")
         )
     }
@@ -190,6 +196,7 @@ impl World {
         self.states_follow_from_ledgers()?;
         self.log_is_sound()?;
         self.restart_points_agree()?;
+        self.files_are_right()?;
         self.now = answered_at;
         Ok(())
     }

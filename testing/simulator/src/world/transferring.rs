@@ -24,6 +24,7 @@ impl World {
         self.at(TICK, Happening::Tick);
         self.vote_on_voids()?;
         self.approach_ticks();
+        self.tend_files()?;
         if self.plan.snapshots.is_none() {
             return Ok(());
         }

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use byzantine_simulator::AttackKind;
 use byzantine_simulator::check::AROUND_EXPIRY;
+use byzantine_simulator::directory::AROUND_DIRECTORIES;
 use byzantine_simulator::fault::Faults;
 use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
@@ -97,6 +98,25 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
         seen.extend(report.counts.into_keys());
     }
     assert!(seen.contains("idle-points") && seen.contains("forced point"));
+}
+
+#[test]
+fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
+    let mut seen = BTreeSet::new();
+    // Some paths occur in one run of a hundred. Two of these seeds reach each.
+    for seed in [27, 51, 62, 97, 192, 235, 242, 246, 252, 776] {
+        let options = Options {
+            attack: Some(AttackKind::FalseFiles),
+            requests: 12,
+            chaos: Some(2000),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        seen.extend(report.counts.into_keys());
+    }
+    let missing = AROUND_DIRECTORIES.iter().filter(|it| !seen.contains(*it));
+    assert_eq!(Vec::from_iter(missing), Vec::<&&str>::new());
 }
 
 #[test]

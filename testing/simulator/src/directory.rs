@@ -1,0 +1,305 @@
+//! The files of a `Directory` app, and what its sidecars say about them (rules 81 to 85).
+//!
+//! The files stand beside the bank, which still writes the responses: they are the list of the writes
+//! that the app has executed. A replica whose files are not up to date answers *lost*, so a write is
+//! acknowledged only if enough files had it.
+
+mod administrator;
+mod liar;
+mod replica;
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use byzantine_consensus::{
+    Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
+};
+use byzantine_recovery::{LastPoint, PointRequest, RestartSchedule, Wish};
+
+use crate::app::Operation;
+use crate::check::{DirectoryChecks, is_verdict};
+use crate::plan::Plan;
+use crate::random::Random;
+
+pub use administrator::{Administrator, Instruction, Standing};
+pub use liar::Liar;
+pub use replica::Replica;
+
+pub const REPAIR_POINT: &str = "point for a repair";
+pub const DEMANDED_POINT: &str = "point on demand";
+pub const DIFFERS: &str = "replay differs";
+pub const REPAIRED: &str = "repaired from f+1";
+pub const TRUSTED_SNAPSHOT: &str = "repaired from a trusted snapshot";
+pub const FILES_ADOPTED: &str = "files adopted";
+pub const FILES_FETCHED: &str = "adopted files fetched";
+pub const FILES_PINNED: &str = "files adopted after their approval";
+pub const REFUSED: &str = "adoption refused";
+pub const MISPLACED: &str = "adoption misplaced";
+pub const LOSS_ACCEPTED: &str = "loss accepted";
+pub const FALSE_REQUEST: &str = "point requested by a liar";
+pub const FALSE_FILES: &str = "false files passed over";
+pub const LIAR_TRUSTED: &str = "liar trusted";
+
+/// What must occur in runs with a `Directory` app.
+pub const AROUND_DIRECTORIES: [&str; 14] = [
+    REPAIR_POINT,
+    DEMANDED_POINT,
+    DIFFERS,
+    REPAIRED,
+    TRUSTED_SNAPSHOT,
+    FILES_ADOPTED,
+    FILES_FETCHED,
+    FILES_PINNED,
+    REFUSED,
+    MISPLACED,
+    LOSS_ACCEPTED,
+    FALSE_REQUEST,
+    FALSE_FILES,
+    LIAR_TRUSTED,
+];
+
+/// The target of a request for a point, before the number of its statements.
+const TARGET: &str = "/point/";
+
+#[derive(Debug, Clone, Default)]
+pub struct Files {
+    /// Their calls, ascending.
+    pub writes: Vec<u64>,
+    pub is_forged: bool,
+}
+
+/// Files that change no more.
+#[derive(Debug, Clone)]
+pub struct Captured {
+    pub digest: Digest,
+    pub files: Rc<Files>,
+}
+
+/// Names a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Offer {
+    pub point: LastPoint,
+    pub digest: Digest,
+}
+
+/// The files of the last app that served.
+#[derive(Debug, Clone)]
+pub struct Kept {
+    pub content: Captured,
+    pub finished: u64,
+    pub is_saved: bool,
+}
+
+/// What a member signs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Statement {
+    Wish(Wish),
+    Adoption { digest: Digest, after: u64 },
+}
+
+/// What an administrator approves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Approval {
+    Snapshot(Offer),
+    Copy {
+        digest: Digest,
+        finished: u64,
+        accepts_loss: bool,
+    },
+}
+
+/// What a member tells its peers and its administrator.
+#[derive(Debug, Default)]
+pub struct Report {
+    pub is_serving: bool,
+    pub last_call: u64,
+    pub statements: Vec<Statement>,
+    /// The newest first, each with whether it is certified.
+    pub snapshots: Vec<(Offer, bool)>,
+    pub kept: Option<Kept>,
+    /// All that a peer can fetch from it.
+    pub contents: Vec<Captured>,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Read,
+    /// A replay of a fickle one gives another response.
+    Write {
+        is_fickle: bool,
+    },
+    Request(PointRequest),
+}
+
+#[derive(Debug)]
+struct Call {
+    batch: (Sequence, UnixMillis, Range<u64>),
+    kind: Kind,
+    /// Whether its certified response is the app's, once there is one.
+    is_acknowledged: Option<bool>,
+}
+
+/// The settings and the committed order, which all machines share.
+#[derive(Debug)]
+pub struct Service {
+    pub random: Random,
+    weak_quorum: usize,
+    quorum: usize,
+    schedule: RestartSchedule,
+    is_crash_safe: bool,
+    /// The rules for points see time pass so many times as fast, so that a run spans some intervals.
+    pace: u64,
+    fickle_per_mille: u32,
+    /// Whether the app has been corrected, so that no replay differs.
+    is_corrected: bool,
+    calls: Vec<Call>,
+    /// The statements of each request that was ever made. Nobody can forge one.
+    requests: Vec<Vec<Statement>>,
+    /// The certified sequences that it has read.
+    settled: usize,
+    pub checks: DirectoryChecks,
+    /// What the world has yet to count.
+    pub events: Vec<&'static str>,
+}
+
+impl Files {
+    fn capture(self) -> Captured {
+        let writes = self.writes.iter().flat_map(|it| it.to_le_bytes());
+        let bytes = Vec::from_iter(writes.chain([u8::from(self.is_forged)]));
+        Captured {
+            digest: Digest::of(&bytes),
+            files: Rc::new(self),
+        }
+    }
+}
+
+impl Service {
+    pub fn new(plan: &Plan) -> Self {
+        let mut random = Random::new(plan.options.seed, "directory");
+        let (every, is_crash_safe) = (random.pick(&[12, 25, 1000, 1000]), random.chance(700));
+        Self {
+            weak_quorum: plan.faulty + 1,
+            quorum: plan.quorum(),
+            schedule: RestartSchedule::new(every, Some(every + random.below(4)), 0),
+            is_crash_safe,
+            pace: random.pick(&[60, 120, 400]),
+            fickle_per_mille: random.pick(&[50, 200, 600]),
+            is_corrected: false,
+            calls: Vec::new(),
+            requests: Vec::new(),
+            settled: 0,
+            checks: DirectoryChecks::new(is_crash_safe),
+            events: Vec::new(),
+            random,
+        }
+    }
+
+    /// The request that carries the statements of distinct members.
+    pub fn request(&mut self, statements: Vec<Statement>) -> Request {
+        let number = self.requests.len();
+        self.requests.push(statements);
+        Request {
+            method: "POST".to_owned(),
+            target: format!("{TARGET}{number}"),
+            headers: Vec::new(),
+            body: Body::of(Bytes::new()),
+            key: format!("point-{number}"),
+        }
+    }
+
+    /// Takes note of a committed batch, unless another machine has run it before.
+    pub fn note_batch(&mut self, execution: &Execution) -> Range<u64> {
+        let calls = execution.items.iter().filter_map(|it| match it.judgement {
+            Judgement::Call(ordinal) => Some((ordinal, it)),
+            _ => None,
+        });
+        let first = calls.clone().next().map_or(0, |(ordinal, _)| ordinal);
+        let all = first..first + calls.clone().count() as u64;
+        for (ordinal, item) in calls {
+            if ordinal > self.last_call() {
+                let time = UnixMillis(self.paced(item.place.time));
+                let call = Call {
+                    batch: (execution.sequence, time, all.clone()),
+                    kind: self.kind(ordinal, &item.request),
+                    is_acknowledged: None,
+                };
+                self.calls.push(call);
+            }
+        }
+        all
+    }
+
+    /// Reads on in the certified log.
+    pub fn note_log(&mut self, log: &[Rc<Settled>]) {
+        for settled in log[self.settled..].iter().flat_map(|it| &it.answers) {
+            if let Some(ordinal) = settled.call {
+                self.calls[place(ordinal)].is_acknowledged = Some(!is_verdict(&settled.answer));
+            }
+        }
+        self.settled = log.len();
+    }
+
+    /// A time, as the rules for points see it.
+    pub const fn paced(&self, time: UnixMillis) -> u64 {
+        time.0 * self.pace
+    }
+
+    /// The acknowledged writes that follow a call.
+    pub fn acknowledged_after(&self, call: u64) -> impl Iterator<Item = u64> {
+        (call + 1..=self.last_call()).filter(|ordinal| {
+            let call = self.call(*ordinal);
+            matches!(call.kind, Kind::Write { .. }) && call.is_acknowledged == Some(true)
+        })
+    }
+
+    const fn last_call(&self) -> u64 {
+        self.calls.len() as u64
+    }
+
+    fn call(&self, ordinal: u64) -> &Call {
+        &self.calls[place(ordinal)]
+    }
+
+    fn kind(&mut self, ordinal: u64, request: &Request) -> Kind {
+        let number = request.target.strip_prefix(TARGET);
+        let number = number.and_then(|it| it.parse::<usize>().ok());
+        if let Some(number) = number.filter(|it| *it < self.requests.len()) {
+            return Kind::Request(self.read_request(ordinal, number));
+        }
+        match Operation::of(request) {
+            Some(Operation::Transfer { .. }) => Kind::Write {
+                is_fickle: self.random.chance(self.fickle_per_mille),
+            },
+            _ => Kind::Read,
+        }
+    }
+
+    /// Rules 82 and 85, as the sidecar reads a request.
+    fn read_request(&mut self, ordinal: u64, number: usize) -> PointRequest {
+        let statements = &self.requests[number];
+        if let Some(first @ Statement::Adoption { digest, after }) = statements.first()
+            && statements.iter().filter(|it| *it == first).count() >= self.quorum
+        {
+            if ordinal == after + 1 {
+                return PointRequest::Adoption(*digest);
+            }
+            self.events.push(MISPLACED);
+        }
+        let wishes = statements.iter().filter_map(Statement::wish);
+        PointRequest::Wishes(wishes.collect(), self.weak_quorum)
+    }
+}
+
+impl Statement {
+    const fn wish(&self) -> Option<Wish> {
+        match self {
+            Self::Wish(wish) => Some(*wish),
+            Self::Adoption { .. } => None,
+        }
+    }
+}
+
+fn place(ordinal: u64) -> usize {
+    usize::try_from(ordinal - 1).expect("a run has few calls")
+}

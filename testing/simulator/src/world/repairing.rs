@@ -1,0 +1,213 @@
+//! Runs with a `Directory` app: its members' reports, their requests for points, and its restarts.
+
+use std::rc::Rc;
+
+use byzantine_consensus::{Event, Execution, Judgement, Outcome};
+
+use super::World;
+use crate::check::Violation;
+use crate::directory::{Administrator, Liar, Replica, Report, Service, Standing, Statement};
+use crate::fault::Fault;
+use crate::node::{Node, wall_clock};
+use crate::plan::{MILLISECOND, Plan};
+
+/// How often some apps are restarted in a run at most, apart from the crashes of their machines.
+const MOST_RESTARTS: usize = 3;
+
+/// How long a member waits for its request for a point before it makes another.
+const RETRY: u64 = 600 * MILLISECOND;
+
+/// How many members in a thousand an administrator's command reaches.
+const REACHED_PER_MILLE: u32 = 850;
+
+pub(super) struct Repairing {
+    service: Service,
+    /// By member. That of a liar is not used.
+    replicas: Vec<Replica>,
+    submits_at: Vec<u64>,
+    liar: Liar,
+    administrator: Administrator,
+    restarts_left: usize,
+}
+
+impl Repairing {
+    pub(super) fn of(plan: &Plan) -> Option<Box<Self>> {
+        plan.faults.has(Fault::Directory).then(|| {
+            let (mut service, members) = (Service::new(plan), plan.options.members);
+            Box::new(Self {
+                replicas: (0..members).map(|_| Replica::new(&service)).collect(),
+                submits_at: vec![0; members],
+                liar: Liar::new(plan.liars.len()),
+                administrator: Administrator::new(&mut service),
+                restarts_left: MOST_RESTARTS,
+                service,
+            })
+        })
+    }
+}
+
+impl World {
+    /// A batch has run on the bank. A member whose files lack a call cannot know its response.
+    pub(super) fn run_on_files(&mut self, slot: usize, ran: &Execution, outcomes: &mut [Outcome]) {
+        let has_files = self.has_files(slot);
+        let Some(state) = &mut self.repairing else {
+            return;
+        };
+        let calls = state.service.note_batch(ran);
+        if !has_files {
+            return;
+        }
+        let lost = state.replicas[slot].run(&mut state.service, calls);
+        for (item, outcome) in ran.items.iter().zip(outcomes) {
+            if matches!(item.judgement, Judgement::Call(it) if lost.contains(&it)) {
+                *outcome = None;
+            }
+        }
+    }
+
+    /// A process has ended; `power` when its machine did too.
+    pub(super) fn keep_files(&mut self, slot: usize, power: bool) {
+        let has_files = self.has_files(slot);
+        if let Some(state) = self.repairing.as_mut().filter(|_| has_files) {
+            let is_saved = !(power && state.service.random.chance(300));
+            let certified = certified_calls(&self.places[slot].node);
+            state.replicas[slot].crash(&mut state.service, certified, is_saved);
+        }
+    }
+
+    /// One round of every member's tasks, of the liars' and of the administrator's.
+    pub(super) fn tend_files(&mut self) -> Result<(), Violation> {
+        let Some(mut state) = self.repairing.take() else {
+            return Ok(());
+        };
+        state.service.note_log(self.log.borrow().sequences());
+        self.restart_apps(&mut state);
+        let members = 0..state.replicas.len();
+        let all = Vec::from_iter(members.filter_map(|slot| self.standing(&mut state, slot)));
+        self.gossip(&mut state, &all);
+        if let Some(instruction) = (state.administrator).look(&mut state.service, &all, self.now) {
+            self.trace.line(self.now, || format!("-- {instruction:?}"));
+            for it in all.iter().filter(|it| !it.is_liar) {
+                if state.service.random.chance(REACHED_PER_MILLE) {
+                    state.replicas[it.member].obey(&mut state.service, instruction);
+                }
+            }
+        }
+        self.repairing = Some(state);
+        self.watch_files()
+    }
+
+    /// Whether all healed and correct members serve from their files.
+    pub(super) fn files_serve(&self) -> bool {
+        self.repairing.as_ref().is_none_or(|state| {
+            let mut whole = self.whole().into_iter();
+            whole.all(|slot| state.replicas[slot].is_serving())
+        })
+    }
+
+    pub(super) fn files_are_right(&mut self) -> Result<(), Violation> {
+        self.watch_files()?;
+        let Some(mut state) = self.repairing.take() else {
+            return Ok(());
+        };
+        self.trace.count(Fault::Directory.name());
+        let Repairing {
+            service, replicas, ..
+        } = &mut *state;
+        service.note_log(self.log.borrow().sequences());
+        for replica in replicas {
+            replica.show_files(service);
+        }
+        let acknowledged = Vec::from_iter(service.acknowledged_after(0));
+        service.checks.files_are_right(&acknowledged)
+    }
+
+    fn watch_files(&mut self) -> Result<(), Violation> {
+        let Some(state) = &mut self.repairing else {
+            return Ok(());
+        };
+        for event in state.service.events.drain(..) {
+            self.trace.count(event);
+            self.trace.line(self.now, || format!("-- {event}"));
+        }
+        state.service.checks.verdict()
+    }
+
+    fn has_files(&self, slot: usize) -> bool {
+        slot < self.plan.options.members && !self.is_liar(slot)
+    }
+
+    /// Now and then during the chaos, one app, f+1, all but one, or all are restarted.
+    fn restart_apps(&self, state: &mut Repairing) {
+        let (members, random) = (state.replicas.len(), &mut state.service.random);
+        if self.healed_at.is_some() || state.restarts_left == 0 || !random.chance(50) {
+            return;
+        }
+        state.restarts_left -= 1;
+        let count = random.pick(&[1, 1, self.plan.faulty + 1, members - 1, members, members]);
+        for slot in random.distinct(count, members) {
+            if self.has_files(slot) {
+                (self.trace).line(self.now, || format!("-- the app of r{slot} is restarted"));
+                state.replicas[slot].restart(&mut state.service, true);
+            }
+        }
+    }
+
+    fn standing(&mut self, state: &mut Repairing, slot: usize) -> Option<Standing> {
+        let place = Some(&self.places[slot]).filter(|it| it.node.is_up())?;
+        let is_whole = !self.checks.impaired.contains(&place.node.machine);
+        let is_liar = self.is_liar(slot);
+        let (report, request) = match (is_liar, self.resting) {
+            (true, true) => (Report::default(), None),
+            (true, false) => (
+                state.liar.report(&mut state.service),
+                state.liar.request(&mut state.service),
+            ),
+            (false, _) => self.tend_member(state, slot),
+        };
+        if let Some(statements) = request {
+            (self.trace).line(self.now, || format!("r{slot} requests {statements:?}"));
+            let request = state.service.request(statements);
+            self.input(slot, Event::Submitted(vec![request]));
+        }
+        Some(Standing {
+            member: slot,
+            report: Rc::new(report),
+            is_liar,
+            is_whole,
+        })
+    }
+
+    fn tend_member(&self, state: &mut Repairing, slot: usize) -> (Report, Option<Vec<Statement>>) {
+        let (node, service) = (&self.places[slot].node, &mut state.service);
+        let now = service.paced(wall_clock(self.now, node.skew).max(node.ledger.time()));
+        let replica = &mut state.replicas[slot];
+        let report = replica.tend(service, certified_calls(node), now);
+        state.liar.hear(slot, &report);
+        let may_submit = self.now >= state.submits_at[slot] && service.random.chance(400);
+        let request = may_submit
+            .then(|| replica.request(service, &report, now))
+            .flatten();
+        if request.is_some() {
+            state.submits_at[slot] = self.now + RETRY;
+        }
+        (report, request)
+    }
+
+    /// A report that does not arrive leaves the one before it in place.
+    fn gossip(&self, state: &mut Repairing, all: &[Standing]) {
+        for to in all.iter().filter(|it| !it.is_liar).map(|it| it.member) {
+            let is_linked = |it: &&Standing| it.member != to && !self.network.is_cut(it.member, to);
+            let linked = all.iter().filter(is_linked);
+            let heard = &mut state.replicas[to].heard;
+            heard.retain(|from, _| linked.clone().any(|it| it.member == *from));
+            for from in linked.filter(|_| state.service.random.chance(700)) {
+                heard.insert(from.member, Rc::clone(&from.report));
+            }
+        }
+    }
+}
+
+fn certified_calls(node: &Node) -> u64 {
+    node.ledger.calls_up_to(node.ledger.last())
+}
