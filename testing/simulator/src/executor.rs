@@ -3,6 +3,7 @@
 
 mod reads;
 mod rebuild;
+mod replay;
 mod tentative;
 
 use std::cell::RefCell;
@@ -25,6 +26,7 @@ use crate::plan::{AppKind, Plan, SnapshotPlan};
 use crate::random::QuickMap;
 use crate::split::Side;
 use rebuild::Rebuild;
+use replay::Replays;
 use tentative::Tentative;
 
 pub use rebuild::Versions;
@@ -122,6 +124,7 @@ pub struct Executor {
     snapshots: Option<SnapshotPlan>,
     pub versions: Versions,
     pub rebuild: Rebuild,
+    replays: Replays,
     /// How the next restores fail.
     pub failures: Vec<RestoreFailure>,
     /// Makes each of its snapshots unlike any other, where the app does that.
@@ -176,6 +179,7 @@ impl Executor {
             snapshots: plan.snapshots,
             versions: Versions::default(),
             rebuild: Rebuild::default(),
+            replays: Replays::new(plan.app),
             failures: Vec::new(),
             salt: (place as u64) << 32,
             events: Vec::new(),
@@ -219,6 +223,7 @@ impl Executor {
             self.noted = Default::default();
         }
         self.rebuild = Rebuild::default();
+        self.replays = Replays::new(self.kind);
         self.versions
             .all_mut()
             .for_each(crate::snapshots::Store::reopen);
@@ -298,6 +303,7 @@ impl Executor {
             self.bank.call(&item.request);
         }
         if ordinal >= self.bank.applied && accident == Some(Fault::AppAfter) {
+            self.replays.app_died_in(ordinal);
             self.app_dies();
         }
         if !self.bring_to(ordinal, ledger)? {
@@ -346,9 +352,10 @@ impl Executor {
             .filter(|it| it.ordinal > applied);
         let certified = lacking.filter_map(|it| it.calls().map(Rc::new));
         for execution in certified.chain(self.history.iter().cloned()) {
-            for item in &execution.items {
+            for (index, item) in execution.items.iter().enumerate() {
                 let ordinal = self.bank.applied + 1;
                 if ordinal <= last && item.judgement == (Judgement::Call(ordinal)) {
+                    self.replays.plan(&execution, index, ordinal)?;
                     self.bank.call(&item.request);
                 }
             }
