@@ -11,6 +11,7 @@ It has one thread. If FAULTS/threaded exists at its start, only calls wait for o
 /quiet    Responds without the count.
 /regret   Takes effect, and gets a 500.
 /first    Gets a 500 without any effect unless the count is 0.
+/snapshot Gives the state on GET, and takes it on PUT.
 /skewed   Responds with a wrong count while the file FAULTS/skewed-REPLICA exists.
           Exits if the count is 0 while FAULTS/fragile-REPLICA exists.
 """
@@ -42,6 +43,8 @@ class Counter(BaseHTTPRequestHandler):
         if "byzantine-ordinal" in self.headers:
             with ONE_CALL:
                 self.call(0)
+        elif self.path == "/snapshot":
+            self.respond({"count": state["count"]})
         else:
             self.respond({"ordinal": state["ordinal"]})
 
@@ -49,6 +52,10 @@ class Counter(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["content-length"]))
         with ONE_CALL:
             self.call(0 if sys.argv[1] == "None" else 1)
+
+    def do_PUT(self) -> None:
+        state.update(json.loads(self.rfile.read(int(self.headers["content-length"]))))
+        self.respond(None)
 
     def call(self, amount: int) -> None:
         if self.path == "/hang":

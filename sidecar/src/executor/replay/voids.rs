@@ -47,6 +47,14 @@ impl Voids {
         }
     }
 
+    /// The last sequence before the latest recovery.
+    fn last_recovery(&self) -> Option<Sequence> {
+        let chain = self.chain.borrow();
+        let mut steps = chain.steps().iter();
+        let step = steps.rfind(|it| it.proof().recovery_digest().is_some())?;
+        Some(Sequence(step.sequence()))
+    }
+
     fn publish_log(&self) {
         self.view.send_modify(|it| it.log.clone_from(&self.log));
     }
@@ -116,21 +124,21 @@ impl Replayer {
 
     /// The first void write that an app with the calls up to `applied` may have executed.
     ///
-    /// An app that is past the deciding vote was checked there. A snapshot below which bodies are
-    /// pruned is final, because no replica can go back before it. So is a version's first one.
+    /// An app that is past the deciding vote was checked there. A call whose body is pruned is final,
+    /// because no replica can go back before it. So are those of [`Replayer::final_snapshot`].
     pub(in crate::executor) async fn executed_void(
         &mut self,
         applied: u64,
     ) -> Result<Option<u64>, ReplayError> {
         let all = self.voids.iter().flat_map(|it| it.log.voids());
         let pending = all.filter(|(_, void)| void.decided_at > applied);
-        let is_final = |call: &Position| {
-            let floor = self.snapshots.floor();
-            floor.is_some_and(|it| call.sequence() <= it.sequence.0)
-        };
-        let pending = pending.filter(|(call, _)| !is_final(call));
+        let mut pending: Vec<_> = pending.map(|(call, _)| *call).collect();
+        if !pending.is_empty() {
+            let last = self.final_snapshot().await?;
+            pending.retain(|call| Some(Sequence(call.sequence())) > last);
+        }
         let (mut lacking, mut executed) = (Vec::new(), None);
-        for call in pending.map(|(call, _)| *call).collect::<Vec<_>>() {
+        for call in pending {
             let batches = match self.read_history(Sequence(call.sequence()), 1).await {
                 Err(ReplayError::History(LedgerError::Pruned { .. })) => continue,
                 batches => batches?,
@@ -150,6 +158,22 @@ impl Replayer {
         }
         self.plan(|it| it.note_void(lacking));
         Ok(executed)
+    }
+
+    /// The last snapshot that no other state can replace: a version's first one, or the one that a
+    /// recovery has installed if the log no longer leads to it. No member knows which calls that one
+    /// lacks, so all would give it up at once.
+    async fn final_snapshot(&self) -> Result<Option<Sequence>, ReplayError> {
+        let floor = self.snapshots.floor().map(|it| it.sequence);
+        let recovered = self.voids.as_ref().and_then(Voids::last_recovery);
+        let installed = self.snapshots.newest().filter(|it| Some(*it) <= recovered);
+        if installed <= floor {
+            return Ok(floor);
+        }
+        match self.read_history(floor.unwrap_or_default().next(), 1).await {
+            Err(ReplayError::History(LedgerError::Pruned { .. })) => Ok(installed),
+            batches => batches.map(|_| floor),
+        }
     }
 
     /// Whether the state that was certified after this batch and call had a write that

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod lagging;
+mod recovered;
 mod voiding;
 
 use std::fs;
