@@ -27,11 +27,17 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
         assert_eq!(advises, kind != "Directory", "{status:#?}");
         let data = counter.service.data().display().to_string();
         let status = async || byz(["status", "--data", &data]);
-        let fails = |it: &Ran| it.output.contains("NO QUORUM of apps");
-        let told = until("the apps fail", status, fails).await;
-        let next = told.output.lines().find(|it| it.starts_with("next: "));
-        let command = format!("`byz void {request} --data {data}`");
-        assert!(next.unwrap().contains(&command), "{told:#?}");
+        // The kept files of a `Directory` app have the write.
+        let command = match kind {
+            "Directory" => format!("`byz recover --data {data} --from-files`"),
+            _ => format!("`byz void {request} --data {data}`"),
+        };
+        let is_advised = |it: &Ran| {
+            let next = it.output.lines().find(|it| it.starts_with("next: "));
+            next.is_some_and(|it| it.contains(&command))
+        };
+        let told = until("it is advised", status, is_advised).await;
+        assert!(told.output.contains("NO QUORUM of apps"), "{told:#?}");
 
         let wrong = counter.void(&["1.0", "--yes"]).await;
         assert_eq!(wrong.code, Some(1), "{wrong:#?}");

@@ -1,0 +1,359 @@
+//! A `Directory` app whose replay differs continues from a snapshot or from its kept files, by
+//! itself or by the command that `byz status` names.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::cell::Cell;
+use std::fs;
+
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{Ran, byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
+use byzantine_sidecar::telemetry::status::Status;
+use serde_json::json;
+use tempfile::TempDir;
+
+const CRASH_SAFE: &[&str] = &["--state=directory", "--crash-safe"];
+
+const UNDECLARED: &[&str] = &["--state=directory"];
+
+struct Notes {
+    service: Service,
+    faults: TempDir,
+    /// Numbers the idempotency keys.
+    calls: Cell<u64>,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_orderly_stop_leaves_nothing_to_replay() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.stop().await;
+    notes.service.start().await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_crash_safe_app_is_repaired_without_a_command() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.kill(2, Part::App);
+    let has_snapshot = |it: &Status| it.directory.iter().any(|it| it.snapshot_ordinal >= Some(5));
+    notes.reports(2, has_snapshot).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_other_app_is_repaired_by_the_advised_snapshot() {
+    let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
+    notes.service.kill(2, Part::App);
+    let command = notes.advised("byz snapshot --data DIR").await;
+    let needless = notes.run("byz recover --data DIR --from-files --yes").await;
+    assert_eq!(needless.code, Some(1), "{needless:#?}");
+    assert!(needless.errors.contains(&command), "{needless:#?}");
+    let ran = notes.succeeds(&command).await;
+    assert!(ran.errors.contains("not declared crash-safe"), "{ran:#?}");
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_app_is_repaired_from_a_trusted_snapshot_if_the_others_differ() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.fault("unequal");
+    notes.write("/").await;
+    notes.service.kill(2, Part::App);
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let ran = notes.succeeds(&format!("{command} --yes")).await;
+    assert!(ran.output.contains("trusts replica 0"), "{ran:#?}");
+    notes.has(6).await;
+
+    let ran = notes.run("byz snapshot --data DIR").await;
+    assert_eq!(ran.code, Some(1), "{ran:#?}");
+    assert!(ran.errors.contains("their files differ"), "{ran:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopped_service_continues_from_its_files_at_the_next_start() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.kill_everything();
+    let early = notes.run("byz recover --data DIR --from-files --yes").await;
+    assert_eq!(early.code, Some(1), "{early:#?}");
+    assert!(early.errors.contains("start the service"), "{early:#?}");
+
+    notes.service.spawn();
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    notes.service.printed(&format!("`{command}`")).await;
+    notes.service.stop().await;
+    notes.succeeds(&format!("{command} --yes")).await;
+    notes.service.start().await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_service_continues_from_its_files_with_the_same_policy() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    let policy = notes.service.policy();
+    let command = notes.lose_all_apps().await;
+    let void = notes.run("byz void 3.0 --data DIR").await;
+    assert!(void.errors.contains(&command), "{void:#?}");
+    let unconfirmed = notes.run(&command).await;
+    assert!(unconfirmed.errors.contains("--yes"), "{unconfirmed:#?}");
+    assert!(!notes.is_approved(0));
+
+    let ran = notes.succeeds(&format!("{command} --yes")).await;
+    assert!(ran.output.contains("f+1 replicas agree"), "{ran:#?}");
+    notes.has(5).await;
+    assert_eq!(notes.service.policy(), policy);
+    until("it ends", async || notes.is_approved(0), |it| !it).await;
+
+    // The files have become a snapshot, so no later start meets the difference.
+    notes.write("/").await;
+    notes.service.kill_everything();
+    notes.service.start().await;
+    notes.has(6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_starts_only_on_its_data_continues_from_its_files() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.printed("ready:").await;
+    notes.fault("unseeded");
+    for replica in notes.service.replicas() {
+        notes.service.kill(replica, Part::App);
+    }
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let approve = async || notes.run(&format!("{command} --yes")).await;
+    until("it is adopted", approve, |it| it.code == Some(0)).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_does_not_make_a_reported_difference_final() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.kill_everything();
+    let reporting = Notes::launch(&notes.faults, &[CRASH_SAFE, &["--replay=report"]].concat());
+    notes.service.reconfigure(reporting);
+    notes.service.start().await;
+    notes.has(4).await;
+    notes.service.stop().await;
+    fs::remove_file(notes.faults.path().join("expired")).unwrap();
+    notes.service.start().await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_plain_hosts_it_takes_the_administrators_of_a_quorum() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.lose_all_apps().await;
+    let of = |it| format!("byz recover --config DIR/replica-{it}/sidecar.json --from-files --yes");
+    let first = notes.run(&format!("{} --timeout=1s", of(0))).await;
+    assert!(first.errors.contains("too few replicas are"), "{first:#?}");
+    let mut lines = first.output.lines();
+    let digest = lines.find_map(|it| it.strip_prefix("digest: ")).unwrap();
+
+    let wrong = format!("{} --digest={}", of(1), "0".repeat(64));
+    assert_eq!(notes.run(&wrong).await.code, Some(1));
+    assert!(!notes.is_approved(1));
+    let second = format!("{} --digest={digest} --timeout=5s", of(1));
+    assert_eq!(notes.run(&second).await.code, Some(1));
+    let third = format!("{} --digest={digest}", of(2));
+    notes.succeeds(&third).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_lacks_a_write_is_used_only_if_its_loss_is_accepted() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.pause(3);
+    notes.write("/").await;
+    let command = notes.lose_all_apps().await;
+    let plan = async || notes.run(&command).await.output;
+    let lacks = |it: &String| it.contains("lacks the acknowledged write 6");
+    let plan = until("replica 3 has caught up", plan, lacks).await;
+    assert!(plan.contains("files of replicas 0, 1, 2,"), "{plan}");
+
+    let command = format!("{command} --without=0 --without=1 --without=2");
+    let refused = notes.run(&format!("{command} --yes")).await;
+    assert!(refused.output.contains("ARE LOST"), "{refused:#?}");
+    assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
+    assert!(!notes.is_approved(3));
+    notes.succeeds(&format!("{command} --accept-loss")).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_files_of_an_app_that_is_not_crash_safe_may_lack_writes() {
+    let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
+    let command = notes.lose_all_apps().await;
+    let refused = notes.run(&format!("{command} --yes")).await;
+    assert!(refused.output.contains("MAY BE LOST"), "{refused:#?}");
+    assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
+    notes.succeeds(&format!("{command} --accept-loss")).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_under_writes_has_every_earlier_one() {
+    let mut notes = Notes::start(UNDECLARED).await;
+    let empty = notes.succeeds("byz snapshot --data DIR").await;
+    assert!(empty.output.contains("needs no snapshot"), "{empty:#?}");
+    notes.write("/dated").await;
+    notes.settle().await;
+    let is_taken = Cell::new(false);
+    let writes = async {
+        while !is_taken.get() {
+            notes.write("/").await;
+        }
+    };
+    let snapshot = async {
+        notes.succeeds("byz snapshot --data DIR").await;
+        is_taken.set(true);
+    };
+    tokio::join!(writes, snapshot);
+    notes.fault("expired");
+    notes.service.kill_everything();
+    notes.service.start().await;
+    notes.has(notes.calls.get()).await;
+
+    notes.succeeds("byz snapshot --data DIR").await;
+    let again = notes.succeeds("byz snapshot --data DIR").await;
+    assert_eq!(again.errors, "", "nothing is requested or awaited");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots() {
+    let manifest = tempfile::NamedTempFile::with_suffix(".yaml").unwrap();
+    let state = json!({"type": "Directory", "path": "/data"});
+    let app = json!({"image": "notes", "command": ["notes"], "state": state});
+    let service = json!({
+        "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
+        "metadata": {"name": "notes"}, "spec": {"app": app, "http": {"behavior": 4}},
+    });
+    fs::write(&manifest, service.to_string()).unwrap();
+    let notes = Notes::start(&["-f", manifest.path().to_str().unwrap()]).await;
+    notes.write("/").await;
+    notes.settle().await;
+    let refused = notes.run("byz snapshot --data DIR").await;
+    assert_eq!(refused.code, Some(1), "{refused:#?}");
+    let upgrade = refused.errors.split('`').nth(1).unwrap();
+    notes.succeeds(upgrade).await;
+    for replica in notes.service.replicas() {
+        notes.reports(replica, |it| it.behavior == 5).await;
+    }
+    notes.succeeds("byz snapshot --data DIR").await;
+}
+
+impl Notes {
+    fn launch(faults: &TempDir, options: &[&str]) -> Launch {
+        let command = ["python3", "-S", "app.py", faults.path().to_str().unwrap()];
+        let project = repository().join("testing/acceptance/apps/projects/notes");
+        let launch = Launch::command(&command).in_project(&project);
+        launch.with_options(options)
+    }
+
+    async fn start(options: &[&str]) -> Self {
+        let faults = tempfile::tempdir().unwrap();
+        Self {
+            service: Self::launch(&faults, options).start().await,
+            faults,
+            calls: Cell::new(0),
+        }
+    }
+
+    /// Five notes, of which a replay refuses the third.
+    async fn with_an_expired_write(options: &[&str]) -> Self {
+        let notes = Self::start(options).await;
+        for path in ["/", "/", "/dated", "/", "/"] {
+            notes.write(path).await;
+        }
+        notes.settle().await;
+        notes.fault("expired");
+        notes
+    }
+
+    fn fault(&self, name: &str) {
+        fs::write(self.faults.path().join(name), "").unwrap();
+    }
+
+    fn key(&self) -> String {
+        format!("call-{}", self.calls.replace(self.calls.get() + 1))
+    }
+
+    async fn write(&self, path: &str) {
+        let call = Call::post(path, &json!(1), self.key());
+        assert_eq!(self.service.client().call(&call, 0).await.status(), 200);
+    }
+
+    /// Waits until every app has had the requests that the first has.
+    async fn settle(&self) {
+        let last = self.service.status(0).await.unwrap().settled_sequence;
+        for replica in self.service.replicas() {
+            let has_all = |it: &Status| it.executed_sequence >= last;
+            self.reports(replica, has_all).await;
+        }
+    }
+
+    async fn reports(&self, replica: u8, expected: impl Fn(&Status) -> bool) {
+        let status = async || self.service.status(replica).await;
+        until("it reports", status, |it| {
+            it.as_ref().is_some_and(&expected)
+        })
+        .await;
+    }
+
+    /// All replicas are ready, and a quorum with replica 2 has so many notes.
+    async fn has(&mut self, count: u64) {
+        for replica in self.service.replicas() {
+            self.service.ready(replica).await;
+        }
+        self.service.pause(3);
+        let read = Call::get("/", self.key());
+        assert_eq!(self.service.client().call(&read, 0).await.json(), count);
+        self.service.resume(3);
+    }
+
+    /// Kills and starts the service, and returns the advised command once all replays have differed.
+    async fn lose_all_apps(&mut self) -> String {
+        self.service.kill_everything();
+        self.service.spawn();
+        let copies = |it: &Status| Some(it.directory.as_ref()?.points.as_ref()?.copies.len());
+        for replica in self.service.replicas() {
+            self.reports(replica, |it| copies(it) == Some(4)).await;
+        }
+        self.advised("byz recover --data DIR --from-files").await
+    }
+
+    /// Waits until this is the first command in the next step of `byz status`, and returns it as printed.
+    async fn advised(&self, command: &str) -> String {
+        let command = self.completed(command);
+        let is_advised = |it: &Ran| {
+            let next = it.output.lines().find(|it| it.starts_with("next: "));
+            next.and_then(|it| it.split('`').nth(1)) == Some(&command)
+        };
+        let status = async || self.run("byz status --data DIR").await;
+        let told = until("it is advised", status, is_advised).await.output;
+        for lossy in ["byz void", "replay report", "replay: Report", "--fresh"] {
+            assert!(!told.contains(lossy), "{told}");
+        }
+        command
+    }
+
+    fn is_approved(&self, replica: u8) -> bool {
+        let directory = self.service.replica_directory(replica);
+        directory.join("ledger/files-approved").exists()
+    }
+
+    fn completed(&self, command: &str) -> String {
+        command.replace(" DIR", &format!(" {}", self.service.data().display()))
+    }
+
+    async fn run(&self, command: &str) -> Ran {
+        let command = self.completed(command);
+        let run = move || byz(command.split(' ').skip(1));
+        tokio::task::spawn_blocking(run).await.unwrap()
+    }
+
+    async fn succeeds(&self, command: &str) -> Ran {
+        let ran = self.run(command).await;
+        assert_eq!(ran.code, Some(0), "{command}: {ran:#?}");
+        ran
+    }
+}
