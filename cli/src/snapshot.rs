@@ -25,8 +25,8 @@ All replicas stop the app after the same request, take a snapshot of its files, 
 Requests wait meanwhile. No replay then needs the earlier requests, and a replica whose replay differs
 continues from the snapshot. If the newest certified snapshot has every request, nothing is restarted.
 
-It needs a Directory app and behavior version 5. The administrators of f+1 replicas must run it
-within five minutes; for an app that is declared crash-safe, one is enough.
+It needs a Directory app and behavior version 5. The administrators of f+1 replicas must run it;
+for an app that is declared crash-safe, one is enough.
 
 Exit codes: 0 a certified snapshot has every earlier request; 1 it has not; 3 no replica responds.
 
@@ -101,7 +101,7 @@ async fn wait(replicas: &Replicas, goal: &Goal<'_>, timeout: Duration) -> Result
                 format!("no certified snapshot has call {call} after {timeout}"),
                 "see `byz status`: a quorum must serve, and no app switch may be paused. Unless \
                  the app is crash-safe, the administrators of f+1 replicas must run this; your \
-                 request stands for five minutes",
+                 request stands until a restart point fulfils it",
             ));
         }
         tokio::time::sleep(PERIOD).await;

@@ -91,11 +91,13 @@ impl<'a> Goal<'a> {
             let reports = statuses.iter().flatten().filter_map(points);
             reports.filter(|it| says(it)).count() >= self.witnesses
         };
-        let (why, next) = if said(&|it| it.remedy == Some(Remedy::KeptFiles)) {
-            let next = Remedy::KeptFiles.next_step(self.service);
-            ("too few apps serve, because their replays differ", next)
-        } else if said(&|it| it.remedy == Some(Remedy::NoCopy)) {
-            let next = Remedy::NoCopy.next_step(self.service);
+        let is_final = |(remedy, count): &(Remedy, usize)| match remedy {
+            Remedy::KeptFiles | Remedy::NoCopy => *count >= self.witnesses,
+            Remedy::TrustSnapshot => *count > self.witnesses,
+            _ => false,
+        };
+        let (why, next) = if let Some((remedy, _)) = remedy(statuses).filter(is_final) {
+            let next = remedy.next_step(self.service);
             ("too few apps serve, because their replays differ", next)
         } else if said(&|it| !it.can_request) {
             let next = Remedy::Upgrade.next_step(self.service);

@@ -47,7 +47,7 @@ impl Remedy {
                 "wait until the other replays have ended, and start any missing replica".to_owned()
             }
             Self::NoCopy => "correct the app, or restore it as it was, and restart it; no replica \
-                             has its files"
+                             has files on which it starts"
                 .to_owned(),
         }
     }

@@ -149,7 +149,7 @@ impl PointMember {
         wisher.differs_at = facts
             .differs_at
             .filter(|_| stance.app == Condition::Differs);
-        wisher.is_serving = stance.app == Condition::Serving;
+        wisher.is_serving = stance.app == Condition::Serving && self.store.kept().is_none();
         wisher.is_crash_safe = self.is_crash_safe;
         let others = peers.all().filter_map(|(_, it)| it.signed.as_ref());
         let others: Vec<_> = others.filter_map(|it| it.statement.wish()).collect();
@@ -161,22 +161,20 @@ impl PointMember {
         let all = peers.all().chain([(self.member, own)]);
         let signed = all.filter_map(|(id, it)| Some((id.0, it.signed.clone()?)));
         let mut signed: BTreeMap<_, _> = signed.collect();
-        let is_enough = match own.signed.as_ref().map(|it| it.statement) {
-            Some(adoption @ Statement::Adoption { .. }) => {
-                signed.retain(|_, it| it.statement == adoption);
-                signed.len() >= self.members().order_quorum()
-            }
-            _ => {
-                let is_known = |it: Wish| it.covering() <= facts.last_call;
-                signed.retain(|_, it| it.statement.wish().is_some_and(is_known));
-                let wishes: Vec<_> = signed.values().flat_map(|it| it.statement.wish()).collect();
-                let (last, weak_quorum) = (facts.last_point, self.members().weak_quorum());
-                self.can_request
-                    && own.app == Condition::Serving
-                    && facts.last_call > last.ordinal()
-                    && last.yields_to(&wishes, weak_quorum, self.driver.now().0)
-            }
-        };
+        let statement = own.signed.as_ref().map(|it| it.statement);
+        if let Some(adoption @ Statement::Adoption { .. }) = statement {
+            signed.retain(|_, it| it.statement == adoption);
+            return (signed.len() >= self.members().order_quorum()).then_some(signed);
+        }
+        let is_known = |it: Wish| it.covering() <= facts.last_call;
+        signed.retain(|_, it| it.statement.wish().is_some_and(is_known));
+        let wishes = signed.values().filter_map(|it| it.statement.wish());
+        let wishes: Vec<_> = wishes.collect();
+        let (last, weak_quorum) = (facts.last_point, self.members().weak_quorum());
+        let is_enough = self.can_request
+            && own.app == Condition::Serving
+            && facts.last_call > last.ordinal()
+            && last.yields_to(&wishes, weak_quorum, self.driver.now().0);
         is_enough.then_some(signed)
     }
 }
@@ -186,7 +184,7 @@ async fn submit(driver: Driver, signed: BTreeMap<u8, Signed>) {
     // Without randomness the key is only easier to take, which delays the request.
     let _ = getrandom::fill(&mut nonce);
     let request = point_request::to_request(&signed, driver.now().0 + VOTE_LIFETIME_MS, nonce);
-    let members = Vec::from_iter(signed.keys());
+    let members = signed.keys().collect::<Vec<_>>();
     match driver.submit(request, Ipv4Addr::LOCALHOST.into()).await {
         Ok(_) => tracing::info!(?members, "requested a restart point"),
         Err(error) => tracing::debug!(%error, "cannot request a restart point"),

@@ -4,6 +4,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use byzantine_proof::Digest;
 
@@ -29,6 +30,8 @@ pub(crate) struct Approved {
     pub(crate) digest: Digest,
     pub(crate) finished: u64,
     pub(crate) accepts_loss: bool,
+    /// Tells a repeated approval from the first.
+    given: Option<SystemTime>,
 }
 
 impl SnapshotRequest {
@@ -75,6 +78,7 @@ impl FilesApproval {
             digest: Digest::from_hex(words.next()?)?,
             finished: words.next()?.parse().ok()?,
             accepts_loss: words.next()? == ACCEPT_LOSS,
+            given: self.0.metadata().and_then(|it| it.modified()).ok(),
         })
     }
 

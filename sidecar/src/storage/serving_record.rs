@@ -1,8 +1,8 @@
 //! Rule 84: which writes the files of a `Directory` app contain.
 //!
 //! The record is updated around each write without a sync, so it is exact only until the machine
-//! restarts. Whether the files are those of a serving app at all is always durable. All versions of
-//! the app share their directories, and therefore one record.
+//! restarts. Whether the files are those of a serving app at all is always durable. The versions of
+//! the app may share their directories, so they share one record.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -139,7 +139,8 @@ impl ServingRecord {
     }
 
     fn set_durably(&mut self, held: Held) -> io::Result<()> {
-        if held != self.held {
+        // What this process has not written may be the record of another version.
+        if held != self.held || self.file.is_none() {
             self.write(held)?;
             if let Some((file, place)) = self.file.as_ref().zip(self.place.as_ref()) {
                 file.sync_data()?;
@@ -224,7 +225,8 @@ mod tests {
         assert_eq!(found(data, "v", b"later boot"), served(7, None));
         assert_eq!(found(data, "other version", b"boot"), Held::Unfinished);
 
-        record.begin_restore().unwrap();
+        let mut next = ServingRecord::open_during(data, "other version", Some(b"boot"));
+        next.begin_restore().unwrap();
         assert_eq!(found(data, "v", b"boot"), Held::Unfinished);
     }
 

@@ -147,7 +147,7 @@ impl Choice<'_> {
         };
         let only: Vec<u8> = stuck.iter().flatten().map(|it| it.replica).collect();
         lines.push(format!(
-            "They differ, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
+            "Too few are equal, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
              state.\ndigest: {digest}\nThe replicas that serve are not changed.",
             named(&only)
         ));
@@ -182,11 +182,14 @@ impl Choice<'_> {
         let range = match copy.begun {
             Some(begun) if begun <= finished => format!("calls up to {finished}"),
             Some(begun) => format!("calls up to {finished}, and perhaps up to {begun}"),
+            None if finished == 0 => "an unknown range of calls".to_owned(),
             None => format!("calls up to {finished}, and perhaps later ones"),
         };
         let ending = match (copy.begun, copy.crash_safe) {
+            (None, _) if finished == 0 => "they may be those of an unfinished replay",
             (None, _) => "its machine has restarted since",
             (_, true) => "the app did not stop cleanly, and is crash-safe",
+            _ if copy.terminated => "the app got SIGTERM, and is not declared crash-safe",
             (_, false) => "the app did not stop cleanly, and is not declared crash-safe",
         };
         let (name, bytes) = (short(&copy.digest), copy.bytes);
@@ -233,6 +236,7 @@ fn judged(files: &KeptFiles) -> Option<KeptCopy> {
     let mut copy = KeptCopy::new(files.replica, digest, files.finished);
     copy.is_complete = files.lacks.is_none();
     copy.is_saved = files.crash_safe && files.begun.is_some();
+    copy.is_terminated = files.terminated && !files.crash_safe;
     copy.is_outvoted = files.outvoted;
     Some(copy)
 }
@@ -255,6 +259,11 @@ fn outlook(chosen: &ChosenCopy, all: &[KeptFiles], lacks_write: bool) -> String 
     let holders = || all.iter().filter(|it| chosen.holders.contains(&it.replica));
     if !chosen.may_lose {
         "No acknowledged write is lost. Keys, policy and epoch stay.".to_owned()
+    } else if lacks_write && holders().any(|it| it.begun.is_none()) {
+        let call = chosen.finished;
+        format!(
+            "Acknowledged writes after call {call} MAY BE LOST: nothing shows that the files have them."
+        )
     } else if lacks_write {
         let call = chosen.finished;
         format!("Acknowledged writes after call {call} ARE LOST, although clients hold proofs.")

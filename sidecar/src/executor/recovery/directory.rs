@@ -3,7 +3,7 @@
 //! Its files are trusted only between the start that the sidecar asked for and the next restart
 //! point. After anything unexpected they are restored from a snapshot, and the later calls replayed.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
 use byzantine_recovery::PointCause;
@@ -20,6 +20,12 @@ use crate::executor::recovery::rebuild_backoff::RebuildBackoff;
 use crate::executor::snapshots::restart_points::{Passage, RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
+/// How long an app that does not start is left alone, so that its kept files can be adopted.
+const START_PAUSE: Duration = Duration::from_secs(10);
+
+const DOES_NOT_START: &str = "The app exits at each start on its restored files, so its replay cannot \
+    begin. Next: see its log, and correct it.";
+
 pub(super) struct Directory {
     points: RestartPoints,
     rebuilds: RebuildBackoff,
@@ -29,6 +35,8 @@ pub(super) struct Directory {
     wants_snapshot: bool,
     /// Whether the last replay has differed.
     has_differed: bool,
+    /// When an app that has not started is tried again.
+    next_start: Option<Instant>,
 }
 
 impl Directory {
@@ -39,6 +47,7 @@ impl Directory {
             fallbacks: 0,
             wants_snapshot: false,
             has_differed: false,
+            next_start: None,
         }
     }
 
@@ -58,7 +67,16 @@ impl Directory {
             tracker.snapshots.satisfied();
         }
         tracker.replayer.suspect(app.take_dropped());
-        let (instance, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
+        let (started, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
+        self.next_start = started.is_err().then(|| Instant::now() + START_PAUSE);
+        let instance = match started {
+            Ok(instance) => instance,
+            Err(instance) => {
+                self.has_differed = true;
+                self.points.set_difference(Some(applied + 1));
+                return tracker.halt(instance, DOES_NOT_START.to_owned());
+            }
+        };
         tracing::info!(applied, "restored the app's files and started it");
         tracker.begin_rebuild(instance, applied);
         self.replay(tracker, app, end).await;
@@ -249,8 +267,11 @@ impl Directory {
     /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
     /// has differed if a later snapshot has arrived.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
+        let is_due = |it| it <= Instant::now() && !self.points.awaits_adoption();
+        let starts_again = self.next_start.is_some_and(is_due);
         if matches!(tracker.state, AppState::Invalid { .. })
             && (self.rebuilds.take_due(Instant::now())
+                || starts_again
                 || self.has_differed && self.points.has_later_snapshot())
         {
             tracker.forget_state();

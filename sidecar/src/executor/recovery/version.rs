@@ -82,7 +82,7 @@ impl Recovery {
             return true;
         };
         self.tracker.state = AppState::Unknown;
-        directory.points().stop(at, app).await.is_some()
+        directory.points().hand_over(at, app).await
     }
 
     /// Runs a `Directory` app once on the old version's files, and takes a snapshot of the result.

@@ -218,7 +218,7 @@ impl RestartPoints {
         let instance = self
             .start(stopped, Some(point), app, health, READY_WHILE_STARTING)
             .await
-            .ok_or(StopFailure::Unusable)?;
+            .map_err(|_| StopFailure::Unusable)?;
         let pause = began.elapsed();
         let start = pause.saturating_sub(stop + snapshot);
         let (ordinal, metrics) = (point.ordinal, self.telemetry.metrics());
@@ -235,11 +235,7 @@ impl RestartPoints {
     }
 
     /// Lets the app shut down for a handover. `None` if its files must not be used.
-    pub(in crate::executor) async fn stop(
-        &mut self,
-        point: RestartPoint,
-        app: &mut Caller,
-    ) -> Option<Stopped> {
+    async fn stop(&mut self, point: RestartPoint, app: &mut Caller) -> Option<Stopped> {
         let stop = self.stop_for(Occasion::Handover, point, app).await;
         stop.ok().map(|(stopped, _)| stopped)
     }
@@ -316,12 +312,14 @@ impl RestartPoints {
 
     /// Replaces the app by one that starts from the newest snapshot, or from the first base.
     /// Returns it, with the last call that it has executed. `due` is the last call in the ledger.
+    /// If the app keeps failing to start while there are kept files, the error is its last instance.
     pub(in crate::executor) async fn restore(
         &mut self,
         app: &mut Caller,
         health: &Health,
         due: u64,
-    ) -> (Instance, u64) {
+    ) -> (Result<Instance, Instance>, u64) {
+        let mut starts = 0;
         loop {
             health.unhealthy("The app is not running. Waiting for its launcher to connect.");
             let stopped = self.supervisor.kill().await;
@@ -332,9 +330,12 @@ impl RestartPoints {
                 continue;
             }
             health.rebuilding("The app is starting.");
-            let started = self.start(stopped, point, app, health, Duration::ZERO);
-            if let Some(instance) = started.await {
-                return (instance, self.started_after);
+            let started = self
+                .start(stopped, point, app, health, Duration::ZERO)
+                .await;
+            starts += 1;
+            if started.is_ok() || (starts >= MAX_STARTS && self.store.kept().is_some()) {
+                return (started, self.started_after);
             }
         }
     }
@@ -396,6 +397,7 @@ impl RestartPoints {
         }
     }
 
+    /// The error is the instance that has exited.
     async fn start(
         &mut self,
         stopped: Stopped,
@@ -403,7 +405,7 @@ impl RestartPoints {
         app: &mut Caller,
         health: &Health,
         silent_for: Duration,
-    ) -> Option<Instance> {
+    ) -> Result<Instance, Instance> {
         self.started_after = point.map_or(0, |point| point.ordinal);
         self.await_refusal(self.started_after, health).await;
         self.started_in = point.map(|point| point.sequence);
@@ -411,6 +413,10 @@ impl RestartPoints {
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);
-        up.await.then_some(instance)
+        if up.await {
+            Ok(instance)
+        } else {
+            Err(instance)
+        }
     }
 }

@@ -96,6 +96,8 @@ impl Adopter {
             tracing::debug!(%error, "cannot withdraw the approval of kept files");
         }
         if std::mem::replace(&mut self.approved, approved) != approved {
+            self.unusable
+                .retain(|it| approved.is_none_or(|now| now.digest != *it));
             of.store.set_staged(None);
             board.post(|it| (it.to_try, it.tried) = (None, None));
         }

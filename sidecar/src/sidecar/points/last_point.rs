@@ -39,6 +39,8 @@ impl LastPointTaker {
         if has_requested_points(&configuration)
             && configuration.switch().is_none()
             && self.health.borrow().healthy
+            // A snapshot would make final what `replay: Report` has given up.
+            && self.store.kept().is_none()
             && self.store.last_shutdown() != Some(Shutdown::Unclean)
         {
             self.store.board().post(|it| it.stop = Some(Stop::Draining));

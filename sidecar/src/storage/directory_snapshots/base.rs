@@ -53,6 +53,19 @@ impl Base {
         Ok(base)
     }
 
+    /// A base that is gone, which serves only to tell the changes to it.
+    pub(super) fn former(tree: Tree) -> Self {
+        Self {
+            file_times: tree.values().filter_map(Node::modified).collect(),
+            tree,
+            ..Self::default()
+        }
+    }
+
+    pub(super) const fn tree(&self) -> &Tree {
+        &self.tree
+    }
+
     /// The base's file at `path`, if it has this content.
     pub(super) fn file_with(&self, path: &[u8], content: &Content) -> Option<PathBuf> {
         (self.tree.get(path)?.content()? == content).then(|| files::join(&self.path, path))

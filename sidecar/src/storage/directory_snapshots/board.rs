@@ -105,7 +105,11 @@ impl Board {
             let before = *facts;
             change(facts);
             let last_call = facts.last_call;
-            *facts != Facts { last_call, ..before }
+            *facts
+                != Facts {
+                    last_call,
+                    ..before
+                }
         });
     }
 

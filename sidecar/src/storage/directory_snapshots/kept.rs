@@ -11,7 +11,7 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 
 use super::record::Record;
-use super::{DirectorySnapshots, Offer, RestartPoint, Summary};
+use super::{DirectorySnapshots, Node, Offer, RestartPoint, Summary};
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
 use crate::storage::serving_record::Extent;
@@ -83,12 +83,15 @@ impl DirectorySnapshots {
     ) -> Result<(), SnapshotError> {
         let mut roots = lock(&self.roots);
         roots.prepare(false)?;
+        roots.use_restored_bases();
         roots.forget_start();
         self.has_garbage.store(true, Ordering::Relaxed);
         let point = RestartPoint { time, ..NO_POINT };
         let summary = self.store_roots(&mut roots, point, false)?.as_copy();
         // The directories were emptied or replaced since the app served.
-        if summary.bytes == 0 {
+        let is_file = |it: &Node| !matches!(it, Node::Removed | Node::Directory { .. });
+        let listing = self.listing(&summary)?;
+        if !listing.0.values().any(|it| it.values().any(is_file)) {
             return Ok(());
         }
         // An app that saves only at SIGTERM has left the files as it found them.
@@ -224,10 +227,30 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_has_no_files_of_a_base_that_was_edited_since_the_restore() {
+        let mut replica = Replica::new();
+        let base = replica.home.path().join("base");
+        std::fs::write(base.join("app"), "first").unwrap();
+        replica.store.restore().unwrap();
+        replica.write("notes", "acknowledged");
+        std::fs::write(base.join("app"), "corrected").unwrap();
+        std::fs::write(base.join("new"), "added").unwrap();
+        replica.reopen();
+        let copy = keep(&replica).unwrap();
+        replica.store.adopt(point(2), copy.digest()).unwrap();
+        replica.store.restore().unwrap();
+        let texts = ["app", "new", "notes"].map(|it| std::fs::read_to_string(replica.path(it)));
+        assert_eq!(
+            texts.map(Result::unwrap),
+            ["corrected", "added", "acknowledged"]
+        );
+    }
+
+    #[test]
     fn emptied_directories_replace_no_copy() {
         let replica = Replica::new();
         assert_eq!(keep(&replica), None);
-        replica.write("notes", "acknowledged");
+        replica.write("notes", "");
         let copy = keep(&replica).unwrap();
         std::fs::remove_file(replica.path("notes")).unwrap();
         assert_eq!(keep(&replica), Some(copy));

@@ -1,6 +1,6 @@
 //! The app's directories: reads their changes, and puts them into a given state.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -18,6 +18,7 @@ use super::hashes::{Hashes, hash};
 use super::listing::{FileTime, Listing, Node, Tree};
 use super::logs::Logs;
 use super::omitted::Omitted;
+use super::record::Record;
 use super::scan::{describe, walk};
 use super::summary::RestartPoint;
 use super::times::Times;
@@ -31,6 +32,8 @@ pub(super) struct Roots {
     logs: Logs,
     hashes: Hashes,
     base_hashes: PathBuf,
+    /// The file with the trees of the bases of the last restore.
+    restored_bases: PathBuf,
     has_bases: bool,
     /// The restart point at which the app last started.
     started_at: Option<RestartPoint>,
@@ -59,12 +62,14 @@ impl Roots {
             logs: Logs::new(&settings.logs)?,
             hashes: Hashes::load(store.join("root-hashes")),
             base_hashes: store.join("base-hashes"),
+            restored_bases: store.join("restored-bases"),
             has_bases: false,
             started_at: None,
         })
     }
 
-    /// Must precede each capture and restore. Reads the bases the first time, or if `reread`.
+    /// Must precede each capture and restore. Reads the bases the first time, or if `reread`,
+    /// which a restore must be.
     pub(super) fn prepare(&mut self, reread: bool) -> Result<(), SnapshotError> {
         if reread || !self.has_bases {
             let mut hashes = Hashes::load(self.base_hashes.clone());
@@ -76,6 +81,9 @@ impl Roots {
             hashes.save();
             self.has_bases = true;
         }
+        if reread {
+            self.record_bases();
+        }
         for Root { path, .. } in &self.all {
             let directory = path.components().as_path();
             fs::create_dir_all(directory).map_err(failed(directory))?;
@@ -85,6 +93,31 @@ impl Roots {
             }
         }
         Ok(())
+    }
+
+    /// Makes the next listing one of the changes to the bases of the last restore. If a base was
+    /// edited since, its former files would otherwise pass for the app's own.
+    pub(super) fn use_restored_bases(&mut self) {
+        let mut trees = self.recorded_bases().get().clone();
+        for root in &mut self.all {
+            if let Some(tree) = trees.remove(&root.name) {
+                root.base = Base::former(tree);
+            }
+        }
+        self.has_bases = false;
+    }
+
+    fn record_bases(&self) {
+        let trees = self.all.iter();
+        let trees = trees.map(|it| (it.name.clone(), it.base.tree().clone()));
+        if self.recorded_bases().set(trees.collect()).is_err() {
+            // The present bases are a better guess than those of an earlier restore.
+            let _ = fs::remove_file(&self.restored_bases);
+        }
+    }
+
+    fn recorded_bases(&self) -> Record<BTreeMap<String, Tree>> {
+        Record::load(self.restored_bases.clone())
     }
 
     /// Lists the changes to the bases. `sink` gets the chunks of the files that had to be read,

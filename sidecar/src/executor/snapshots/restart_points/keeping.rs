@@ -52,6 +52,31 @@ impl RestartPoints {
         board.post(|it| it.lacks_space = false);
     }
 
+    /// Lets the app shut down for the next version, whose files take the place of its own. If the
+    /// switch fails, this version continues by a replay. False if its files must not be used.
+    pub(in crate::executor) async fn hand_over(
+        &mut self,
+        at: RestartPoint,
+        app: &mut Caller,
+    ) -> bool {
+        let Some(_stopped) = self.stop(at, app).await else {
+            return false;
+        };
+        if let Some(extent) = self.worth_keeping(app.serving().held(), at.ordinal) {
+            let (store, is_crash_safe) = (Arc::clone(&self.store), self.stops.is_crash_safe());
+            if let Err(error) = beside(move || store.keep(extent, at.time, is_crash_safe)).await {
+                tracing::warn!(%error, "cannot keep a copy of the app's files");
+            }
+        }
+        true
+    }
+
+    /// Whether an approval of files may still lead to their adoption.
+    pub(in crate::executor) fn awaits_adoption(&self) -> bool {
+        let facts = self.store.board().facts();
+        facts.approved.is_some() && facts.tried.is_none_or(|(_, is_up)| is_up)
+    }
+
     fn worth_keeping(&self, held: Held, due: u64) -> Option<Extent> {
         let (kept, newest) = (self.store.kept(), self.newest().unwrap_or(0));
         match held {

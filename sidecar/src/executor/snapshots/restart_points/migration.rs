@@ -71,7 +71,7 @@ impl RestartPoints {
             let point = self.restore_files(app, health).await;
             let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
             let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
-            if let Some(instance) = started.await {
+            if let Ok(instance) = started.await {
                 return Ok((instance, point.ordinal));
             }
         }

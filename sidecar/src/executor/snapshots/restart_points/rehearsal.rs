@@ -41,6 +41,6 @@ impl RestartPoints {
         }
         let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
         let failed = "The app exited while it started on its own files. See its log.";
-        started.await.ok_or_else(|| failed.to_owned())
+        started.await.map_err(|_| failed.to_owned())
     }
 }
