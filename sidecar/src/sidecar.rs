@@ -384,7 +384,12 @@ impl Foundation {
         let (order, due) = (shared.chain.subscribe(), shared.due_point.clone());
         let points = RestartPoints::open(
             &settings,
-            Placing::new(&settings, (stores.history.clone(), order), Arc::clone(store), due),
+            Placing::new(
+                &settings,
+                (stores.history.clone(), order),
+                Arc::clone(store),
+                due,
+            ),
             (self.behavior, self.config.replay_check()),
             Arc::clone(store),
             Arc::clone(&stores.snapshots),

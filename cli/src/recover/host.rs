@@ -46,6 +46,7 @@ pub(super) enum Step {
 
 /// What the administrator has done with the data of a `Durable` app.
 #[derive(Debug, Args)]
+#[allow(clippy::struct_field_names, reason = "they name the flags")]
 pub(super) struct AppArguments {
     /// Confirm that the data of this replica's Durable app has been moved away
     #[arg(long, conflicts_with = "app_data_of")]

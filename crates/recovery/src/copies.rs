@@ -5,6 +5,7 @@ use byzantine_proof::Digest;
 /// What a member says about the files that it has kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent claims")]
 pub struct KeptCopy {
     /// The member.
     pub replica: u8,

@@ -94,7 +94,9 @@ impl PointFinder {
 
     /// The call whose batch it must be shown next, unless it has found a request.
     pub fn needed_call(&self) -> Option<u64> {
-        self.requested.is_none().then(|| self.seen.saturating_add(1))
+        self.requested
+            .is_none()
+            .then(|| self.seen.saturating_add(1))
     }
 
     /// The next point, once it is known. Of two after the same call, the requested one counts.

@@ -133,7 +133,7 @@ impl<I: Clone + PartialEq> Planner<I> {
             // A response that is not certified yet may be on its way to the client.
             if is_write && (call.has_response() || is_pending) {
                 match self.harmed(call, Harm::EndsAfterResponse, may_be_voided()) {
-                    stop @ Step::Stop(..) => return stop,
+                    ending @ Step::Stop(..) => return ending,
                     skip => step = Some(skip),
                 }
             }

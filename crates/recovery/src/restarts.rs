@@ -47,7 +47,11 @@ impl RestartPlace {
         let is_last = ordinal + 1 == calls.end;
         Self {
             ordinal,
-            sequence: if is_last { sequence } else { sequence.previous() },
+            sequence: if is_last {
+                sequence
+            } else {
+                sequence.previous()
+            },
             time,
         }
     }

@@ -253,7 +253,7 @@ impl Replayer {
         let step = self.plan(|it| it.next(&call.planned, may_be_voided));
         match step {
             Step::Stop(harm, remedy) => {
-                self.found(health, item, check::harm(harm), Some(remedy))?
+                self.found(health, item, check::harm(harm), Some(remedy))?;
             }
             Step::Skip(Reason::Lost(harm)) => self.found(health, item, check::harm(harm), None)?,
             Step::Skip(Reason::Failed) => {

@@ -49,10 +49,10 @@ impl Signals {
     /// Resolves at the first signal; a second one then ends the process without ceremony.
     pub async fn first(mut self) {
         let notices = self.notices.take();
-        let noticed = async { notices?.accept().await.ok() };
+        let connection = async { notices?.accept().await.ok() };
         let (name, is_signaled) = tokio::select! {
             name = self.next() => (name, true),
-            Some(_) = noticed => ("the launcher's SIGTERM", false),
+            Some(_) = connection => ("the launcher's SIGTERM", false),
         };
         tracing::info!(
             target: LOG_TARGET,

@@ -97,13 +97,17 @@ impl Model for Logs {
         log
     }
 
-    fn broken(&self, log: &Log) -> Option<&'static str> {
+    fn broken(&self, &log: &Log) -> Option<&'static str> {
         let batches = batches(log);
         let read = |from, batches: &[Batch]| self.read(from, batches, log);
         let whole = read(LastPoint::default(), &batches);
-        let with_calls = Vec::from_iter(batches.iter().filter(|it| !it.2.is_empty()).cloned());
+        let with_calls = batches
+            .iter()
+            .filter(|it| !it.2.is_empty())
+            .cloned()
+            .collect::<Vec<_>>();
         let backwards = batches.iter().rev().cycle().take(batches.len().pow(2));
-        let backwards = Vec::from_iter(backwards.cloned());
+        let backwards = backwards.cloned().collect::<Vec<_>>();
         let from_snapshot = |(index, (place, _)): (usize, &Point)| {
             let time = if self.knows_time { place.time.0 } else { 0 };
             let kept = &batches[batches.partition_point(|it| it.0 <= place.sequence)..];
@@ -134,7 +138,7 @@ impl Logs {
     }
 
     /// After a point it goes back to the sequences that it has been shown behind that point.
-    fn read(&self, from: LastPoint, batches: &[Batch], log: &Log) -> Vec<Point> {
+    fn read(&self, from: LastPoint, batches: &[Batch], log: Log) -> Vec<Point> {
         let mut finder = PointFinder::new(RestartSchedule::new(self.rule.0, Some(self.rule.1), 0));
         finder.count_from(from);
         finder.begin_after(self.first);
@@ -151,7 +155,7 @@ impl Logs {
     }
 }
 
-fn batches(log: &Log) -> Vec<Batch> {
+fn batches(log: Log) -> Vec<Batch> {
     let (mut batches, mut time) = (Vec::<Batch>::new(), REPAIR_INTERVAL_MS);
     for (call, (gap, _)) in (1..).zip(log.iter().flatten()) {
         let mut add = |calls, passed| {
@@ -171,7 +175,7 @@ fn batches(log: &Log) -> Vec<Batch> {
     batches
 }
 
-fn request(log: &Log, ordinal: u64) -> Option<PointRequest> {
+fn request(log: Log, ordinal: u64) -> Option<PointRequest> {
     let (_, call) = log[usize::try_from(ordinal - 1).ok()?]?;
     let wish = match call {
         Call::App => return None,

@@ -224,8 +224,8 @@ impl Splits {
     }
 
     fn act(&self, mut state: State, who: usize, act: Act, heard: Heard) -> Option<State> {
-        let old = Some(state.members[who]).filter(Member::is_running)?;
-        let hears = |rule: &dyn Fn(&Skips<'_>) -> bool| self.hears(&state, who, heard, rule);
+        let old = Some(state.members[who]).filter(|it| it.is_running())?;
+        let follows = |rule: &dyn Fn(&Skips<'_>) -> bool| self.hears(&state, who, heard, rule);
         let (stance, runs) = match (act, old.stance) {
             (Act::Restart, 0) if old.may_restart() => (RESTARTED, Some(Lineage::Restarted)),
             (Act::GiveUp, 0) if old.stop != Stop::Succeeds => (SUPPORTS, None),
@@ -239,10 +239,10 @@ impl Splits {
             {
                 (SUPPORTS | RESTARTED, old.runs)
             }
-            (Act::Resume, _) if old.is_held() && hears(&|it| it.is_refused(POINT)) => {
+            (Act::Resume, _) if old.is_held() && follows(&|it| it.is_refused(POINT)) => {
                 (old.stance, Some(Lineage::Restarted))
             }
-            (Act::Skip, _) if old.stance != SKIPPED && hears(&|it| self.skips(old, it)) => {
+            (Act::Skip, _) if old.stance != SKIPPED && follows(&|it| self.skips(old, it)) => {
                 (SKIPPED, Some(Lineage::Skipped))
             }
             (Act::Return, SKIPPED) if state.holders(who, heard) >= QUORUM => {
@@ -292,7 +292,7 @@ impl Splits {
             MEMBERS - QUORUM + 1
         };
         let of = |step: usize| state.members[(who + step) % MEMBERS].stances(heard);
-        let [first, second, third] = [1, 2, 3].map(|it| Vec::from_iter(of(it).map(stance)));
+        let [first, second, third] = [1, 2, 3].map(|it| of(it).map(stance).collect::<Vec<_>>());
         let applies = |all: [&SkipStance; 3]| rule(&Skips::new(all, (WEAK_QUORUM, quorum)));
         let with_third = |one, two| third.iter().any(|three| applies([one, two, three]));
         (first.iter()).any(|one| second.iter().any(|two| with_third(one, two)))
@@ -350,7 +350,7 @@ impl State {
 }
 
 impl Member {
-    const fn is_running(&self) -> bool {
+    const fn is_running(self) -> bool {
         !matches!(self.stop, Stop::Down | Stop::Faulty)
     }
 

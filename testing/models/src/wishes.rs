@@ -149,7 +149,7 @@ impl Wishes {
     fn request(&self, state: &mut State, bit: Option<u8>) {
         state.calls += 1;
         let own = Wish::demand(u64::from(state.calls));
-        let wishes = Vec::from_iter(bit.map(wish).into_iter().chain([own]));
+        let wishes = bit.map(wish).into_iter().chain([own]).collect::<Vec<_>>();
         if !self.makes_point(state, wishes) {
             return;
         }
@@ -192,7 +192,7 @@ impl Wishes {
         wisher.last_point = state.last_point();
         wisher.last_call = u64::from(state.last_app_call);
         wisher.is_crash_safe = self.is_crash_safe || !self.has(Clause::CrashSafe);
-        let heard = Vec::from_iter((0..2 * CALLS).map(wish));
+        let heard = (0..2 * CALLS).map(wish).collect::<Vec<_>>();
         let mut signed = 0;
         for demanded in [None, state.demanded.map(u64::from)] {
             for differs_at in (1..=wisher.last_call).map(Some).chain([None]) {

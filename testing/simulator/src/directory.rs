@@ -166,7 +166,7 @@ pub struct Service {
 impl Files {
     fn capture(self) -> Captured {
         let writes = self.writes.iter().flat_map(|it| it.to_le_bytes());
-        let bytes = Vec::from_iter(writes.chain([u8::from(self.is_forged)]));
+        let bytes = writes.chain([u8::from(self.is_forged)]).collect::<Vec<_>>();
         Captured {
             digest: Digest::of(&bytes),
             files: Rc::new(self),

@@ -85,7 +85,7 @@ impl AppData {
         else {
             return Ok(Err("it is not of the recorded app version.".to_owned()));
         };
-        let (copy, names) = (self.own(TRIAL), Vec::from_iter(duplicate::names()));
+        let (copy, names) = (self.own(TRIAL), duplicate::names().collect::<Vec<_>>());
         let copied = duplicate::copy(&names, &replica.0, (&copy, &copy));
         let asking = trial::last_call(&self.directory, &serving, (id.0, &copy));
         let answer = copied.map(|()| block_in_place(|| Handle::current().block_on(asking)));

@@ -201,7 +201,7 @@ fn all_ways_to_learn_the_order_give_the_same_points() {
     let (mut wished, mut scheduled) = (0, 0);
     for seed in 0..300 {
         let mut random = fastrand::Rng::with_seed(seed);
-        let letters = Vec::from_iter("............|||||||vdrrofa".chars());
+        let letters = "............|||||||vdrrofa".chars().collect::<Vec<_>>();
         let text = (0..120).map(|_| *random.choice(&letters).unwrap());
         // The last batch lets a replica that sees only calls know of every gap.
         let log = Log::new(&text.chain("|.".chars()).collect::<String>());
@@ -214,7 +214,7 @@ fn all_ways_to_learn_the_order_give_the_same_points() {
         assert_eq!(log.read(new, &with_calls), whole, "seed {seed}");
 
         let other = |batch: &Batch| [random.choice(&log.batches).unwrap().clone(), batch.clone()];
-        let noisy = Vec::from_iter(log.batches.iter().flat_map(other));
+        let noisy = log.batches.iter().flat_map(other).collect::<Vec<_>>();
         assert_eq!(log.read(new, &noisy), whole, "seed {seed}");
 
         for (index, (ordinal, sequence, time, cause)) in whole.iter().enumerate() {

@@ -16,7 +16,7 @@ fn healthy() -> Wisher {
 #[test]
 fn a_point_needs_enough_wishes_that_the_last_one_has_not_fulfilled() {
     let yields = |calls: &[u64]| {
-        let wishes = Vec::from_iter(calls.iter().copied().map(Wish::demand));
+        let wishes = calls.iter().copied().map(Wish::demand).collect::<Vec<_>>();
         LAST.yields_to(&wishes, 2, 1000)
     };
     assert!(yields(&[11, 15]) && yields(&[10, 11, 11]));
@@ -68,10 +68,10 @@ fn without_crash_safety_only_a_demand_that_is_not_fulfilled_makes_a_wish() {
     wisher.is_crash_safe = false;
     for differs_at in [None, Some(17)] {
         wisher.differs_at = differs_at;
-        let wishes = [None, Some(10), Some(11)].map(|demanded| {
+        let made = [None, Some(10), Some(11)].map(|demanded| {
             wisher.demanded = demanded;
             wisher.wish(&others, DUE)
         });
-        assert_eq!(wishes, [None, None, Some(Wish::demand(11))]);
+        assert_eq!(made, [None, None, Some(Wish::demand(11))]);
     }
 }

@@ -27,8 +27,8 @@ use crate::message::request::is_safe;
 use crate::message::response::{Received, Responder};
 use crate::message::rules::HttpRules;
 use crate::storage::blobs::BlobStore;
-use crate::storage::void_log::position;
 use crate::storage::serving_record::ServingRecord;
+use crate::storage::void_log::position;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";

@@ -132,9 +132,9 @@ fn the_snapshot_of_a_single_peer_is_fetched_only_if_the_administrator_or_the_log
         let summary = group.replicas[0].store.newest_summary().unwrap();
         let store = Arc::clone(&group.replicas[LAST].store);
         let vouch = |summary: &Summary| {
-            store.board().post(|it| match is_adopted {
-                true => it.adopted = Some((summary.as_copy().digest(), summary.point)),
-                false => it.approved = Some(summary.digest()),
+            store.board().post(|it| {
+                it.adopted = is_adopted.then(|| (summary.as_copy().digest(), summary.point));
+                it.approved = (!is_adopted).then(|| summary.digest());
             });
         };
         vouch(&Summary {

@@ -107,7 +107,10 @@ fn approve_snapshot(
 fn approve_copy(service: &mut Service, all: &[Standing]) -> Option<Approval> {
     let is_liar = |id: &u8| (all.iter()).any(|it| it.is_liar && it.member == usize::from(*id));
     let lags = service.random.chance(250);
-    let mut copies = Vec::from_iter(all.iter().filter_map(|it| copy(service, it, lags)));
+    let mut copies = all
+        .iter()
+        .filter_map(|it| copy(service, it, lags))
+        .collect::<Vec<_>>();
     let mut chosen = choose_copy(&copies, service.weak_quorum)?;
     let needs_trust = !chosen.is_agreed && chosen.holders.iter().all(is_liar);
     if needs_trust && service.random.chance(150) {

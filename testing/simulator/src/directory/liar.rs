@@ -93,7 +93,11 @@ impl Liar {
             let any = signed.get(random.place(signed.len()));
             if is_latest { signed.last() } else { any }.copied()
         };
-        let mut chosen = Vec::from_iter(self.hoard.values().filter_map(&mut choose));
+        let mut chosen = self
+            .hoard
+            .values()
+            .filter_map(&mut choose)
+            .collect::<Vec<_>>();
         let own = match chosen.iter().find(|it| it.wish().is_none()).copied() {
             Some(adoption) if random.chance(700) => {
                 let signers = self.hoard.values().filter(|it| it.contains(&adoption));

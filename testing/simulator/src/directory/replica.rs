@@ -146,12 +146,14 @@ impl Replica {
         let reports = self.heard.values().map(Rc::as_ref).chain([own]);
         let all = reports.flat_map(|it| it.statements.iter().copied());
         if let Some(adoption @ Statement::Adoption { after, .. }) = own.statements.last() {
-            let equal = Vec::from_iter(all.filter(|it| it == adoption));
+            let equal = all.filter(|it| it == adoption).collect::<Vec<_>>();
             return (equal.len() >= service.quorum && *after == self.known).then_some(equal);
         }
         let last = self.finder.last_point();
         let counts = |it: Wish| it.covering() <= self.known && last.yields_to(&[it], 1, now);
-        let wishes = Vec::from_iter(all.filter(|it| it.wish().is_some_and(counts)));
+        let wishes = all
+            .filter(|it| it.wish().is_some_and(counts))
+            .collect::<Vec<_>>();
         let has_news = self.is_serving() && self.finder.last_app_call() > last.ordinal();
         (has_news && wishes.len() >= service.weak_quorum).then_some(wishes)
     }
@@ -328,7 +330,7 @@ impl Replica {
             wisher.differs_at = Some(call);
         }
         let heard = self.heard.values().flat_map(|it| &it.statements);
-        wisher.wish(&Vec::from_iter(heard.filter_map(Statement::wish)), now)
+        wisher.wish(&heard.filter_map(Statement::wish).collect::<Vec<_>>(), now)
     }
 
     /// Rule 85: signs for the call after its certified ledger, and keeps the files until that is decided.

@@ -83,7 +83,9 @@ impl World {
         state.service.note_log(self.log.borrow().sequences());
         self.restart_apps(&mut state);
         let members = 0..state.replicas.len();
-        let all = Vec::from_iter(members.filter_map(|slot| self.standing(&mut state, slot)));
+        let all = members
+            .filter_map(|slot| self.standing(&mut state, slot))
+            .collect::<Vec<_>>();
         self.gossip(&mut state, &all);
         if let Some(instruction) = (state.administrator).look(&mut state.service, &all, self.now) {
             self.trace.line(self.now, || format!("-- {instruction:?}"));
@@ -118,7 +120,7 @@ impl World {
         for replica in replicas {
             replica.show_files(service);
         }
-        let acknowledged = Vec::from_iter(service.acknowledged_after(0));
+        let acknowledged = service.acknowledged_after(0).collect::<Vec<_>>();
         service.checks.files_are_right(&acknowledged)
     }
 

@@ -116,7 +116,7 @@ fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
         seen.extend(report.counts.into_keys());
     }
     let missing = AROUND_DIRECTORIES.iter().filter(|it| !seen.contains(*it));
-    assert_eq!(Vec::from_iter(missing), Vec::<&&str>::new());
+    assert_eq!(missing.collect::<Vec<_>>(), Vec::<&&str>::new());
 }
 
 #[test]
