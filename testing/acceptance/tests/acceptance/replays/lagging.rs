@@ -100,13 +100,14 @@ async fn it_gets_to_the_deciding_vote_and_is_not_outvoted_on_the_way() {
         let mut counter = Counter::start(kind).await;
         assert_eq!(counter.write("/heavy").await, 200);
         counter.add_in_separate_batches(distance).await;
-        counter.service.stop().await;
+        // An orderly stop of a `Directory` service takes a snapshot, and leaves nothing to replay.
+        counter.service.kill_everything();
         fs::write(counter.faults.path().join("scarce"), "").unwrap();
         counter.service.spawn();
         let request = counter.blocker().await;
         assert_eq!(counter.void(&[&request, "--yes"]).await.code, Some(0));
         counter.all_ready().await;
-        counter.service.stop().await;
+        counter.service.kill_everything();
         if hangs {
             counter.hang_on_heavy_requests();
         }
