@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_resource::{
     Application, ByzantineService, CONFIRM_CONVERSION_ANNOTATION, CRASH_SAFE_ANNOTATION,
-    Determinism, DurationText, Http, Replay, STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION,
+    Determinism, DurationText, History, Http, Replay, STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION,
     StateType,
 };
 use byzantine_switch::Settings;
@@ -164,6 +164,7 @@ impl Plan {
             && app.state.snapshot_path.is_some()
             && app.determinism() == Determinism::Provided
             && !self.service.additions().exact_snapshots
+            && self.service.additions().history != History::Bounded
         {
             warnings.push(INEXACT_SNAPSHOTS.to_owned());
         }

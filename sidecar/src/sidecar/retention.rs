@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_config::Config;
+use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Configuration;
 use byzantine_recovery::Origin;
@@ -25,7 +25,7 @@ impl Stores {
             && app.determinism.is_some();
         let origin = if !may_lack_numbers {
             Origin::Unneeded
-        } else if config.exact_snapshots {
+        } else if config.exact_snapshots || config.ledger.history == History::Bounded {
             Origin::Fallback
         } else if configuration.http().behavior < Behavior::V5.number() {
             // Its apps may have been changed in place, which only their snapshots conceal.

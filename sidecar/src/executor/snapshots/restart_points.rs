@@ -397,7 +397,7 @@ impl RestartPoints {
         }
     }
 
-    /// The error is the instance that has exited.
+    /// If the app exits instead, the error is what counts as its instance until the next start.
     async fn start(
         &mut self,
         stopped: Stopped,
@@ -416,7 +416,7 @@ impl RestartPoints {
         if up.await {
             Ok(instance)
         } else {
-            Err(instance)
+            Err(app.instances().current().unwrap_or(instance))
         }
     }
 }

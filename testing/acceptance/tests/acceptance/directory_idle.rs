@@ -128,7 +128,8 @@ async fn a_point_is_the_same_when_it_is_passed_idle_or_late_or_in_a_replay_or_an
     has_passed(&service, 0, [2, 1]).await;
 
     caught_up(&mut service, LATE).await;
-    service.stop().await;
+    // An orderly stop would add a restart point.
+    service.kill_everything();
     let store = "ledger/directory-snapshots/records";
     fs::remove_dir_all(service.replica_directory(LATE).join(store)).unwrap();
     service.start().await;
@@ -182,7 +183,8 @@ async fn a_switch_first_passes_a_due_point_and_the_new_version_counts_from_the_p
     let home = tempfile::tempdir().unwrap();
     let mut service = launch("tally", home.path(), &[], NEVER).start().await;
     write(&service, 0..13).await;
-    service.stop().await;
+    // An orderly stop would add a restart point.
+    service.kill_everything();
     let second = launch("tally", home.path(), &["VERSION=2"], NEVER);
     service.reconfigure(second.with_options(&["--switch"]));
     service.spawn();

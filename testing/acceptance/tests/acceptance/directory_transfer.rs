@@ -59,7 +59,8 @@ async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty
     );
     assert!(!service.logs().contains("mallory"));
 
-    upload(&service, &mut uploads, 100, RESTART_EVERY).await;
+    // The stop has ended with a point, and the next one is passed with the call after it.
+    upload(&service, &mut uploads, 100, RESTART_EVERY + 1).await;
     let before = status.directory.unwrap().certified_ordinal;
     let certified = async || service.status(VICTIM).await?.directory?.certified_ordinal;
     until("its own snapshot is certified", certified, |now| {

@@ -36,7 +36,8 @@ async fn late_work_survives_restart_points_replays_and_an_audit() {
     service.kill(1, Part::App);
     write(&service, 12..16).await;
     caught_up(&mut service, 1).await;
-    service.stop().await;
+    // An orderly stop would add a restart point.
+    service.kill_everything();
 
     service.reconfigure(launch);
     service.start().await;

@@ -150,6 +150,6 @@ impl RestartPoints {
         self.store
             .board()
             .post(|it| it.tried = Some((digest, is_up)));
-        Some(instance)
+        Some(app.instances().current().unwrap_or(instance))
     }
 }

@@ -78,8 +78,9 @@ async fn a_conversion_repeats_the_history_without_restarts_and_can_be_audited() 
     assert!(rotated.contains(".g1e0.dir-12-14-s"), "{rotated}");
     rerun(&mut service, launch("", IN_FILE), "ready: ").await;
     issued.extend(issue(&service, 35..62).await);
-    assert_eq!(newest_snapshot(&service).await, 49);
-    // A point is due, and lies just before this pause.
+    // The first stop after call 35 has ordered a request for a point.
+    assert_eq!(newest_snapshot(&service).await, 50);
+    // The point of this stop lies just before the pause.
     let again = launch("--secret-generation 2 --switch", IN_FILE);
     rerun(&mut service, again, "switched: ").await;
     let last = label(&service).await;
