@@ -1,5 +1,7 @@
 //! Decides from the reports where the log continues, and what that may lose. It does no I/O.
 
+mod durable;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -14,8 +16,7 @@ use super::confirmation::{Confirmation, Trusted};
 use super::error::{LEAVE_OUT, refused};
 use super::holdings::{Goal, Preference};
 use super::pins::Pins;
-use super::report::Remains;
-use super::sources::Sources;
+use super::sources::{Proved, Sources};
 use super::{Report, Result, Service, agreement, app_data};
 use crate::config::StateKind;
 use crate::storage::ledger_copy::verifier;
@@ -52,13 +53,6 @@ pub struct Plan {
     /// What becomes of the data of a `Durable` app.
     pub(super) app_data: Option<String>,
     pub(super) risks: Vec<String>,
-}
-
-/// A report whose certificate is valid.
-pub(super) struct Proved<'a> {
-    pub(super) report: &'a Report,
-    pub(super) remains: &'a Remains,
-    end: LedgerState,
 }
 
 impl Plan {

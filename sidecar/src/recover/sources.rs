@@ -1,6 +1,7 @@
 //! Chooses the survivors whose data the members get, and says what the app is rebuilt from. It does
 //! no I/O.
 
+use byzantine_consensus::LedgerState;
 use byzantine_proof::ReplicaId;
 
 use super::Result;
@@ -8,9 +9,16 @@ use super::bodies::large_bodies;
 use super::confirmation::Ground;
 use super::error::refused;
 use super::holdings::{Goal, Preference, Start};
-use super::plan::Proved;
+use super::report::{Remains, Report};
 use super::snapshots::{Mark, Snapshot};
 use crate::config::StateKind;
+
+/// A report whose certificate is valid.
+pub(super) struct Proved<'a> {
+    pub(super) report: &'a Report,
+    pub(super) remains: &'a Remains,
+    pub(super) end: LedgerState,
+}
 
 /// The data that a recovery continues with.
 pub(super) struct Sources {

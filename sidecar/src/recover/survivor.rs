@@ -14,13 +14,14 @@ use super::error::failed;
 use super::files::{self, BLOBS, Scratch};
 use super::holdings::Holdings;
 use super::snapshots::{self, Snapshot};
-use super::{RecoveryError, Result, Service, app_data};
+use super::{RecoveryError, Result, Service};
 use crate::config::StateKind;
 use crate::driver::{JournalLog, Opening};
 use crate::message::point_request::is_point_request;
 use crate::storage::blobs::{BlobStore, PackedBodies};
 use crate::storage::directory::{self, JOURNAL, LEDGER};
 use crate::storage::ledger::{Ledger, LedgerError};
+use crate::storage::versions::{self, DIVERGED, REPLAY_MISMATCH, RESTORING};
 
 /// The data directory of a stopped replica, a copy of one, or an unpacked backup.
 pub struct Survivor {
@@ -136,7 +137,7 @@ impl Survivor {
             },
             corrupt_body: corrupt.map(|(_, digest)| digest),
             sound_versions: match service.state {
-                StateKind::Durable => app_data::sound_versions(data)?,
+                StateKind::Durable => sound_versions(data)?,
                 _ => Vec::new(),
             },
             remembers_votes: remembers_votes && records.len() == count,
@@ -153,6 +154,17 @@ impl Survivor {
     pub(super) fn successor(&self) -> Result<Option<String>> {
         Ok(self.ledger.ending(0)?.map(|it: Ending| it.text))
     }
+}
+
+/// The app versions against whose data nothing is recorded.
+fn sound_versions(data: &Path) -> Result<Vec<String>> {
+    let mut labels = snapshots::labels(data)?;
+    labels.retain(|label| {
+        let version = versions::directory(data, label);
+        let mut marks = [DIVERGED, RESTORING, REPLAY_MISMATCH].into_iter();
+        !marks.any(|it| version.join(it).exists())
+    });
+    Ok(labels)
 }
 
 /// Any replica's ledger of the service will do.
