@@ -80,10 +80,11 @@ async fn restart_points_fail_no_request_and_shorten_the_replay() {
     settle(&mut service).await;
     service.stop().await;
     service.start().await;
-    let mut restarted = state_with_victim(&service, "after-restart").await;
+    let restarted = state_with_victim(&service, "after-restart").await;
+    assert_eq!(restarted["names"], state["names"]);
     // The stop has added a restart point, and so a start.
-    restarted["starts"].as_array_mut().unwrap().pop();
-    assert_eq!(restarted, state);
+    let starts = restarted["starts"].as_array().unwrap();
+    assert_eq!(json!(starts[..starts.len() - 1]), state["starts"]);
     assert_eq!(replayed(&service).await, 0);
     let console = service.console();
     assert!(!console.contains("WARN"), "{console}");
