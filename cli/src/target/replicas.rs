@@ -8,7 +8,7 @@ use byzantine_recovery::Position;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 
-use super::{ServiceArguments, data_words, pod_words, spaced};
+use super::{ServiceArguments, data_words, pod_words};
 use crate::activity::has_no_sidecar;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
@@ -66,7 +66,7 @@ impl Replicas {
             let (number, place) = (config.replica.into(), Place::Local { admin, data });
             return Ok(Self {
                 all: vec![Replica { number, place }],
-                words: spaced(service.local.sidecar_words()),
+                words: super::spaced(service.local.sidecar_words()),
                 directory: None,
             });
         }
@@ -219,6 +219,10 @@ impl Order {
     }
 
     #[cfg(not(target_os = "linux"))]
+    #[allow(
+        clippy::unused_self,
+        reason = "it has the signature of the one for Linux"
+    )]
     fn write(self, _: &Path) -> Result<(), CliError> {
         Err(CliError::NeedsLinux)
     }
