@@ -74,6 +74,8 @@ fn every_command_starts_an_app_as_it_always_has() {
         "--data ../data --requests 10 --clients 1 --duration 10ms",
     );
     drop(run);
+    // The restart point at the stop may have started the app once more.
+    project.write("starts", "");
     found += &starts_of(
         "audit --replay",
         &format!("--data ../data -f ../shop.yaml {app}"),
