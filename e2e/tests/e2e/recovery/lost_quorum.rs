@@ -268,7 +268,9 @@ async fn a_ledger_may_exceed_the_ephemeral_storage_of_a_pod() {
     let before = holder.read("/");
     destroy(&namespace, service, "1,2");
     await_loss(service);
-    let limits = json!([{"type": "Container", "default": {"ephemeral-storage": "8Mi"}}]);
+    // A node that enforces no such limit reports no capacity, and would take no pod with a request.
+    let [limit, request] = ["8Mi", "0"].map(|it| json!({"ephemeral-storage": it}));
+    let limits = json!([{"type": "Container", "default": limit, "defaultRequest": request}]);
     let range = json!({
         "apiVersion": "v1", "kind": "LimitRange", "spec": {"limits": limits},
         "metadata": {"name": "small", "namespace": namespace.name()},
