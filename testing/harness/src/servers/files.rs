@@ -45,7 +45,8 @@ pub(super) async fn check(
     pass_point(&service, files, RESTART_EVERY).await;
     play_stage(workspace, &mut service, &proxy, 0, outcome).await;
 
-    service.stop().await;
+    // An orderly stop would end with a restart point, and leave nothing to replay.
+    service.kill_everything();
     outcome.replayed = start(&mut service, 1).await;
     play_stage(workspace, &mut service, &proxy, 3, outcome).await;
 
