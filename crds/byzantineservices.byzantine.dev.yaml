@@ -551,10 +551,10 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 5, or to 2 on Kubernetes if `sidecar.image`
+                      The behavior version of a new service. Defaults to 6, or to 2 on Kubernetes if `sidecar.image`
                       is set. A service of an earlier version adopts the HTTP rules of this one. Removing or lowering
                       the field does not undo that.
-                    maximum: 5.0
+                    maximum: 6.0
                     minimum: 2.0
                     type: integer
                   clientSignatures:

@@ -25,7 +25,7 @@ All replicas stop the app after the same request, take a snapshot of its files, 
 Requests wait meanwhile. No replay then needs the earlier requests, and a replica whose replay differs
 continues from the snapshot. If the newest certified snapshot has every request, nothing is restarted.
 
-It needs a Directory app and behavior version 5. The administrators of f+1 replicas must run it;
+It needs a Directory app and behavior version 5 or later. The administrators of f+1 replicas must run it;
 for an app that is declared crash-safe, one is enough.
 
 Exit codes: 0 a certified snapshot has every earlier request; 1 it has not; 3 no replica responds.

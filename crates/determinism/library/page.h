@@ -34,6 +34,16 @@ struct lengths {
     _Atomic uint64_t blocks[LENGTH_STREAMS];
 };
 
+/// Behavior V6: why the app may have seen something of its machine. `src/drift.rs` describes each.
+enum drift {
+    DRIFT_OVERTIME,
+    DRIFT_EARLY,
+    DRIFT_POLLING,
+    DRIFT_TIMER,
+};
+
+enum { DRIFT_BITS = 16 };
+
 struct page {
     uint64_t version;
     _Atomic uint64_t sent;     // the number of the last request that the sidecar sent
@@ -51,10 +61,16 @@ struct page {
 
     // A page of behavior V2 ends here. The sidecar resets those of a request with its moment.
     struct lengths request_lengths[2], start_lengths;
+
+    // A page of behavior V3 ends here.
+    _Atomic uint64_t answered;   // by the sidecar: the number of the last request that has its response
+    _Atomic uint64_t drift;      // a request's number, above one bit for each `enum drift`
+    _Atomic uint64_t noticed[2]; // the state of monotonic.c
 };
 
-enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2, BEHAVIOR_V3 = 3 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 4944, "src/page.rs differs");
+/// Services of versions 4 and 5 have the library of version 3.
+enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2, BEHAVIOR_V3 = 3, BEHAVIOR_V6 = 6 };
+_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 4976, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 _Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
 
@@ -89,6 +105,20 @@ static inline struct page *shared_v2(void) {
 static inline struct page *shared_v3(void) {
     struct page *page = shared();
     return page && page->behavior >= BEHAVIOR_V3 ? page : NULL;
+}
+
+/// The same for behavior V6.
+static inline struct page *shared_v6(void) {
+    struct page *page = shared();
+    return page && page->behavior >= BEHAVIOR_V6 ? page : NULL;
+}
+
+/// Tells the sidecar a likely cause, in case the response to the running request differs.
+static inline void note_drift(struct page *page, enum drift cause) {
+    if (page->behavior < BEHAVIOR_V6 || page->starting || page->answered == page->running) return;
+    uint64_t request = page->running;
+    if (page->drift >> DRIFT_BITS != request) page->drift = request << DRIFT_BITS;
+    __atomic_fetch_or((uint64_t *)&page->drift, 1U << cause, __ATOMIC_RELAXED);
 }
 
 /// Identifies the moment in force. Never 0, which a new thread has.

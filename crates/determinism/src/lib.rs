@@ -6,6 +6,7 @@
 //!
 //! What is random follows from a [`Secret`] that only the replicas have: the log is public.
 
+mod drift;
 mod launcher;
 mod library;
 mod outbound;
@@ -13,6 +14,8 @@ mod page;
 mod secret;
 mod timing;
 
+#[doc(hidden)]
+pub use drift::Drift;
 pub use launcher::{LauncherSupport, install_launcher, launcher_support, launcher_support_with};
 pub use library::{environment, install, is_static};
 pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};

@@ -7,8 +7,8 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::Key;
 use crate::library::replace;
+use crate::{Drift, Key};
 
 const VERSION: u64 = 1;
 
@@ -32,6 +32,11 @@ const LENGTH_V2: u64 = 3408;
 /// A page of behavior V3 continues with a set of counters for each of the two requests, and the start.
 const COUNTERS: usize = 512;
 const LENGTH_V3: u64 = LENGTH_V2 + 3 * COUNTERS as u64;
+
+/// A page of behavior V6 continues with these fields, and the state of `library/monotonic.c`.
+const ANSWERED: u64 = LENGTH_V3;
+const DRIFT: u64 = ANSWERED + 8;
+const LENGTH_V6: u64 = DRIFT + 24;
 
 /// The app may run as another user than the sidecar. The directory limits who has access.
 pub(crate) const SHARED_MODE: u32 = 0o666;
@@ -57,7 +62,7 @@ pub enum Start {
 
 /// What the library does for a program. A replay must find what the first run found, so a service
 /// keeps its version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Behavior {
     /// The agreed wall clock and randomness.
@@ -68,6 +73,9 @@ pub enum Behavior {
     /// In addition, random numbers follow the request in the JVM and .NET, a thread's timer does not
     /// shift them, and the host name and the port are the same on every replica.
     V3,
+    /// In addition, Go compares agreed times, the processor's speed does not move a clock, and
+    /// temporary files have agreed names. Services of versions 4 and 5 have `V3`.
+    V6,
 }
 
 impl Behavior {
@@ -76,6 +84,16 @@ impl Behavior {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V6 => 6,
+        }
+    }
+
+    const fn page_length(self) -> u64 {
+        match self {
+            Self::V1 => LENGTH as u64,
+            Self::V2 => LENGTH_V2,
+            Self::V3 => LENGTH_V3,
+            Self::V6 => LENGTH_V6,
         }
     }
 }
@@ -114,17 +132,9 @@ impl Page {
             Some(file) => file,
             None => create(path)?,
         };
-        match behavior {
-            Behavior::V1 => file.set_len(LENGTH as u64)?,
-            Behavior::V2 | Behavior::V3 => {
-                let length = if behavior == Behavior::V2 {
-                    LENGTH_V2
-                } else {
-                    LENGTH_V3
-                };
-                file.set_len(length)?;
-                file.write_all_at(&behavior.number().to_ne_bytes(), BEHAVIOR)?;
-            }
+        file.set_len(behavior.page_length())?;
+        if behavior >= Behavior::V2 {
+            file.write_all_at(&behavior.number().to_ne_bytes(), BEHAVIOR)?;
         }
         if !owner_record(path).try_exists()? {
             expect_start(path)?;
@@ -147,7 +157,7 @@ impl Page {
     pub fn set_start(&self, start: &Start) -> io::Result<()> {
         let stands = match self.behavior {
             Behavior::V1 => self.stands,
-            Behavior::V2 | Behavior::V3 => self.stands.max(START_STANDS),
+            _ => self.stands.max(START_STANDS),
         };
         let said = match start {
             Start::Agreed { time, key } => moment(*time, key, stands),
@@ -167,7 +177,8 @@ impl Page {
         }
         self.begin(time, key)?;
         self.file.write_all_at(&self.sent.to_ne_bytes(), RUNNING)?;
-        self.file.write_all_at(&0_u64.to_ne_bytes(), STARTING)
+        self.file.write_all_at(&0_u64.to_ne_bytes(), STARTING)?;
+        self.finish()
     }
 
     /// Says what the next request finds. It is sent after that, when the last has been answered.
@@ -180,10 +191,35 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         let moment = moment(time, key, self.stands);
         self.file.write_all_at(&moment, place)?;
-        if self.behavior == Behavior::V3 {
+        if self.behavior >= Behavior::V3 {
             self.file.write_all_at(&[0; COUNTERS], self.counters())?;
         }
         self.file.write_all_at(&self.sent.to_ne_bytes(), SENT)
+    }
+
+    /// Records that the last request has its response. With agreed timing, the monotonic clock
+    /// otherwise stands still for half of the time that a request may take.
+    ///
+    /// # Errors
+    /// What the system says.
+    #[doc(hidden)]
+    pub fn finish(&self) -> io::Result<()> {
+        if self.behavior < Behavior::V6 {
+            return Ok(());
+        }
+        self.file.write_all_at(&self.sent.to_ne_bytes(), ANSWERED)
+    }
+
+    /// Why the response to the last request may depend on the machine.
+    ///
+    /// # Errors
+    /// What the system says.
+    #[doc(hidden)]
+    pub fn drift(&self) -> io::Result<Option<Drift>> {
+        if self.behavior < Behavior::V6 {
+            return Ok(None);
+        }
+        Ok(Drift::decode(number(&self.file, DRIFT)?, self.sent))
     }
 
     /// Whether the library saw the program read the last request. If not, the program has its own
@@ -203,10 +239,10 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         let side_stream = match self.behavior {
             Behavior::V1 => 0,
-            Behavior::V2 | Behavior::V3 => number(&self.file, place + SAID as u64 + 8)?,
+            _ => number(&self.file, place + SAID as u64 + 8)?,
         };
         let mut counters = [0; COUNTERS];
-        if self.behavior == Behavior::V3 {
+        if self.behavior >= Behavior::V3 {
             self.file.read_exact_at(&mut counters, self.counters())?;
         }
         let by_length = counters
@@ -275,7 +311,8 @@ fn existing(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
-    let is_whole = [LENGTH as u64, LENGTH_V2, LENGTH_V3].contains(&file.metadata()?.len());
+    let lengths = [LENGTH as u64, LENGTH_V2, LENGTH_V3, LENGTH_V6];
+    let is_whole = lengths.contains(&file.metadata()?.len());
     let is_page = is_whole && number(&file, 0)? == VERSION;
     Ok(is_page.then_some(file))
 }

@@ -39,11 +39,11 @@ pub struct Http {
     /// 10m.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub client_signatures: bool,
-    /// The behavior version of a new service. Defaults to 5, or to 2 on Kubernetes if `sidecar.image`
+    /// The behavior version of a new service. Defaults to 6, or to 2 on Kubernetes if `sidecar.image`
     /// is set. A service of an earlier version adopts the HTTP rules of this one. Removing or lowering
     /// the field does not undo that.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 2, max = 5))]
+    #[schemars(range(min = 2, max = 6))]
     pub behavior: Option<u32>,
     /// Cross-origin access from browsers.
     pub cors: Cors,

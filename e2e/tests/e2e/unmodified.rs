@@ -68,7 +68,7 @@ async fn status_once_ready(service: &Service, replica: u64) -> Value {
 /// The resource is deleted and applied again, on the volumes and the Secret that were retained.
 async fn keeps_its_behavior_version(service: &Service, call: fn(String) -> Call) {
     let (cluster, name) = (Cluster::find(), service.name());
-    assert_eq!(service.object()["status"]["behavior"], 5);
+    assert_eq!(service.object()["status"]["behavior"], 6);
     cluster.kubectl(&[
         "delete",
         "bzs",
@@ -80,10 +80,10 @@ async fn keeps_its_behavior_version(service: &Service, call: fn(String) -> Call)
     cluster.apply(&manifest(name));
     service.full_strength();
     for replica in 0..4 {
-        assert_eq!(service.replica_status(replica).await["behavior"], 5);
+        assert_eq!(service.replica_status(replica).await["behavior"], 6);
     }
     ask(service, call, 60..62).await;
-    println!("    applied again: behavior version 5 on every replica");
+    println!("    applied again: behavior version 6 on every replica");
 }
 
 /// With another name for its id field, json-server gives other responses to the same writes.

@@ -112,7 +112,7 @@ const START_KEY: &str = "start";
 const NEXT_FILE: &str = "next-secret";
 
 /// The behavior version of new services.
-const LATEST_BEHAVIOR: u32 = 5;
+const LATEST_BEHAVIOR: u32 = 6;
 
 /// The latest version that every sidecar with behavior versions knows.
 const COMMON_BEHAVIOR: u32 = 2;

@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    5
+    6
   restart-at-most: |
     50000
   start: |

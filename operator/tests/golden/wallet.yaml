@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    5
+    6
   start: |
     0
 type: Opaque

@@ -26,14 +26,17 @@ pub enum Behavior {
     /// Members can request a restart point, and agree to skip one. The HTTP rules are those of
     /// version 4.
     V5,
+    /// In a new service, Go compares agreed times, and more of what the app sees is agreed. All
+    /// else is as in version 5.
+    V6,
 }
 
 impl Behavior {
     /// The version of new services.
-    pub const LATEST: Self = Self::V5;
+    pub const LATEST: Self = Self::V6;
 
     /// Oldest first.
-    pub(crate) const ALL: [Self; 5] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5];
+    pub(crate) const ALL: [Self; 6] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6];
 
     /// The version with this number, if this release knows it.
     pub const fn from_number(number: u32) -> Option<Self> {
@@ -70,7 +73,7 @@ impl Behavior {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 5 to the \
+                rule: "it needs behavior version 2 or later; for a new service, write 6 to the \
                        file `behavior` beside app.secret",
             });
         }

@@ -167,6 +167,11 @@ impl Inputs {
         self.declare(occasion);
     }
 
+    /// Tells an unmodified app that its response has arrived.
+    pub(super) fn leave(&mut self) {
+        self.write(|page| page.finish());
+    }
+
     fn declare(&mut self, occasion: Occasion) {
         if let (Some(outbound), Some(page)) = (&mut self.outbound, &self.page)
             && let Err(error) = outbound.begin(page, occasion == Occasion::Replay)
@@ -262,7 +267,8 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
     let behavior = match behavior {
         Behavior::V1 => byzantine_determinism::Behavior::V1,
         Behavior::V2 => byzantine_determinism::Behavior::V2,
-        _ => byzantine_determinism::Behavior::V3,
+        Behavior::V3 | Behavior::V4 | Behavior::V5 => byzantine_determinism::Behavior::V3,
+        Behavior::V6 => byzantine_determinism::Behavior::V6,
     };
     Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
 }

@@ -66,15 +66,16 @@ mod tests {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
         for (release, lacking) in [
-            (Release::Voiding, (1, [1, 1])),
-            (Release::Scheduling, (0, [1, 1])),
-            (Release::Behavior4, (0, [0, 1])),
-            (Release::Behavior5, (0, [0, 0])),
+            (Release::Voiding, (1, [1, 1, 1])),
+            (Release::Scheduling, (0, [1, 1, 1])),
+            (Release::Behavior4, (0, [0, 1, 1])),
+            (Release::Behavior5, (0, [0, 0, 1])),
+            (Release::Behavior6, (0, [0, 0, 0])),
         ] {
             lane.open(release, Writer::new(tokio::io::sink()));
             lane.close();
             let schedules = releases.without_schedules().count();
-            let versions = [4, 5].map(|it| releases.without_behavior(it).count());
+            let versions = [4, 5, 6].map(|it| releases.without_behavior(it).count());
             assert_eq!((schedules, versions), lacking);
             assert!(releases.all_have_voiding());
         }

@@ -13,13 +13,16 @@ pub(super) enum Release {
     /// It also has behavior version 4.
     Behavior4,
     /// It also has behavior version 5, and can adopt kept files.
-    #[default]
     Behavior5,
+    /// It also has behavior version 6.
+    #[default]
+    Behavior6,
 }
 
 impl Release {
     /// Those with a name, the preferred one first.
-    pub(super) const NAMED: [(Self, &str); 5] = [
+    pub(super) const NAMED: [(Self, &str); 6] = [
+        (Self::Behavior6, "byzantine/7"),
         (Self::Behavior5, "byzantine/6"),
         (Self::Behavior4, "byzantine/5"),
         (Self::Scheduling, "byzantine/4"),
@@ -35,6 +38,7 @@ impl Release {
             Self::Voiding | Self::Scheduling => 3,
             Self::Behavior4 => 4,
             Self::Behavior5 => 5,
+            Self::Behavior6 => 6,
         }
     }
 }

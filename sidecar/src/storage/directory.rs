@@ -43,6 +43,7 @@ const FORMATS: &[(u32, RangeInclusive<u32>)] = &[
     (8, 1..=3),
     (9, 1..=4),
     (10, 1..=5),
+    (11, 1..=6),
 ];
 
 fn formats() -> impl Iterator<Item = (u32, Behavior)> {

@@ -40,7 +40,7 @@ impl Counter {
         });
         let service = Service::apply(namespace.cluster(), &manifest);
         service.full_strength();
-        assert_eq!(service.object()["status"]["behavior"], 5);
+        assert_eq!(service.object()["status"]["behavior"], 6);
         Self {
             client: Follower::of(&service),
             service,

@@ -351,7 +351,7 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
     let secret = observed
         .objects
         .remove(&(Kind::Secret, names::secret(NAME)));
-    assert_eq!(secret.unwrap().body["stringData"]["behavior"], "5\n");
+    assert_eq!(secret.unwrap().body["stringData"]["behavior"], "6\n");
     let actions = plan(&observed).actions;
     assert!(!actions.iter().any(|it| matches!(it, Action::Conceal(_))));
 }
@@ -360,7 +360,7 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
 fn a_new_service_gets_a_behavior_version_that_its_sidecar_image_knows() {
     let own = || Some("sidecar:earlier".to_owned());
     for (image, named, recorded) in [
-        (None, None, "5\n"),
+        (None, None, "6\n"),
         (None, Some(2), "2\n"),
         (own(), None, "2\n"),
         (own(), Some(3), "3\n"),

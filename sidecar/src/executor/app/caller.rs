@@ -335,6 +335,7 @@ impl Caller {
         if !harmless && matches!(result, Ok(Ok(_))) {
             self.serving.finish(ordinal);
         }
+        self.inputs.leave();
         self.has_failed_on_reuse = could_reuse && !self.client.reuses();
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {

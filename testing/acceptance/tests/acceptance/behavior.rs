@@ -57,7 +57,7 @@ fn assert_retry_gets_the_first_response(service: &Service, key: &str) {
 async fn a_new_service_gives_a_retry_with_another_deadline_its_first_response() {
     let mut service = journal().start().await;
     assert_retry_gets_the_first_response(&service, "a");
-    assert_eq!(service.status(0).await.expect("it is ready").behavior, 5);
+    assert_eq!(service.status(0).await.expect("it is ready").behavior, 6);
     service.stop().await;
 }
 

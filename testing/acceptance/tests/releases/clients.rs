@@ -34,12 +34,12 @@ enum Client {
 
 #[tokio::test]
 async fn verify_a_new_service() {
-    check(&program("byz"), 5, "Auto").await;
+    check(&program("byz"), 6, "Auto").await;
 }
 
 #[tokio::test]
 async fn verify_a_new_service_with_linked_proofs() {
-    check(&program("byz"), 5, "Link").await;
+    check(&program("byz"), 6, "Link").await;
 }
 
 #[tokio::test]

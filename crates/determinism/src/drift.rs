@@ -1,0 +1,37 @@
+//! What an app may have seen of its machine, where the library cannot prevent that.
+
+use std::fmt;
+
+/// In the order of `enum drift` in `library/page.h`, which has the most likely cause first.
+const CAUSES: &[&str] = &[
+    "the request ran for more than half of its timeout, so the monotonic clock began to follow \
+     the machine; make the handler faster, or raise the timeout",
+    "the request is older than the app's start, so the app's monotonic clock was ahead of the \
+     agreed one; keep that clock's value out of responses",
+    "the app kept sleeping and reading the clock, so the clock advanced; if it waited for other \
+     work, the time that it read depends on the machine's speed",
+    "a timer of the app's event loop expired during the request and advanced the monotonic \
+     clock; unless the handler set that timer, its durations depend on the machine's speed",
+];
+
+/// The low bits of the page's field have one cause each. Those above have the request's number.
+const BITS: u32 = 16;
+
+/// A likely cause of a response that differs. It displays as a clause in lower case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Drift(&'static str);
+
+impl Drift {
+    /// The most likely cause in the page's field, if that is about this request. The app can write
+    /// anything there.
+    pub(crate) fn decode(field: u64, request: u64) -> Option<Self> {
+        let first = CAUSES.get(field.trailing_zeros() as usize)?;
+        (field >> BITS == request).then_some(Self(first))
+    }
+}
+
+impl fmt::Display for Drift {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.0)
+    }
+}
