@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 34] = [
+const SOURCES: &[&str] = &[
     "class_file.c",
     "clock.c",
+    "devices.c",
     "directories.c",
     "dotnet.c",
     "durations.c",
@@ -31,10 +32,12 @@ const SOURCES: [&str; 34] = [
     "reading.c",
     "sleeping.c",
     "space.c",
+    "spawning.c",
     "stamps.c",
     "start.c",
     "status.c",
     "symbols.c",
+    "temporary.c",
     "timers.c",
     "write_log.c",
     "writing.c",
@@ -85,7 +88,7 @@ fn main() {
         .arg("-Wl,-z,relro,-z,now")
         // Its functions call each other, also in a program that has others of the same name.
         .arg("-Wl,-Bsymbolic")
-        .args(SOURCES.map(|name| Path::new("library").join(name))));
+        .args(SOURCES.iter().map(|name| Path::new("library").join(name))));
     let specific = match std::env::var("CARGO_CFG_TARGET_ARCH").as_deref() {
         Ok("x86_64") => X86_64_SOURCES,
         _ => &["unsupported.c"],

@@ -62,7 +62,7 @@ const STEPS: &[Step] = &[
     step("preload-runtimes", 5, "cargo test --locked --workspace --test preload -- \
         --ignored runtimes::").rotating().needs(BUILT),
     step("preload-container", 5, "cargo test --locked --workspace --test preload -- \
-        --ignored container").needs(BUILT),
+        --ignored container chroot").needs(BUILT),
     step("read-only-volumes", 5, "cargo test --locked --workspace --test node -- \
         --ignored adopting::").needs(BUILT),
     step("launcher-musl", 5, "cargo test --locked --workspace --test launcher -- --ignored musl")

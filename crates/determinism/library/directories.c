@@ -12,7 +12,7 @@ static int changed(int result, int directory, const char *path) {
     return result;
 }
 
-static int created(int result, int directory, const char *path) {
+int created_entry(int result, int directory, const char *path) {
     if (result || !shared_v2()) return result;
     char parent[parent_size(path)];
     parent_of(path, parent);
@@ -29,33 +29,27 @@ static void pin(int directory, const char *path) {
 // ---- New entries ----
 
 WRAP(int, mkdir, const char *path, mode_t mode) {
-    return created(ORIGINAL(mkdir)(path, mode), AT_FDCWD, path);
+    return created_entry(ORIGINAL(mkdir)(path, mode), AT_FDCWD, path);
 }
 
 WRAP(int, mkdirat, int at, const char *path, mode_t mode) {
-    return created(ORIGINAL(mkdirat)(at, path, mode), at, path);
-}
-
-WRAP(char *, mkdtemp, char *path) {
-    char *made = ORIGINAL(mkdtemp)(path);
-    created(!made, AT_FDCWD, path);
-    return made;
+    return created_entry(ORIGINAL(mkdirat)(at, path, mode), at, path);
 }
 
 WRAP(int, mkfifo, const char *path, mode_t mode) {
-    return created(ORIGINAL(mkfifo)(path, mode), AT_FDCWD, path);
+    return created_entry(ORIGINAL(mkfifo)(path, mode), AT_FDCWD, path);
 }
 
 WRAP(int, mkfifoat, int at, const char *path, mode_t mode) {
-    return created(ORIGINAL(mkfifoat)(at, path, mode), at, path);
+    return created_entry(ORIGINAL(mkfifoat)(at, path, mode), at, path);
 }
 
 WRAP(int, symlink, const char *target, const char *path) {
-    return created(ORIGINAL(symlink)(target, path), AT_FDCWD, path);
+    return created_entry(ORIGINAL(symlink)(target, path), AT_FDCWD, path);
 }
 
 WRAP(int, symlinkat, const char *target, int at, const char *path) {
-    return created(ORIGINAL(symlinkat)(target, at, path), at, path);
+    return created_entry(ORIGINAL(symlinkat)(target, at, path), at, path);
 }
 
 // ---- New names for a file, which keeps its time ----

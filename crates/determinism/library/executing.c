@@ -5,6 +5,7 @@
 
 #include "executable.h"
 #include "page.h"
+#include "spawning.h"
 #include "system.h"
 
 /// The arguments are copied on the stack. A longer command is executed directly.
@@ -29,16 +30,19 @@ static void try_launcher(const char *path, char *const *arguments, char *const *
 }
 
 WRAP(int, execve, const char *path, char *const *arguments, char *const *variables) {
+    check_reach(variables);
     try_launcher(path, arguments, variables);
     return ORIGINAL(execve)(path, arguments, variables);
 }
 
 WRAP(int, execv, const char *path, char *const *arguments) {
+    check_reach(environ);
     try_launcher(path, arguments, environ);
     return ORIGINAL(execv)(path, arguments);
 }
 
 WRAP(int, execvp, const char *name, char *const *arguments) {
+    check_reach(environ);
     char path[PATH_MAX];
     const char *search = getenv("PATH");
     if (shared_v2() && name && !find_executable(name, search ? search : "/bin:/usr/bin", path))

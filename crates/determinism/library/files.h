@@ -10,9 +10,6 @@
 /// Descriptors from here on are not followed.
 enum { MAX_DESCRIPTORS = 65536 };
 
-/// Whether a descriptor is /dev/random or /dev/urandom, and was opened by such a name.
-int is_random_device(int file);
-
 /// The agreed time as a time for files. Returns 0 where files keep the real time.
 int file_time(struct timespec *out);
 
@@ -20,6 +17,12 @@ int file_time(struct timespec *out);
 void stamp_file(int file);
 void stamp_path(int directory, const char *path, int flags);
 void stamp_parent(int directory, const char *path);
+
+/// Numbers, stamps and follows a file that was just created for writing, unless `file` is negative.
+int created_file(int file, const char *path);
+
+/// Numbers and stamps another kind of new entry, if `result` is 0. Returns `result`.
+int created_entry(int result, int directory, const char *path);
 
 /// Follows a new descriptor if it is a regular file open for writing. `stream` may be NULL.
 void watch(int file, FILE *stream);

@@ -135,15 +135,23 @@ void pin_inode(struct place place) {
     if (number && !stored_number(about.st_atim)) store_number(place, number);
 }
 
-void number_new_file(struct place place, struct place parent) {
-    struct page *page = numbering();
-    if (!page) return;
+static int needs_number(struct place place) {
     struct stat about;
     int file = open_place(place);
     int is_new = file >= 0 && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) &&
                  !stored_number(about.st_atim) && keeps_numbers(file);
     close_place(place, file);
-    if (!is_new) return;
+    return is_new;
+}
+
+void number_new_file_by(struct place place, uint64_t secret) {
+    if (numbering() && needs_number(place)) store_number(place, number_from(secret));
+}
+
+void number_new_file(struct place place, struct place parent) {
+    struct page *page = numbering();
+    if (!page || !needs_number(place)) return;
+    struct stat about;
     uint64_t directory = number_at(page, parent, &about);
     uint32_t count = page->files.created[directory % CREATION_COUNTERS]++;
     store_number(place, number_from(derive(page, directory, count)));

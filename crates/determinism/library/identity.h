@@ -27,6 +27,9 @@ uint64_t agreed_inode(struct place place, struct timespec accessed);
 /// Numbers a file that the app has just created in the directory `parent`.
 void number_new_file(struct place place, struct place parent);
 
+/// The same from a secret of the caller's, so that it does not count among the files of its directory.
+void number_new_file_by(struct place place, uint64_t secret);
+
 /// Stores a file's present number, so that it no longer depends on the path.
 void pin_inode(struct place place);
 

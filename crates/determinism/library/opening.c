@@ -1,36 +1,13 @@
-// Opens, duplicates and closes descriptors and streams: notes random devices and writable files.
+// Opens, duplicates and closes descriptors and streams, and notes what they refer to.
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "devices.h"
 #include "files.h"
 #include "page.h"
 #include "paths.h"
 #include "system.h"
-
-// ---- Random devices ----
-
-enum { DEVICE_DESCRIPTORS = 1024, RANDOM = 0x108, URANDOM = 0x109 };
-
-/// Whether a descriptor was a random device when it was opened.
-static _Atomic uint8_t devices[DEVICE_DESCRIPTORS];
-
-static int is_random(int file) {
-    struct stat about;
-    if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0)) return 0;
-    return S_ISCHR(about.st_mode) && (about.st_rdev == RANDOM || about.st_rdev == URANDOM);
-}
-
-int is_random_device(int file) {
-    return file >= 0 && file < DEVICE_DESCRIPTORS && devices[file] && is_random(file);
-}
-
-/// Only what is under /dev is worth a look.
-static int note_device(int file, const char *path) {
-    if (file >= 0 && file < DEVICE_DESCRIPTORS)
-        devices[file] = !strncmp(path, "/dev", 4) && is_random(file);
-    return file;
-}
 
 // ---- Descriptors ----
 
@@ -83,13 +60,13 @@ static int after(struct opening opening, int file, FILE *stream) {
 
 WRAP(int, open, const char *path, int flags, int mode) {
     struct opening opening = before(AT_FDCWD, path, flags);
-    return note_device(after(opening, ORIGINAL(open)(path, flags, mode), NULL), path);
+    return note_device(after(opening, ORIGINAL(open)(path, flags, mode), NULL), path, flags);
 }
 WRAP(int, open64, const char *path, int flags, int mode) { return wrap_open(path, flags, mode); }
 
 WRAP(int, openat, int at, const char *path, int flags, int mode) {
     struct opening opening = before(at, path, flags);
-    return note_device(after(opening, ORIGINAL(openat)(at, path, flags, mode), NULL), path);
+    return note_device(after(opening, ORIGINAL(openat)(at, path, flags, mode), NULL), path, flags);
 }
 WRAP(int, openat64, int at, const char *path, int flags, int mode) {
     return wrap_openat(at, path, flags, mode);
@@ -113,17 +90,9 @@ WRAP(int, __open_2, const char *path, int flags) {
 }
 WRAP(int, __open64_2, const char *path, int flags) { return wrap___open_2(path, flags); }
 
-static int made_temporary(int file, const char *path) {
+int created_file(int file, const char *path) {
     return after((struct opening){AT_FDCWD, path, O_RDWR, 1, 0}, file, NULL);
 }
-
-#define TEMPORARY(name, arguments, ...)                                                    \
-    WRAP(int, name, __VA_ARGS__) { return made_temporary(ORIGINAL(name) arguments, path); } \
-    WRAP(int, name##64, __VA_ARGS__) { return wrap_##name arguments; }
-TEMPORARY(mkstemp, (path), char *path)
-TEMPORARY(mkostemp, (path, flags), char *path, int flags)
-TEMPORARY(mkstemps, (path, suffix), char *path, int suffix)
-TEMPORARY(mkostemps, (path, suffix, flags), char *path, int suffix, int flags)
 
 WRAP(int, close, int file) {
     settle(file);
@@ -132,6 +101,7 @@ WRAP(int, close, int file) {
 
 static int duplicated(int file) {
     watch(file, NULL);
+    note_unnamed_device(file);
     return file;
 }
 
@@ -160,20 +130,12 @@ static int flags_of(const char *mode) {
     return O_WRONLY | O_CREAT | (*mode == 'w' ? O_TRUNC : 0);
 }
 
-/// The C library reads its streams by functions that nobody can replace.
-static ssize_t fill(void *page, char *buffer, size_t length) {
-    draw(page, buffer, length);
-    return length;
-}
-
 WRAP(FILE *, fopen, const char *path, const char *mode) {
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
     FILE *stream = ORIGINAL(fopen)(path, mode);
-    int file = after(opening, stream ? fileno(stream) : -1, stream);
-    struct page *page = stream ? shared() : NULL;
-    if (!page || !is_random(file)) return stream;
-    fclose(stream);
-    return fopencookie(page, mode, (cookie_io_functions_t){.read = fill});
+    after(opening, stream ? fileno(stream) : -1, stream);
+    int device = stream ? -1 : note_device(-1, path, flags_of(mode) | O_CLOEXEC);
+    return device < 0 ? agreed_stream(stream, mode) : fdopen(device, mode);
 }
 WRAP(FILE *, fopen64, const char *path, const char *mode) { return wrap_fopen(path, mode); }
 
@@ -191,7 +153,7 @@ WRAP(FILE *, freopen64, const char *path, const char *mode, FILE *old) {
 WRAP(FILE *, fdopen, int file, const char *mode) {
     FILE *stream = ORIGINAL(fdopen)(file, mode);
     if (stream) settle(file), watch(file, stream);
-    return stream;
+    return shared_v6() ? agreed_stream(stream, mode) : stream;
 }
 
 WRAP(FILE *, tmpfile, void) {

@@ -65,4 +65,6 @@ void continue_numbering(struct page *page) {
     if (page->behavior < BEHAVIOR_V2) return;
     for (int i = 0; i < CREATION_COUNTERS; i++)
         if (page->files.created[i]) page->files.created[i] = 0;
+    for (int i = 0; i < TEMPLATES && page->behavior >= BEHAVIOR_V6; i++)
+        if (page->templates[i]) page->templates[i] = 0;
 }

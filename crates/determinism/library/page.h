@@ -40,9 +40,12 @@ enum drift {
     DRIFT_EARLY,
     DRIFT_POLLING,
     DRIFT_TIMER,
+    DRIFT_UNLOADED,
+    DRIFT_JAIL,
+    DRIFT_NAME,
 };
 
-enum { DRIFT_BITS = 16 };
+enum { DRIFT_BITS = 16, TEMPLATES = 64 };
 
 struct page {
     uint64_t version;
@@ -66,11 +69,12 @@ struct page {
     _Atomic uint64_t answered;   // by the sidecar: the number of the last request that has its response
     _Atomic uint64_t drift;      // a request's number, above one bit for each `enum drift`
     _Atomic uint64_t noticed[2]; // the state of monotonic.c
+    _Atomic uint64_t templates[TEMPLATES]; // the state of temporary.c
 };
 
 /// Services of versions 4 and 5 have the library of version 3.
 enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2, BEHAVIOR_V3 = 3, BEHAVIOR_V6 = 6 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 4976, "src/page.rs differs");
+_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 5488, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 _Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
 

@@ -2,6 +2,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include "devices.h"
 #include "files.h"
 #include "marker.h"
 #include "outbound.h"

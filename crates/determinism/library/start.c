@@ -1,6 +1,7 @@
 // Takes the page into use when a program starts.
 #include <stdlib.h>
 
+#include "devices.h"
 #include "files.h"
 #include "outbound.h"
 #include "page.h"
@@ -42,6 +43,7 @@ __attribute__((constructor)) static void start(void) {
     if (shared_v2() && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE)))
         agree_on_durations();
     watch_inherited();
+    note_inherited_devices();
     place_python_objects();
     int (*use)(const struct rand_method *) = find_anywhere("RAND_set_rand_method");
     if (use) use(&ours);

@@ -12,6 +12,13 @@ const CAUSES: &[&str] = &[
      work, the time that it read depends on the machine's speed",
     "a timer of the app's event loop expired during the request and advanced the monotonic \
      clock; unless the handler set that timer, its durations depend on the machine's speed",
+    "the app started a program that cannot get the agreed time and randomness; run it outside any \
+     chroot, as a user who can read the file in LD_PRELOAD, and pass on LD_PRELOAD and the \
+     variables that begin with BYZANTINE_",
+    "the app could not open /dev/urandom in its chroot; create that device there, or turn off the \
+     app's chroot",
+    "the name of a temporary file was taken, or is in a directory that replicas share; keep \
+     temporary files in TMPDIR",
 ];
 
 /// The low bits of the page's field have one cause each. Those above have the request's number.

@@ -33,10 +33,11 @@ const LENGTH_V2: u64 = 3408;
 const COUNTERS: usize = 512;
 const LENGTH_V3: u64 = LENGTH_V2 + 3 * COUNTERS as u64;
 
-/// A page of behavior V6 continues with these fields, and the state of `library/monotonic.c`.
+/// A page of behavior V6 continues with these fields, and the state of `library/monotonic.c`
+/// and `library/temporary.c`.
 const ANSWERED: u64 = LENGTH_V3;
 const DRIFT: u64 = ANSWERED + 8;
-const LENGTH_V6: u64 = DRIFT + 24;
+const LENGTH_V6: u64 = DRIFT + 24 + 512;
 
 /// The app may run as another user than the sidecar. The directory limits who has access.
 pub(crate) const SHARED_MODE: u32 = 0o666;

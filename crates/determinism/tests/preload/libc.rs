@@ -24,6 +24,7 @@ impl Libc {
                 "files.c",
                 "identity.c",
                 "machine.c",
+                "randomness.c",
                 "receiving.c",
                 "threads.c",
                 "timing.c",

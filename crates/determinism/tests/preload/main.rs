@@ -3,8 +3,10 @@
 //! Tests that need more than a C compiler are ignored by default. `cargo xtask ci` runs them, and
 //! `.ci/run` installs what they need.
 
+mod devices;
 mod files;
 mod identity;
+mod jail;
 mod libc;
 mod loading;
 mod machine;
@@ -14,6 +16,7 @@ mod processes;
 mod receiving;
 mod replica;
 mod runtimes;
+mod temporary;
 mod threads;
 mod timing;
 mod waiting;

@@ -99,6 +99,12 @@ impl Replica {
         app.ask(&format!("GET / HTTP/1.1\r\nbyzantine-time: 1\r\n{command}"))
     }
 
+    /// What the library says about the latest request, or nothing.
+    pub(crate) fn drift(&self) -> String {
+        let drift = self.page.drift().expect("a readable page");
+        drift.map(|it| it.to_string()).unwrap_or_default()
+    }
+
     /// The time of the latest request.
     pub(crate) fn time(&self) -> u64 {
         time_of(self.requests)

@@ -170,3 +170,26 @@ fn python_sees_the_real_time_of_an_edited_source() {
         assert!(replica.path("__pycache__").is_dir());
     }
 }
+
+/// libuv calls `mkdtemp` directly, and finds `mkostemp` with `dlsym(RTLD_DEFAULT)`, as Python does here.
+#[test]
+#[ignore = "needs Node.js and Python; `cargo xtask ci` runs it"]
+fn runtimes_get_the_agreed_temporary_names() {
+    const NODE: &str = "console.log(fs.mkdtempSync('upload-'))";
+    const PYTHON: &str = "
+import ctypes
+name = ctypes.create_string_buffer(b'upload-XXXXXX')
+ctypes.CDLL('', handle=0).mkostemp(name, 0)
+print(name.value.decode())";
+    for (program, arguments) in [("node", ["-e", NODE]), ("python3", ["-c", PYTHON])] {
+        for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+            let [one, other] = [(); 2].map(|()| {
+                let replica = Replica::new(behavior);
+                let app = Process::start(replica.command(program).args(arguments));
+                assert!(replica.path(&app.greeting).exists(), "{}", app.greeting);
+                app.greeting.clone()
+            });
+            assert_eq!(one == other, agree, "{program}, {behavior:?}: {one}");
+        }
+    }
+}

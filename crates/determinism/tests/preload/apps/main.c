@@ -36,7 +36,7 @@ static void run_child(const char *program) {
 
 /// What an entrypoint does before it becomes the app.
 static void close_and_exec(const char *program) {
-    for (int file = 3; file < 1024; file++) close(file);
+    close_descriptors();
     execl(program, program, NULL);
 }
 
@@ -66,6 +66,12 @@ static void run(const char *program, const char *line) {
     else if (is(name, "identity")) show_identity(first);
     else if (is(name, "check")) check_identity(first, second);
     else if (is(name, "space")) show_space();
+    else if (is(name, "temporary")) show_temporary(first, second);
+    else if (is(name, "device")) show_device(first);
+    else if (is(name, "chroot")) enter_jail(first);
+    else if (is(name, "fork")) continue_in_child();
+    else if (is(name, "close")) close_descriptors();
+    else if (is(name, "shell")) start_shell(first);
     else if (is(name, "thread")) show_moment_in_thread();
     else if (is(name, "beside")) draw_beside(first);
     else if (is(name, "listen")) listen_on(first, second);
