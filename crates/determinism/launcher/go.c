@@ -1,7 +1,7 @@
 // Reads a Go program's version, and finds functions of its runtime in its function table (pclntab).
 #include "go.h"
 
-#include <string.h>
+#include "search.h"
 
 /// The start of `Syscall6`, through which all of a Go program's own system calls pass.
 static const uint8_t SYSCALL_CODE[] = {
@@ -28,25 +28,6 @@ struct table_header {
 struct table_entry {
     uint32_t code, record;
 };
-
-/// The bytes from the first occurrence of `wanted` on, or nothing.
-static struct bytes find_bytes(struct bytes within, const void *wanted, size_t length) {
-    for (size_t at = 0; at + length <= within.length; at++)
-        if (within.start[at] == *(const uint8_t *)wanted && !memcmp(within.start + at, wanted, length))
-            return slice(within, at, within.length - at);
-    return (struct bytes){0};
-}
-
-static struct bytes from(struct bytes whole, uint64_t offset) {
-    return slice(whole, offset, whole.length - offset);
-}
-
-static int has_prefix(struct bytes text, const char *prefix, size_t length) {
-    return length <= text.length && !memcmp(text.start, prefix, length);
-}
-
-#define STARTS(name, literal) has_prefix(name, literal, sizeof literal - 1)
-#define IS(name, literal) has_prefix(name, literal, sizeof literal)
 
 /// Returns the minor version, or 0. Since Go 1.18 the version follows a header, with its length first.
 static int read_version(struct bytes file, char version[32]) {
