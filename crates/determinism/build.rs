@@ -62,9 +62,11 @@ const LAUNCHER_SOURCES: &[&str] = &[
 const X86_64_SOURCES: &[&str] = &[
     "../library/outbound.c",
     "go.c",
+    "go_time.c",
     "x86_64/agent.c",
     "x86_64/agent_clock.c",
     "x86_64/agent_go.c",
+    "x86_64/agent_waits.c",
     "x86_64/getrandom.c",
     "x86_64/inject.c",
     "x86_64/provide.c",

@@ -93,6 +93,7 @@ static enum go_result note(struct go_program *go, struct bytes name, struct rang
     // The runtime of a Go library in a C program starts before the program's entry point.
     if (IS(name, "_rt0_amd64_linux_lib")) return GO_UNRECOGNIZED;
     if (IS(name, "runtime.main")) go->main = code;
+    note_time_function(&go->time, name, code);
     uint64_t *replaced = NULL;
     if (IS(name, "runtime/internal/syscall.Syscall6") || IS(name, "internal/runtime/syscall.Syscall6") ||
         IS(name, "internal/runtime/syscall/linux.Syscall6"))
@@ -158,6 +159,7 @@ static int locate(struct bytes file, struct go_program *go, uint64_t code_length
     if (go->maybe_read_byte) go->maybe_read_byte += first;
     for (int i = 0; i < go->caller_count; i++)
         go->callers[i].code.start += first, go->callers[i].code.end += first;
+    locate_time(&go->time, file, first);
     return go->minor >= GO_WITH_RAND || find_map_generators(go, text);
 }
 

@@ -1,6 +1,6 @@
 // What the launcher must know about a Go program for x86-64.
 #pragma once
-#include "../library/executable.h"
+#include "go_time.h"
 
 /// The tested releases are Go 1.19 to 1.27. Those before `runtime.rand` need behavior V3.
 #define GO_OLDEST 19
@@ -17,12 +17,7 @@ enum purpose {
     PURPOSES,
 };
 
-/// Addresses are those in the file, before a position-independent program is moved.
-struct range {
-    uint64_t start, end;
-};
-
-enum { MAX_CALLERS = 96, MAX_GENERATORS = 4, MAX_PRODUCTS = 16, JUMP_LENGTH = 14, PRODUCT_LENGTH = 3 };
+enum { MAX_CALLERS = 96, MAX_GENERATORS = 4, MAX_PRODUCTS = 16, PRODUCT_LENGTH = 3 };
 
 struct go_program {
     char version[32];
@@ -42,6 +37,7 @@ struct go_program {
         struct range code;
         enum purpose purpose;
     } callers[MAX_CALLERS];
+    struct go_time time;
 };
 
 enum go_result { GO_SUPPORTED, GO_UNTESTED, GO_UNRECOGNIZED, GO_COMMAND };

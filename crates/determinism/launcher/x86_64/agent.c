@@ -33,6 +33,7 @@ __attribute__((used)) uintptr_t prepare_app(long *stack) {
     agent.page = map_page(variable("BYZANTINE_PAGE"));
     watch_outbound(agent.page, variable("BYZANTINE_PAGE"));
     find_machine();
+    if (agent.compares_times) prepare_waits();
     // The loader leaves gaps where it removes variables.
     while (!*word) word++;
     for (Elf64_auxv_t *pair = (void *)word; pair->a_type != AT_NULL; pair++) {

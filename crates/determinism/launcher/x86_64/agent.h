@@ -11,6 +11,7 @@
 struct agent {
     // Set before the copy.
     int is_go, hides_preload;
+    int compares_times;      // a Go program with behavior V6
     struct go_program go;
     uint64_t process;        // tells the app's processes apart in the streams of `runtime.rand`
     uint64_t startup_seed[2], map_seed;
@@ -43,5 +44,50 @@ void follow_sidecar(struct page *page);
 /// agent_clock.c: returns an ELF image that takes the place of the kernel's vDSO.
 uintptr_t replace_vdso(uintptr_t original);
 
-/// agent_go.c: whether this goroutine has read the request in force.
+/// The start of a goroutine's descriptor in the runtime.
+struct goroutine {
+    uintptr_t stack_start, stack_end;
+};
+
+/// The runtime reuses descriptors, but never this number.
+static inline uint64_t id_of(const struct goroutine *self) {
+    int offset = agent.go.minor == 23 || agent.go.minor == 24 ? 160 : 152;
+    return *(const uint64_t *)((const char *)self + offset);
+}
+
+static inline int contains(struct range code, uintptr_t address) {
+    return address - agent.bias >= code.start && address - agent.bias < code.end;
+}
+
+// ---- agent_go.c ----
+
+/// Whether a goroutine has read the request in force. If not, the app is starting or stopping.
+int has_request(void);
+
+/// Whether this goroutine has read it, or has reused the descriptor of the one that did.
 int is_handler(uintptr_t goroutine);
+
+/// Whether this very goroutine has read it, or else is the main goroutine.
+int is_foreground(const struct goroutine *self);
+
+// ---- agent_waits.c ----
+
+/// Room for the code that runs in place of the prologue of each `struct time_function`.
+enum { DETOUR_LENGTH = 80 };
+extern HIDDEN const uint8_t agent_detours[MAX_TIME_FUNCTIONS][DETOUR_LENGTH];
+
+/// What that code calls, with the function's role in %r12d.
+HIDDEN void agent_wait(void);
+
+void prepare_waits(void);
+
+/// The role of the function at an address.
+enum role role_at(uintptr_t address);
+
+/// Records a reading in a start that has the real time.
+void note_real_time(const struct goroutine *self, int64_t ms, int64_t real);
+
+/// What the wall clock shows a goroutine, in ms. `shared` is what it shows all in the moment `request`,
+/// `real` the monotonic clock in ns, and `frame` the frame pointer in `time.now`.
+int64_t goroutine_time(const struct goroutine *self, const uintptr_t *frame, uint64_t request,
+                       const struct moment *now, int64_t shared, int64_t real);

@@ -16,26 +16,71 @@ static long real_clock(clockid_t clock, struct timespec *out) {
     return kernel_clock ? kernel_clock(clock, out) : SYSTEM(clock_gettime, clock, out);
 }
 
+static int64_t kernel_ns(clockid_t clock) {
+    struct timespec real = {0};
+    real_clock(clock, &real);
+    return real.tv_sec * NS_PER_S + real.tv_nsec;
+}
+
 /// The clock stands still for as long as a request may take, and then runs on.
+static int64_t overtime_ms(struct moment *now, int64_t real) {
+    int64_t at = real / NS_PER_MS, first = now->first;
+    if (!first) now->first = first = at;
+    return at - first - now->stands;
+}
+
 static int64_t shown_ms(struct moment *now, uintptr_t goroutine) {
     static _Atomic uint64_t reads;
-    struct timespec real = {0};
-    real_clock(CLOCK_MONOTONIC_COARSE, &real);
-    int64_t at = real.tv_sec * 1000 + real.tv_nsec / NS_PER_MS, first = now->first;
-    if (!first) now->first = first = at;
-    int64_t overtime = at - first - now->stands, polled = 0;
+    int64_t overtime = overtime_ms(now, kernel_ns(CLOCK_MONOTONIC_COARSE)), polled = 0;
     if (!agent.is_go || is_handler(goroutine))
         polled = ((int64_t)count_in_moment(&reads) - POLLING_READS) / READS_PER_MS;
     int64_t ahead = overtime > polled ? overtime : polled;
     return now->time + (ahead > 0 ? ahead : 0);
 }
 
-// Go keeps the current goroutine in %r14.
-HIDDEN void vdso_clock_gettime(void);
-__asm__(".text\nvdso_clock_gettime: mov %r14, %rdx\n jmp read_clock\n");
+/// For how long the app has been idle, or 0 while work after the response may be going on. Goroutines
+/// that watch each other, as with a lease, need one clock that moves for all.
+static int64_t idle_ms(uint64_t request, int64_t real) {
+    enum { GRACE_MS = 2000 };
+    static _Atomic uint64_t noticed;
+    static _Atomic int64_t since;
+    if (!has_request() || agent.page->answered != agent.page->running) return 0;
+    if (noticed != request) {
+        since = real;
+        noticed = request;
+    }
+    int64_t idle = (real - since) / NS_PER_MS;
+    return idle < GRACE_MS ? 0 : idle;
+}
 
-__attribute__((used)) long read_clock(clockid_t clock, struct timespec *out, uintptr_t goroutine) {
+/// Behavior V6: Go's own readings, which serve comparisons and durations too.
+static long read_go_clock(struct timespec *out, const struct goroutine *self, const uintptr_t *frame) {
+    int64_t real = kernel_ns(CLOCK_MONOTONIC), shared;
+    uint64_t request;
+    struct moment *now;
+    do {
+        request = request_of(agent.page);
+        now = present(agent.page);
+        int64_t idle = is_foreground(self) ? 0 : idle_ms(request, real), overtime = overtime_ms(now, real);
+        shared = now->time + (overtime > idle ? overtime : idle);
+    } while (request != request_of(agent.page));
+    if (!now->time) {
+        note_real_time(self, kernel_ns(CLOCK_REALTIME) / NS_PER_MS, real);
+        return real_clock(CLOCK_REALTIME, out);
+    }
+    int64_t ms = goroutine_time(self, frame, request, now, shared, real);
+    *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
+    return 0;
+}
+
+// Go keeps the current goroutine in %r14. C code has anything there.
+HIDDEN void vdso_clock_gettime(void);
+__asm__(".text\nvdso_clock_gettime: mov %r14, %rdx\n mov %rbp, %rcx\n mov (%rsp), %r8\n jmp read_clock\n");
+
+__attribute__((used)) long read_clock(clockid_t clock, struct timespec *out, uintptr_t goroutine,
+                                      const uintptr_t *frame, uintptr_t caller) {
     if (clock != CLOCK_REALTIME && clock != CLOCK_REALTIME_COARSE) return real_clock(clock, out);
+    if (agent.compares_times && role_at(caller) == READS_CLOCK) return read_go_clock(out, (void *)goroutine, frame);
     if (!agent.is_go) follow_sidecar(agent.page);
     struct moment *now = present(agent.page);
     if (!now->time) return real_clock(clock, out);
@@ -46,7 +91,7 @@ __attribute__((used)) long read_clock(clockid_t clock, struct timespec *out, uin
 
 static long vdso_gettimeofday(struct timeval *out, struct timezone *zone) {
     struct timespec now = {0};
-    read_clock(CLOCK_REALTIME, &now, 0);
+    read_clock(CLOCK_REALTIME, &now, 0, NULL, 0);
     if (out) *out = (struct timeval){now.tv_sec, now.tv_nsec / NS_PER_US};
     if (zone) *zone = (struct timezone){0};
     return 0;
@@ -54,7 +99,7 @@ static long vdso_gettimeofday(struct timeval *out, struct timezone *zone) {
 
 static time_t vdso_time(time_t *out) {
     struct timespec now = {0};
-    read_clock(CLOCK_REALTIME, &now, 0);
+    read_clock(CLOCK_REALTIME, &now, 0, NULL, 0);
     if (out) *out = now.tv_sec;
     return now.tv_sec;
 }

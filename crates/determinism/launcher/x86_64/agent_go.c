@@ -10,21 +10,18 @@
 #include "../../library/outbound.h"
 #include "agent.h"
 
-/// The start of a goroutine's descriptor in the runtime.
-struct goroutine {
-    uintptr_t stack_start, stack_end;
-};
-
 static _Atomic uintptr_t handler, main_goroutine;
 static _Atomic uint64_t handled; // the number of the request that `handler` read
+static _Atomic uint64_t handler_id;
 
-static int contains(struct range code, uintptr_t address) {
-    return address - agent.bias >= code.start && address - agent.bias < code.end;
-}
-
-static int has_request(void) { return !agent.page->starting && handled == agent.page->running; }
+int has_request(void) { return !agent.page->starting && handled == agent.page->running; }
 
 int is_handler(uintptr_t goroutine) { return has_request() && goroutine == handler; }
+
+int is_foreground(const struct goroutine *self) {
+    enum { MAIN_ID = 1 };
+    return id_of(self) == (has_request() ? handler_id : MAIN_ID);
+}
 
 /// Follows the frame pointers to see whether `runtime.main` is among the callers.
 static int is_main(const struct goroutine *self, const uintptr_t *frame) {
@@ -122,6 +119,7 @@ static void look_for_request(const struct goroutine *self, unsigned file, const 
     if (file < MAX_DESCRIPTORS) partial[file] = matched % MARKER;
     if (matched < MARKER) return;
     handler = (uintptr_t)self;
+    handler_id = id_of(self);
     handled = sent;
     enter_request(agent.page, sent);
     cut_connections();

@@ -98,10 +98,44 @@ static uintptr_t copy_image(struct tracee *app) {
     return copy - base;
 }
 
-static void redirect(struct tracee *app, uint64_t function, uintptr_t target) {
+/// Writes code at `at`, and returns its end.
+static uintptr_t emit(struct tracee *app, uintptr_t at, const void *code, size_t length) {
+    poke(app, at, code, length);
+    return at + length;
+}
+
+static uintptr_t emit_jump(struct tracee *app, uintptr_t at, uintptr_t target) {
     uint8_t code[JUMP_LENGTH] = {0xff, 0x25}; // jmp *0(%rip), followed by the target
     memcpy(code + JUMP_LENGTH - sizeof target, &target, sizeof target);
-    if (function) poke(app, agent.bias + function, code, sizeof code);
+    return emit(app, at, code, sizeof code);
+}
+
+static void redirect(struct tracee *app, uint64_t function, uintptr_t target) {
+    if (function) emit_jump(app, agent.bias + function, target);
+}
+
+/// Sends a function through `detour`, which calls the agent, runs the prologue, and jumps back.
+static void observe(struct tracee *app, const struct time_function *function, uintptr_t detour, uintptr_t moved) {
+    const struct prologue *prologue = &function->prologue;
+    uint8_t call[] = {0x41, 0xbc, function->role, 0, 0, 0, 0xe8, 0, 0, 0, 0}; // mov $ROLE, %r12d; call
+    int32_t distance = (uintptr_t)agent_wait + moved - (detour + sizeof call);
+    memcpy(call + sizeof call - sizeof distance, &distance, sizeof distance);
+    uintptr_t at = emit(app, detour, call, sizeof call);
+    at = emit(app, at, prologue->code, prologue->branch);
+    at = emit(app, at, (uint8_t[]){0x77, JUMP_LENGTH}, 2); // ja, over the jump
+    at = emit_jump(app, at, agent.bias + prologue->grow);
+    at = emit(app, at, prologue->code + prologue->rest, prologue->length - prologue->rest);
+    emit_jump(app, at, agent.bias + function->code.start + prologue->length);
+    redirect(app, function->code.start, detour);
+}
+
+/// Without a monotonic reading, Go compares and subtracts times by the wall clock.
+static void install_time(struct tracee *app, uintptr_t moved) {
+    const struct go_time *time = &agent.go.time;
+    for (int i = 0; i < time->shift_count; i++) poke(app, agent.bias + time->shifts[i], "\1", 1);
+    for (int i = 0; i < time->count; i++)
+        if (time->functions[i].prologue.length)
+            observe(app, &time->functions[i], (uintptr_t)agent_detours[i] + moved, moved);
 }
 
 static void install(struct tracee *app, const struct program *program) {
@@ -119,6 +153,7 @@ static void install(struct tracee *app, const struct program *program) {
         for (int i = 0; i < agent.go.product_count; i++)
             poke(app, agent.bias + agent.go.products[i], "\x48\x89\xc2", PRODUCT_LENGTH);
         if (agent.go.maybe_read_byte) poke(app, agent.bias + agent.go.maybe_read_byte, "\xc3", 1); // ret
+        if (agent.compares_times) install_time(app, moved);
     }
     // The loader keeps the kernel's vDSO, which the library needs for the real time.
     if (program->has_loader)

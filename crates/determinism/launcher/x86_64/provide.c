@@ -24,6 +24,9 @@ static const char *inspect(struct bytes file, const struct program *program, int
     agent.is_go = program->kind == PROGRAM_GO;
     switch (agent.is_go ? inspect_go(file, &agent.go) : GO_SUPPORTED) {
     case GO_SUPPORTED:
+        agent.compares_times = agent.is_go && behavior >= BEHAVIOR_V6;
+        if (agent.compares_times && !agent.go.time.is_recognized)
+            return BECAUSE("the package `time` of its ", agent.go.version, " library is modified");
         // The app of an earlier behavior has run without the agent, and must replay as it ran.
         if (!agent.is_go || agent.go.minor >= GO_WITH_RAND || behavior >= BEHAVIOR_V3) return NULL;
         return BECAUSE("it was built with ", agent.go.version,

@@ -1,6 +1,8 @@
 //! Go programs under the launcher. `BYZANTINE_GO` lists the releases to test, such as
 //! `go1.22.12,go1.23.12`, which the `go` command downloads. The default is the installed one.
 
+mod time;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -55,8 +57,11 @@ fn compile_for(release: &str, (name, options, uses_cgo): Linkage, fips_module: &
     } else {
         "newest.go"
     };
-    let sources = &["app.go", generator, "cgo.go"][..2 + usize::from(uses_cgo)];
-    build(go, &format!("{release}-{name}"), sources)
+    let mut sources = vec!["app.go", generator];
+    // This one needs net/http, which takes long to compile.
+    sources.extend((fips_module == "off").then_some("waits.go"));
+    sources.extend(uses_cgo.then_some("cgo.go"));
+    build(go, &format!("{release}-{name}"), &sources)
 }
 
 /// The first behavior version that serves a program.
@@ -109,6 +114,7 @@ fn dynamic_and_position_independent_programs_agree() {
             command.args(["-c", "exec \"$0\""]).arg(&app);
             command
         });
+        time::check_all(&app);
         let replica = Replica::new(behavior_for(&app));
         let process = Process::start(&mut launched(&replica, &app)).ask("process");
         let library = replica.path("library.so");
@@ -196,6 +202,7 @@ fn behavior_1_keeps_the_real_clock_and_randomness() {
 fn go_1_19_is_served_from_behavior_3_on() {
     let app = compile_for("go1.19.13", ("debian", STATIC.1, false), "off");
     check_agreement(&app, |replica| launched(replica, &app));
+    time::check_all(&app);
     let support = launcher_support(launcher(), &app).unwrap();
     assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("version 2")));
     let replica = Replica::new(Behavior::V2);

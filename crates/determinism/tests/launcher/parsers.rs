@@ -34,7 +34,11 @@ fn fuzzing_finds_no_memory_error() {
 /// The agent's deepest chain of calls has three frames.
 #[test]
 fn the_agent_fits_on_a_goroutine_stack() {
-    for source in ["launcher/x86_64/agent_go.c", "library/outbound.c"] {
+    for source in [
+        "launcher/x86_64/agent_go.c",
+        "launcher/x86_64/agent_waits.c",
+        "library/outbound.c",
+    ] {
         let mut compiler = Command::new("cc");
         compiler.args(["-c", "-O2", "-fPIC", "-D_GNU_SOURCE", "-ffreestanding"]);
         compiler.args(["-mgeneral-regs-only", "-mno-red-zone", "-Werror"]);

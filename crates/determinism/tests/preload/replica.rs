@@ -52,6 +52,15 @@ impl Replica {
         self.page = open(&self.path("page"), behavior);
     }
 
+    /// Sets for how long a request may run.
+    pub(crate) fn set_timeout(&mut self, behavior: Behavior, timeout: Duration) {
+        self.page = open_with(&self.path("page"), behavior, timeout);
+    }
+
+    pub(crate) const fn page(&self) -> &Page {
+        &self.page
+    }
+
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
@@ -116,8 +125,12 @@ fn secret() -> Secret {
 }
 
 fn open(path: &Path, behavior: Behavior) -> Page {
+    open_with(path, behavior, STANDS)
+}
+
+fn open_with(path: &Path, behavior: Behavior, stands: Duration) -> Page {
     let (time, key) = (START, secret().start_key());
-    Page::open_with(path, &Start::Agreed { time, key }, STANDS, behavior).expect("a page")
+    Page::open_with(path, &Start::Agreed { time, key }, stands, behavior).expect("a page")
 }
 
 /// A process that answers each command with a line, and is killed when dropped.

@@ -22,6 +22,9 @@ import (
 
 var kept = map[int]bool{}
 
+// Those of waits.go.
+var timeCommands = map[string]func() any{}
+
 func token(source io.Reader) string {
 	bytes := make([]byte, 16)
 	if _, err := io.ReadFull(source, bytes); err != nil {
@@ -145,6 +148,10 @@ func main() {
 		case "process":
 			path, _ := os.Executable()
 			fmt.Println(os.Getpid(), path, os.Getenv("LD_PRELOAD"))
+		default:
+			if command := timeCommands[lines.Text()]; command != nil {
+				fmt.Println(command())
+			}
 		}
 	}
 }

@@ -8,7 +8,20 @@
 #include <stdlib.h>
 
 #include "../../../launcher/go.c"
+#include "../../../launcher/go_time.c"
 #include "../../../library/elf.c"
+
+static void check_time_within(const struct go_time *time, struct section text) {
+    for (int i = 0; i < time->shift_count; i++)
+        assert(*slice(text.content, time->shifts[i] - text.address, 1).start == 33);
+    for (int i = 0; i < time->count; i++) {
+        const struct prologue *moved = &time->functions[i].prologue;
+        if (!moved->length) continue;
+        assert(moved->branch < moved->rest && moved->rest <= moved->length && moved->length >= JUMP_LENGTH);
+        struct bytes code = slice(text.content, time->functions[i].code.start - text.address, moved->length);
+        assert(moved->length <= MAX_PROLOGUE && !memcmp(code.start, moved->code, moved->length));
+    }
+}
 
 /// Whatever the input, nothing outside it is read, and only code in the file would be replaced.
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length) {
@@ -27,15 +40,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length) {
     for (int i = 0; i < go.product_count; i++)
         assert(slice(text.content, go.products[i] - text.address, PRODUCT_LENGTH).start[1] == 0xf7);
     assert(!memcmp(text.content.start + (go.syscall - text.address), SYSCALL_CODE, sizeof SYSCALL_CODE));
+    check_time_within(&go.time, text);
     return 0;
 }
 
 #ifndef FUZZ
-enum { FUNCTIONS = 8, SYSCALL = 1, RAND = 2, MAIN = 3, KEYS = 4, MATH = 5, MAP = 7 };
+enum { FUNCTIONS = 10, SYSCALL = 1, RAND = 2, MAIN = 3, KEYS = 4, MATH = 5, MAP = 7, SLEEP = 8, NOW = 9 };
+
+/// The stack check, whose branch goes 25 bytes past the start, and the frame.
+static const char PROLOGUE[] = "\x49\x3b\x66\x10\x76\x13\x55\x48\x89\xe5\x48\x83\xec\x18";
+/// add $2682288000, %rax, as two instructions; shr $33, %rax
+static const char SHIFT[] = "\xba\x80\x77\xe0\x9f\x48\x01\xd0\x48\xc1\xe8\x21";
 
 static const char NAMES[FUNCTIONS][40] = {
     "first", "internal/runtime/syscall.Syscall6", "runtime.rand", "runtime.main",
     "runtime.random", "math/rand.(*Rand).Int", "math/rand/v2.Int", "math/random.Int",
+    "time.Sleep", "time.Now",
 };
 static const char SECTION_NAMES[5][24] = {"", ".shstrtab", ".text", ".go.buildinfo", ".gopclntab"};
 
@@ -52,7 +72,7 @@ struct sample {
     Elf64_Shdr sections[5];
     char section_names[5][24], info[48];
     struct table table;
-    uint8_t text[640];
+    uint8_t text[768];
 };
 
 #define AT(field) offsetof(struct sample, field)
@@ -90,6 +110,8 @@ static uint64_t generate(struct sample *out, int minor) {
     memcpy(out->text + c_code + entries[SYSCALL].code, SYSCALL_CODE, sizeof SYSCALL_CODE);
     memcpy(out->text + c_code + entries[MAP].code, GENERATOR_CONSTANT, sizeof GENERATOR_CONSTANT);
     memcpy(out->text + c_code + entries[MAP].code + 20, "\x48\xf7\xe6", PRODUCT_LENGTH);
+    memcpy(out->text + c_code + entries[SLEEP].code, PROLOGUE, sizeof PROLOGUE);
+    memcpy(out->text + c_code + entries[NOW].code, SHIFT, sizeof SHIFT);
     return (out->sections[2].sh_addr = rand()) + c_code;
 }
 
@@ -111,6 +133,9 @@ static void check_intact(const struct sample *sample, int minor, uint64_t first)
     assert(go.caller_count == 1 + is_earlier && go.callers[0].purpose == FOR_MATH);
     assert(go.callers[0].code.start == first + entries[MATH].code);
     assert(go.callers[0].code.end == first + entries[MATH + 2].code);
+    assert(go.time.is_recognized && go.time.count == 2 && go.time.shift_count == 1);
+    assert(go.time.functions[0].prologue.grow == first + entries[SLEEP].code + 25);
+    assert(go.time.shifts[0] == first + entries[NOW].code + 11);
 }
 
 /// The copy has exactly its length, so that the sanitizer sees any read beyond it.
@@ -119,7 +144,7 @@ static void check_damaged(const struct sample *sample) {
     uint8_t *copy = memcpy(malloc(length), sample, length);
     for (int changes = 1 + rand() % 4; changes; changes--) {
         uint64_t values[] = {0, -1ULL, -8ULL, 1ULL << 63, length - rand() % 16, rand() % 256, rand()};
-        size_t at = rand() % (length - 7) / 4 * 4 % AT(text);
+        size_t at = rand() % (length - 7) / 4 * 4 % (rand() % 4 ? AT(text) : length);
         memcpy(copy + at, &values[rand() % 7], 1 << rand() % 4);
     }
     LLVMFuzzerTestOneInput(copy, length);
