@@ -13,6 +13,7 @@ static const struct {
     {"time.AfterFunc", STARTS_TIMER},
     {"time.(*Timer).Reset", RESETS_TIMER},
     {"internal/poll.runtime_pollSetDeadline", SETS_DEADLINE},
+    {"net/textproto.canonicalMIMEHeaderKey", PARSES_HEADER},
     {"time.sendTime", SENDS_TICK},
     {"time.now", READS_CLOCK},
     {"time.Now", MAKES_TIME},

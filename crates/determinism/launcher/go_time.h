@@ -14,6 +14,7 @@ enum role {
     STARTS_TIMER,  // time.NewTimer and time.AfterFunc, with the length as the first argument
     RESETS_TIMER,  // with the length as the second
     SETS_DEADLINE, // of a file or socket; likewise
+    PARSES_HEADER, // with its name as the first argument; it shows whose clock is the handler's
     SENDS_TICK,    // to the channel of a timer or ticker
     // The agent looks for these among the callers of the clock.
     READS_CLOCK,       // time.now, which calls the vDSO

@@ -70,6 +70,9 @@ int is_handler(uintptr_t goroutine);
 /// Whether this very goroutine has read it, or else is the main goroutine.
 int is_foreground(const struct goroutine *self);
 
+/// Behavior V6: tells that a goroutine is parsing a header of that name.
+void note_header(const struct goroutine *self, const char *name, size_t length);
+
 // ---- agent_waits.c ----
 
 /// Room for the code that runs in place of the prologue of each `struct time_function`.

@@ -23,6 +23,17 @@ int is_foreground(const struct goroutine *self) {
     return id_of(self) == (has_request() ? handler_id : MAIN_ID);
 }
 
+/// Behind a listener that buffers, another goroutine may have read the head, depending on the timing:
+/// one that detects the protocol, or net/http's watcher for the end of the previous request.
+void note_header(const struct goroutine *self, const char *name, size_t length) {
+    enum { LINE_BREAK = 2, NAME = MARKER - LINE_BREAK - 1 };
+    static _Atomic uint64_t parsed;
+    if (length != NAME || search(LINE_BREAK, name, NAME) != LINE_BREAK + NAME || parsed == handled) return;
+    parsed = handled;
+    handler = (uintptr_t)self;
+    handler_id = id_of(self);
+}
+
 /// Follows the frame pointers to see whether `runtime.main` is among the callers.
 static int is_main(const struct goroutine *self, const uintptr_t *frame) {
     uintptr_t lowest = self->stack_start;

@@ -152,6 +152,7 @@ _Static_assert(sizeof agent_detours == 32 * 80, "the assembly code differs");
 
 /// A function whose stack must grow starts again, and so calls this twice.
 __attribute__((used)) void go_wait(enum role role, const struct goroutine *self, int64_t arguments[4]) {
+    if (role == PARSES_HEADER) return note_header(self, (const char *)arguments[0], arguments[1]);
     // The kernel's vDSO may need more stack than there is.
     struct timespec now = {0};
     SYSTEM(clock_gettime, CLOCK_MONOTONIC, &now);

@@ -2,13 +2,16 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -24,6 +27,9 @@ var commands = map[string]func() any{
 	"expire":  expire,
 	"serve":   serve,
 	"watch":   watch,
+
+	"token":                 func() any { return token(rand.Reader) },
+	"token in a connection": handOver,
 
 	"poll with sleeps":    poll(func() { time.Sleep(pause) }),
 	"poll with no sleeps": poll(func() { time.Sleep(0) }),
@@ -114,6 +120,17 @@ func watch() any {
 	}
 	time.AfterFunc(pause, look)
 	return "watching"
+}
+
+// As behind a listener that buffers, the goroutine that parses the head is not the one that read it.
+func handOver() any {
+	drawn := make(chan string)
+	go func() {
+		head := "GET / HTTP/1.1\r\nbyzantine-time: 1\r\n\r\n"
+		http.ReadRequest(bufio.NewReader(strings.NewReader(head)))
+		drawn <- token(rand.Reader)
+	}()
+	return <-drawn
 }
 
 // Says when the server begins to read from a connection.

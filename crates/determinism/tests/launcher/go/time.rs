@@ -20,7 +20,13 @@ fn start(program: &Path, behavior: Behavior) -> (Replica, Process) {
 
 /// For the builds of other tests.
 pub(super) fn check_all(program: &Path) {
-    let checks = [check_comparisons, check_timeouts, check_server, check_loops];
+    let checks = [
+        check_comparisons,
+        check_timeouts,
+        check_server,
+        check_handler,
+        check_loops,
+    ];
     in_parallel(&checks, |check| check(program));
 }
 
@@ -91,6 +97,27 @@ fn check_server(program: &Path) {
 fn a_server_keeps_its_timeouts_when_the_clock_jumps() {
     for program in APPS.iter() {
         check_server(program);
+    }
+}
+
+fn draws_as_the_reader(program: &Path, behavior: Behavior) -> bool {
+    let [reader, parser] = ["token", "token in a connection"].map(|command| {
+        let (mut replica, mut app) = start(program, behavior);
+        replica.request(&mut app, command)
+    });
+    reader == parser
+}
+
+fn check_handler(program: &Path) {
+    assert!(draws_as_the_reader(program, Behavior::V6));
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn the_goroutine_that_parses_the_head_is_the_handler_from_behavior_6_on() {
+    for program in APPS.iter() {
+        check_handler(program);
+        assert!(!draws_as_the_reader(program, Behavior::V3));
     }
 }
 
