@@ -6,6 +6,7 @@ use std::process::Command;
 const SOURCES: &[&str] = &[
     "class_file.c",
     "clock.c",
+    "deadlines.c",
     "devices.c",
     "directories.c",
     "dotnet.c",
@@ -19,6 +20,7 @@ const SOURCES: &[&str] = &[
     "listing.c",
     "lookup.c",
     "machine.c",
+    "monotonic.c",
     "names.c",
     "numbered.c",
     "opening.c",
@@ -27,6 +29,7 @@ const SOURCES: &[&str] = &[
     "page.c",
     "paths.c",
     "polling.c",
+    "processor.c",
     "python.c",
     "random.c",
     "reading.c",

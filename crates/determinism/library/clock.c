@@ -1,8 +1,9 @@
-// The wall clock shows the agreed time. Monotonic clocks are real, but for durations.c.
+// The wall clock shows the agreed time. Monotonic clocks are real, but for durations.c and monotonic.c.
 #include "clock.h"
 
 #include <sys/time.h>
 
+#include "monotonic.h"
 #include "system.h"
 #include "timing.h"
 
@@ -37,13 +38,27 @@ struct moment *agreed(void) {
     return now && now->time ? now : NULL;
 }
 
+/// Replaces what the kernel shows on another clock than the wall clock.
+static void show_other(clockid_t clock, struct timespec *reading) {
+    int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE;
+    // The clocks of other threads and processes have negative numbers.
+    int is_processor = clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID || clock < 0;
+    if (!is_monotonic_agreed()) {
+        if (is_monotonic) show_monotonic(reading);
+    } else if (is_monotonic || clock == CLOCK_MONOTONIC_RAW || clock == CLOCK_BOOTTIME) {
+        *reading = to_timespec(read_monotonic());
+    } else if (is_processor) {
+        *reading = to_timespec(read_processor_time(to_ns(reading->tv_sec, reading->tv_nsec)));
+    }
+}
+
 WRAP(int, clock_gettime, clockid_t clock, struct timespec *out) {
     int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
     if (!is_wall) note_other_clock();
     struct moment *now = is_wall ? agreed() : NULL;
     if (!now) {
         int result = ORIGINAL(clock_gettime)(clock, out);
-        if (!result && (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE)) show_monotonic(out);
+        if (!result) show_other(clock, out);
         return result;
     }
     int64_t ms = shown(now, 1);
@@ -76,23 +91,22 @@ PUBLIC int timespec_get(struct timespec *out, int base) {
     return base == TIME_UTC && !wrap_clock_gettime(CLOCK_REALTIME, out) ? base : 0;
 }
 
-// A computation may be bounded by processor time instead of a monotonic clock.
-WRAP(clock_t, clock, void) {
-    note_other_clock();
-    return ORIGINAL(clock)();
-}
-
-WRAP(int, getrusage, int whose, void *usage) {
-    note_other_clock();
-    return ORIGINAL(getrusage)(whose, usage);
+struct timespec real_monotonic_deadline(clockid_t clock, const struct timespec *deadline) {
+    if (deadline->tv_nsec < 0 || deadline->tv_nsec >= NS_PER_S) return *deadline;
+    if (!is_monotonic_agreed()) return clock == CLOCK_MONOTONIC ? after_duration(deadline) : *deadline;
+    int64_t ahead = until_monotonic(deadline);
+    note_deadline(ahead);
+    return to_timespec(real_ns(clock) + ahead);
 }
 
 struct timespec real_deadline(const struct timespec *deadline) {
-    if (deadline->tv_sec < NS_PER_S) return real_monotonic_deadline(deadline);
+    if (is_monotonic_agreed() ? is_monotonic_deadline(deadline) : deadline->tv_sec < NS_PER_S)
+        return real_monotonic_deadline(CLOCK_MONOTONIC, deadline);
     struct moment *now = agreed();
     if (!now) return *deadline;
     int64_t ms = shown(now, 0);
     int64_t ahead = to_ns(deadline->tv_sec - ms / 1000, deadline->tv_nsec) - ms % 1000 * NS_PER_MS;
-    int64_t ns = real_ns(CLOCK_REALTIME) + (ahead > 0 ? ahead : 0);
-    return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
+    if (ahead < 0) ahead = 0;
+    note_deadline(ahead);
+    return to_timespec(real_ns(CLOCK_REALTIME) + ahead);
 }

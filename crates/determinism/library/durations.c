@@ -1,4 +1,4 @@
-// With agreed timing, computing takes no time: the monotonic clock stands still during a request, and
+// With agreed timing before behavior V6, the monotonic clock stands still during a request, and
 // moves for one thread by the timeout of each of its waits that expires.
 //
 // A clock for all threads would also move with the timers of the others, which differ between replicas.
@@ -57,28 +57,25 @@ static int64_t shown(int64_t real) {
     return thread.shown = now > thread.shown ? now : thread.shown;
 }
 
-static struct timespec at_ns(int64_t ns) { return (struct timespec){ns / NS_PER_S, ns % NS_PER_S}; }
-
 void show_monotonic(struct timespec *reading) {
     if (!is_enabled) return;
     // The coarse clock lags, and must not decide where the precise one stands.
-    *reading = at_ns(shown(real_ns(CLOCK_MONOTONIC)));
+    *reading = to_timespec(shown(real_ns(CLOCK_MONOTONIC)));
     if (thread.readings < MAX_READINGS) thread.readings++;
 }
 
-struct timespec real_monotonic_deadline(const struct timespec *deadline) {
-    if (!is_enabled || deadline->tv_nsec < 0 || deadline->tv_nsec >= NS_PER_S) return *deadline;
+struct timespec after_duration(const struct timespec *deadline) {
+    if (!is_enabled) return *deadline;
     int64_t real = real_ns(CLOCK_MONOTONIC);
     int64_t remaining = to_ns(deadline->tv_sec, deadline->tv_nsec) - shown(real);
     thread.remaining = remaining > 0 ? remaining : 0;
-    return at_ns(real + thread.remaining);
+    return to_timespec(real + thread.remaining);
 }
 
 /// Its expiry arrives as an event. A loop that sets it again until the clock has moved would go on for
 /// as long as the clock stands.
-WRAP(int, timerfd_settime, int timer, int flags, const void *setting, void *previous) {
+void release_durations(void) {
     if (is_enabled && stands(real_ns(CLOCK_MONOTONIC))) thread.readings = MAX_READINGS;
-    return ORIGINAL(timerfd_settime)(timer, flags, setting, previous);
 }
 
 void count_wait(int64_t ns, int expired) {

@@ -6,6 +6,7 @@
 #include <sys/utsname.h>
 
 #include "names.h"
+#include "monotonic.h"
 #include "outbound.h"
 #include "page.h"
 #include "system.h"
@@ -33,7 +34,7 @@ WRAP(int, bind, int file, const void *address, uint32_t length) {
 
 WRAP(int, listen, int file, int backlog) {
     int result = ORIGINAL(listen)(file, backlog);
-    if (!result) note_listener(file);
+    if (!result) note_listener(file), monotonic_listening();
     return result;
 }
 

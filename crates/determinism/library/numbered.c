@@ -17,9 +17,10 @@ static long futex(long word, long operation, long value, long timeout, long othe
     struct timespec at;
     int64_t ns = -1;
     int waits = command == WAIT || command == WAIT_BITSET;
+    if (waits) note_waiting();
     if (waits && time) ns = to_ns(time->tv_sec, time->tv_nsec);
     if (command == WAIT_BITSET && time) {
-        at = operation & ON_WALL_CLOCK ? real_deadline(time) : real_monotonic_deadline(time);
+        at = operation & ON_WALL_CLOCK ? real_deadline(time) : real_monotonic_deadline(CLOCK_MONOTONIC, time);
         timeout = (long)&at;
         clockid_t clock = operation & ON_WALL_CLOCK ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);
@@ -35,6 +36,7 @@ static __attribute__((noinline)) long observed(long number, long a, long b, long
     if (number == SYS_close) settle(a);
     if (number == SYS_utimensat) return with_errno(set_times((struct place){a, (char *)b, d}, (void *)c));
     if (number == SYS_renameat2) return wrap_renameat2(a, (char *)b, c, (char *)d, e);
+    if (number == SYS_epoll_pwait) note_waiting();
     long result = ORIGINAL(syscall)(number, a, b, c, d, e, f);
     if (number == SYS_epoll_pwait) note_wait(WAIT_EVENTS, (int64_t)(int)d * NS_PER_MS, result == 0);
     if (number == SYS_statx && result == 0) adjust_statx((struct place){a, (char *)b, c}, (void *)e);

@@ -34,6 +34,7 @@ static void begin(struct page *new) {
     if (!new->start.time) kernel(SYS_getrandom, (long)new->start.key, 32, 0, 0, 0, 0);
     start_numbering(new);
     for (int i = 0; i < LENGTH_STREAMS && new->behavior >= BEHAVIOR_V3; i++) new->start_lengths.blocks[i] = 0;
+    if (new->behavior >= BEHAVIOR_V6) new->noticed[0] = new->noticed[1] = 0;
     new->starting = 1;
     new->running = new->sent;
 }

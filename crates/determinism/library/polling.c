@@ -7,6 +7,7 @@
 //   ends at the first step past its deadline, however many rounds each replica needed to get there.
 // - It never moves further than the time that really passed.
 #include "clock.h"
+#include "monotonic.h"
 #include "system.h"
 #include "timers.h"
 #include "timing.h"
@@ -33,7 +34,7 @@ enum {
     YIELD_SPINS = 20,
     /// Processor time is measured from here on, so that ordinary requests do not pay for it.
     MEASURED_FROM = 1000,
-    /// With more processor time per reading, the thread is computing.
+    /// Before behavior V6: with more processor time per reading, the thread is computing.
     SPIN_NS = 1000,
 };
 /// After this much processor time a slower loop counts as spinning, too.
@@ -43,8 +44,9 @@ static const int64_t SLOW_SPIN = 10 * (int64_t)NS_PER_S;
 struct round {
     int64_t expired[WAIT_KINDS];
     int64_t last_wakeup;
+    uint64_t other_readings;
     unsigned wakeups;
-    uint8_t has_waited, had_events, has_yielded, read_other_clock;
+    uint8_t has_waited, had_events, has_yielded;
 };
 
 static __thread __attribute__((tls_model("initial-exec"))) struct {
@@ -57,9 +59,28 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
     int64_t first_cpu, window_cpu;   // of this thread, when its first and its latest count began
 } thread;
 
+/// The timeout of the current wait, plus 1; 0 if it has no deadline. The kernel's clock would give a
+/// length that depends on how long the thread took to begin its wait.
+static __thread __attribute__((tls_model("initial-exec"))) int64_t until_deadline;
+
+void note_waiting(void) {
+    until_deadline = 0;
+    monotonic_wait_begins();
+}
+
+void note_deadline(int64_t ns) { until_deadline = shared_v6() ? ns + 1 : 0; }
+
+/// The runtime has read a monotonic clock for its deadline.
+void note_contention(void) {
+    if (thread.round.other_readings) thread.round.other_readings--;
+    uncount_reading();
+}
+
 void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     struct round *round = &thread.round;
+    if (until_deadline) ns = until_deadline - 1;
     count_wait(ns, expired);
+    monotonic_wait_ends(kind, ns, expired);
     if (ns != 0) note_wakeup(expired);
     if (ns == 0) {
         round->has_yielded |= expired;
@@ -75,7 +96,7 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     }
 }
 
-void note_other_clock(void) { thread.round.read_other_clock = 1; }
+void note_other_clock(void) { thread.round.other_readings++; }
 
 /// The timers of an event loop share one thread, so its rounds may not be the handler's. They count
 /// for less, and never for more than one step.
@@ -102,13 +123,13 @@ static void count_sleep(const struct round *round) {
 /// Delays a thread whose clock would otherwise run ahead of the real one.
 static void keep_pace(void) {
     int64_t due = thread.began + thread.stepped + thread.spun * NS_PER_MS;
-    struct timespec at = {due / NS_PER_S, due % NS_PER_S};
+    struct timespec at = to_timespec(due);
     kernel(SYS_clock_nanosleep, CLOCK_MONOTONIC, TIMER_ABSTIME, (long)&at, 0, 0, 0);
 }
 
-static void count_spins(int count) {
-    int64_t before = thread.spins;
-    thread.spins += count;
+/// Before behavior V6: starts the count again if the thread computes between its readings. The
+/// processor's speed decides that, so replicas can differ.
+static void excuse_computing(int64_t before) {
     if (before < MEASURED_FROM && thread.spins >= MEASURED_FROM)
         thread.first_cpu = thread.window_cpu = real_ns(CLOCK_THREAD_CPUTIME_ID);
     if (before < SPINS && thread.spins >= SPINS) {
@@ -117,6 +138,11 @@ static void count_spins(int count) {
         if (is_computing && cpu - thread.first_cpu < SLOW_SPIN) thread.spins = MEASURED_FROM;
         thread.window_cpu = cpu;
     }
+}
+
+static void count_spins(int count) {
+    thread.spins += count;
+    if (!shared_v6()) excuse_computing(thread.spins - count);
     if (thread.spins < SPINS + (thread.spun + 1) * SPINS_PER_MS) return;
     thread.spun++;
     keep_pace();
@@ -136,7 +162,8 @@ int64_t note_reading(struct page *page) {
     if (round->has_waited) count_sleep(round);
     else if (round->has_yielded) count_spins(YIELD_SPINS);
     // A loop that also reads a monotonic clock ends by that one.
-    else if (!round->read_other_clock && !round->had_events) count_spins(1);
+    else if (!round->other_readings && !round->had_events) count_spins(1);
     thread.round = (struct round){0};
+    if (thread.stepped || thread.spun) note_drift(page, DRIFT_POLLING);
     return thread.stepped / NS_PER_MS + thread.spun;
 }

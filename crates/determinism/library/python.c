@@ -41,7 +41,14 @@ struct arena_allocator {
     void (*release)(void *, void *, size_t);
 };
 
+/// The interpreter's state, which holds its lock. Python's other locks are allocated elsewhere.
+static const char *runtime;
+static unsigned long runtime_size;
+
+int is_python_lock(const void *condition) { return (uintptr_t)condition - (uintptr_t)runtime < runtime_size; }
+
 void place_python_objects(void) {
+    if (shared_v6()) runtime = find_variable("_PyRuntime", &runtime_size);
     struct page *page = shared_v2();
     void (*use)(struct arena_allocator *) = find_anywhere("PyObject_SetArenaAllocator");
     if (!page || !use) return;

@@ -5,6 +5,7 @@
 #include "devices.h"
 #include "files.h"
 #include "marker.h"
+#include "monotonic.h"
 #include "outbound.h"
 #include "page.h"
 #include "system.h"
@@ -41,6 +42,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     continue_numbering(page);
     page->running = page->sent;
     page->starting = 0;
+    monotonic_request_read();
     cut_connections();
     return length;
 }

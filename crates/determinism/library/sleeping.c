@@ -4,8 +4,11 @@
 #include <sys/time.h>
 
 #include "clock.h"
+#include "python.h"
 #include "system.h"
-#include "timing.h"
+
+/// The replaced function, for a wait that begins now.
+#define WAITING(name) (note_waiting(), ORIGINAL(name))
 
 static int64_t length_of(const struct timespec *timeout) {
     return timeout ? to_ns(timeout->tv_sec, timeout->tv_nsec) : -1;
@@ -20,18 +23,18 @@ static int slept(int result, int64_t ns) {
 
 WRAP(int, nanosleep, const struct timespec *length, struct timespec *left) {
     int64_t ns = length_of(length);
-    return slept(ORIGINAL(nanosleep)(length, left), ns);
+    return slept(WAITING(nanosleep)(length, left), ns);
 }
 
 WRAP(int, thrd_sleep, const struct timespec *length, struct timespec *left) {
     return wrap_nanosleep(length, left) == 0 ? 0 : errno == EINTR ? -1 : -2;
 }
 
-WRAP(int, usleep, unsigned us) { return slept(ORIGINAL(usleep)(us), (int64_t)us * NS_PER_US); }
+WRAP(int, usleep, unsigned us) { return slept(WAITING(usleep)(us), (int64_t)us * NS_PER_US); }
 
-WRAP(unsigned, sleep, unsigned seconds) { return slept(ORIGINAL(sleep)(seconds), to_ns(seconds, 0)); }
+WRAP(unsigned, sleep, unsigned seconds) { return slept(WAITING(sleep)(seconds), to_ns(seconds, 0)); }
 
-WRAP(int, sched_yield, void) { return slept(ORIGINAL(sched_yield)(), 0); }
+WRAP(int, sched_yield, void) { return slept(WAITING(sched_yield)(), 0); }
 
 // ---- Until a deadline ----
 
@@ -57,21 +60,21 @@ static struct deadline on_either_clock(const struct timespec *deadline) {
 /// For those that do. Behavior V1 leaves their deadlines alone.
 static struct deadline on_clock(clockid_t clock, const struct timespec *deadline) {
     if (!shared_v2()) return (struct deadline){*deadline, -1};
-    struct timespec at = clock == CLOCK_REALTIME    ? real_deadline(deadline)
-                         : clock == CLOCK_MONOTONIC ? real_monotonic_deadline(deadline)
-                                                    : *deadline;
+    int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_BOOTTIME;
+    struct timespec at = clock == CLOCK_REALTIME ? real_deadline(deadline)
+                         : is_monotonic          ? real_monotonic_deadline(clock, deadline)
+                                                 : *deadline;
     return (struct deadline){at, remaining(clock, &at)};
 }
 
 /// For a C library without the functions that name a clock, where a program may still find ours.
 static struct timespec on_wall_clock(clockid_t clock, const struct timespec *at) {
-    int64_t ns = real_ns(CLOCK_REALTIME) + remaining(clock, at);
-    return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
+    return to_timespec(real_ns(CLOCK_REALTIME) + remaining(clock, at));
 }
 
 WRAP(int, clock_nanosleep, clockid_t clock, int flags, const struct timespec *time,
      struct timespec *left) {
-    __auto_type original = ORIGINAL(clock_nanosleep);
+    __auto_type original = WAITING(clock_nanosleep);
     if (!time || !(flags & TIMER_ABSTIME)) {
         int64_t ns = length_of(time);
         return slept(original(clock, flags, time, left), ns);
@@ -80,31 +83,32 @@ WRAP(int, clock_nanosleep, clockid_t clock, int flags, const struct timespec *ti
     return slept(original(clock, flags, &until.at, left), until.ns);
 }
 
-static int signaled(int error, int64_t ns) {
-    note_wait(WAIT_CONDITION, ns, error == ETIMEDOUT);
+static int signaled(const void *condition, int error, int64_t ns) {
+    if (is_python_lock(condition)) note_contention();
+    else note_wait(WAIT_CONDITION, ns, error == ETIMEDOUT);
     return error;
 }
 
 WRAP(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mutex,
      const struct timespec *deadline) {
-    __auto_type original = ORIGINAL(pthread_cond_timedwait);
+    __auto_type original = WAITING(pthread_cond_timedwait);
     // musl accepts a null deadline, and its own `pthread_cond_wait` passes one.
     if (!deadline) return original(condition, mutex, NULL);
     struct deadline until = on_either_clock(deadline);
-    return signaled(original(condition, mutex, &until.at), until.ns);
+    return signaled(condition, original(condition, mutex, &until.at), until.ns);
 }
 
 WRAP(int, pthread_cond_clockwait, pthread_cond_t *condition, pthread_mutex_t *mutex, clockid_t clock,
      const struct timespec *deadline) {
-    __auto_type original = ORIGINAL(pthread_cond_clockwait);
+    __auto_type original = WAITING(pthread_cond_clockwait);
     struct deadline until = on_clock(clock, deadline);
-    if (original) return signaled(original(condition, mutex, clock, &until.at), until.ns);
+    if (original) return signaled(condition, original(condition, mutex, clock, &until.at), until.ns);
     struct timespec at = on_wall_clock(clock, &until.at);
-    return signaled(ORIGINAL(pthread_cond_timedwait)(condition, mutex, &at), until.ns);
+    return signaled(condition, ORIGINAL(pthread_cond_timedwait)(condition, mutex, &at), until.ns);
 }
 
 WRAP(int, pthread_mutex_timedlock, pthread_mutex_t *mutex, const struct timespec *deadline) {
-    __auto_type original = ORIGINAL(pthread_mutex_timedlock);
+    __auto_type original = WAITING(pthread_mutex_timedlock);
     if (!deadline) return original(mutex, NULL);
     struct timespec at = real_deadline(deadline);
     return original(mutex, &at);
@@ -116,14 +120,14 @@ static int posted(int result, int64_t ns) {
 }
 
 WRAP(int, sem_timedwait, sem_t *semaphore, const struct timespec *deadline) {
-    __auto_type original = ORIGINAL(sem_timedwait);
+    __auto_type original = WAITING(sem_timedwait);
     if (!deadline) return original(semaphore, NULL);
     struct deadline until = on_either_clock(deadline);
     return posted(original(semaphore, &until.at), until.ns);
 }
 
 WRAP(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct timespec *deadline) {
-    __auto_type original = ORIGINAL(sem_clockwait);
+    __auto_type original = WAITING(sem_clockwait);
     struct deadline until = on_clock(clock, deadline);
     if (original) return posted(original(semaphore, clock, &until.at), until.ns);
     struct timespec at = on_wall_clock(clock, &until.at);
@@ -139,7 +143,7 @@ static int polled(int ready, long descriptors, int64_t ns) {
 }
 
 WRAP(int, poll, void *files, unsigned long count, int ms) {
-    return polled(ORIGINAL(poll)(files, count, ms), count, (int64_t)ms * NS_PER_MS);
+    return polled(WAITING(poll)(files, count, ms), count, (int64_t)ms * NS_PER_MS);
 }
 
 WRAP(int, __poll_chk, void *files, unsigned long count, int ms, size_t size) {
@@ -148,30 +152,30 @@ WRAP(int, __poll_chk, void *files, unsigned long count, int ms, size_t size) {
 }
 
 WRAP(int, ppoll, void *files, unsigned long count, const struct timespec *timeout, const void *mask) {
-    return polled(ORIGINAL(ppoll)(files, count, timeout, mask), count, length_of(timeout));
+    return polled(WAITING(ppoll)(files, count, timeout, mask), count, length_of(timeout));
 }
 
 WRAP(int, select, int count, void *in, void *out, void *errors, struct timeval *timeout) {
     int64_t ns = timeout ? to_ns(timeout->tv_sec, timeout->tv_usec % 1000000 * NS_PER_US) : -1;
-    return polled(ORIGINAL(select)(count, in, out, errors, timeout), count, ns);
+    return polled(WAITING(select)(count, in, out, errors, timeout), count, ns);
 }
 
 WRAP(int, pselect, int count, void *in, void *out, void *errors, const struct timespec *timeout,
      const void *mask) {
-    return polled(ORIGINAL(pselect)(count, in, out, errors, timeout, mask), count, length_of(timeout));
+    return polled(WAITING(pselect)(count, in, out, errors, timeout, mask), count, length_of(timeout));
 }
 
 WRAP(int, epoll_wait, int set, void *events, int most, int ms) {
-    return polled(ORIGINAL(epoll_wait)(set, events, most, ms), 1, (int64_t)ms * NS_PER_MS);
+    return polled(WAITING(epoll_wait)(set, events, most, ms), 1, (int64_t)ms * NS_PER_MS);
 }
 
 WRAP(int, epoll_pwait, int set, void *events, int most, int ms, const void *mask) {
-    return polled(ORIGINAL(epoll_pwait)(set, events, most, ms, mask), 1, (int64_t)ms * NS_PER_MS);
+    return polled(WAITING(epoll_pwait)(set, events, most, ms, mask), 1, (int64_t)ms * NS_PER_MS);
 }
 
 WRAP(int, epoll_pwait2, int set, void *events, int most, const struct timespec *timeout,
      const void *mask) {
-    __auto_type original = ORIGINAL(epoll_pwait2);
+    __auto_type original = WAITING(epoll_pwait2);
     if (!original) return with_errno(-ENOSYS);
     return polled(original(set, events, most, timeout, mask), 1, length_of(timeout));
 }

@@ -3,6 +3,7 @@
 
 #include "devices.h"
 #include "files.h"
+#include "monotonic.h"
 #include "outbound.h"
 #include "page.h"
 #include "python.h"
@@ -40,8 +41,10 @@ __attribute__((constructor)) static void start(void) {
     static const struct rand_method ours = {NULL, RAND_bytes, NULL, NULL, RAND_bytes, is_seeded};
     resolve_all();
     if (!shared()) return;
-    if (shared_v2() && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE)))
-        agree_on_durations();
+    if (shared_v2() && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE))) {
+        if (shared_v6()) agree_on_monotonic(page);
+        else agree_on_durations();
+    }
     watch_inherited();
     note_inherited_devices();
     place_python_objects();

@@ -120,6 +120,13 @@ static void *find(struct search search) {
 
 void *find_anywhere(const char *name) { return find((struct search){.name = name}); }
 
+void *find_variable(const char *name, unsigned long *size) {
+    struct search search = {.name = name};
+    if (!dl_iterate_phdr(visit, &search)) return NULL;
+    *size = search.symbol->st_size;
+    return (void *)(search.base + search.symbol->st_value);
+}
+
 void *resolve(struct original *original) {
     struct search search = {.name = original->name, .skipping = 1};
     void *address = find(search);

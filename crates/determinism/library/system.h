@@ -28,6 +28,9 @@ void resolve_all(void);
 /// The first definition of a function in the process, or NULL.
 void *find_anywhere(const char *name);
 
+/// The same for a variable, with its size.
+void *find_variable(const char *name, unsigned long *size);
+
 /// The path by which this library was loaded.
 const char *own_path(void);
 

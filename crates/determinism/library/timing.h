@@ -9,7 +9,7 @@
 /// first process that finds it also starts the watcher for the app that uses the page at `path`.
 int begin_agreed_timing(const char *path, char *value);
 
-// ---- durations.c ----
+// ---- durations.c: before behavior V6, which has monotonic.h ----
 
 /// Lets the monotonic clock of this process stand still during requests.
 void agree_on_durations(void);
@@ -18,7 +18,10 @@ void agree_on_durations(void);
 void show_monotonic(struct timespec *reading);
 
 /// Moves a deadline from this thread's monotonic clock to the kernel's.
-struct timespec real_monotonic_deadline(const struct timespec *deadline);
+struct timespec after_duration(const struct timespec *deadline);
+
+/// Lets this thread's clock run, because it has set a timer.
+void release_durations(void);
 
 /// Records the end of a wait with a timeout of `ns`.
 void count_wait(int64_t ns, int expired);

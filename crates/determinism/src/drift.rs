@@ -8,8 +8,8 @@ const CAUSES: &[&str] = &[
      the machine; make the handler faster, or raise the timeout",
     "the request is older than the app's start, so the app's monotonic clock was ahead of the \
      agreed one; keep that clock's value out of responses",
-    "the app kept sleeping and reading the clock, so the clock advanced; if it waited for other \
-     work, the time that it read depends on the machine's speed",
+    "the app kept reading the clock, so the clock advanced; unless the app waited for just that, \
+     the time that it read depends on the machine's speed",
     "a timer of the app's event loop expired during the request and advanced the monotonic \
      clock; unless the handler set that timer, its durations depend on the machine's speed",
     "the app started a program that cannot get the agreed time and randomness; run it outside any \

@@ -10,6 +10,7 @@ mod jail;
 mod libc;
 mod loading;
 mod machine;
+mod monotonic;
 mod outbound;
 mod parsers;
 mod processes;

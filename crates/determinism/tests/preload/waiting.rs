@@ -8,7 +8,7 @@ use crate::replica::{Replica, in_parallel, numbers};
 crate::on_each_libc!(only_a_wait_moves_the_clock);
 
 /// A command, and by how many milliseconds it moves the clock.
-const CASES: [(Behavior, &str, u64); 21] = [
+const CASES: [(Behavior, &str, u64); 27] = [
     (Behavior::V2, "wait usleep 200", 2000),
     (Behavior::V2, "wait usleep 2500", 3000),
     (Behavior::V2, "wait nanosleep 200", 2000),
@@ -28,6 +28,13 @@ const CASES: [(Behavior, &str, u64); 21] = [
     (Behavior::V2, "work idle 5000", 0),
     (Behavior::V2, "work retry 2000", 0),
     (Behavior::V2, "work retry 3500", 3000),
+    (Behavior::V6, "wait usleep 200", 2000),
+    (Behavior::V6, "wait condition 2500", 3000),
+    (Behavior::V6, "wait spin 200", 200),
+    (Behavior::V6, "work retry 3500", 3000),
+    // The same readings give the same clock, however much is computed between them.
+    (Behavior::V6, "work often 0", 20),
+    (Behavior::V6, "work often 1000", 20),
     (Behavior::V1, "work retry 3500", 0),
     (Behavior::V1, "wait spin 200", 200),
 ];
@@ -38,7 +45,7 @@ fn only_a_wait_moves_the_clock(libc: Libc) {
         let mut app = replica.start(libc.app());
         let took = numbers(&replica.request(&mut app, command));
         assert_eq!(took[0], expected, "{behavior:?} {command}");
-        if let (Behavior::V2, Some(&really)) = (behavior, took.get(1)) {
+        if let (Behavior::V2 | Behavior::V6, Some(&really)) = (behavior, took.get(1)) {
             assert!(really >= expected, "{command} ran ahead: {really} ms");
         }
         let next = replica.request(&mut app, "moment");

@@ -32,6 +32,8 @@ void wait_for(const char *how, long ms);
 void work(const char *how, long ms);
 void wake(void);
 void measure(const char *how, long ms);
+void show_clocks(long ms);
+void doze(long ms);
 void work_on(const char *where);
 void write_file(const char *how, const char *path);
 void show_times(const char *path);

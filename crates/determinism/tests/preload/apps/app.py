@@ -51,6 +51,23 @@ def compute() -> None:
     loop()
 
 
+def durations() -> list[int]:
+    """The monotonic clock and the processor time, after work beside a busy thread, and two sleeps."""
+
+    def loop() -> None:
+        for _ in range(3_000_000):
+            pass
+
+    began = time.monotonic_ns()
+    beside = threading.Thread(target=loop)
+    beside.start()
+    loop()
+    beside.join()
+    time.sleep(0.02)
+    asyncio.run(asyncio.sleep(0.05))
+    return [time.monotonic_ns() - began, began, time.process_time_ns()]
+
+
 def files() -> list[int]:
     os.mkdir("made")
     Path("made/written").write_text("x")
@@ -81,6 +98,7 @@ COMMANDS = {
     "wait-async": lambda: asyncio.run(wait_async()),
     "sleep": lambda: asyncio.run(sleep_async()),
     "compute": compute,
+    "durations": durations,
     "files": files,
     "module": module,
 }

@@ -59,6 +59,8 @@ static void run(const char *program, const char *line) {
     else if (is(name, "wait")) wait_for(first, atol(second));
     else if (is(name, "work")) work(first, atol(second));
     else if (is(name, "measure")) measure(first, atol(second));
+    else if (is(name, "clocks")) show_clocks(atol(first));
+    else if (is(name, "doze")) doze(atol(first));
     else if (is(name, "later")) work_on(first);
     else if (is(name, "wake")) wake();
     else if (is(name, "write")) write_file(first, second);

@@ -2,8 +2,10 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
+#include <sys/times.h>
 #include <sys/wait.h>
 
 #include "app.h"
@@ -12,8 +14,12 @@ enum { FUTEX_WAIT_BITSET = 9 };
 
 static int timer_rounds;
 
-/// The library leaves this clock alone.
-static long really(void) { return now(CLOCK_BOOTTIME); }
+/// The library does not see this reading.
+static long really(void) {
+    struct timespec at;
+    syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &at);
+    return ms_of(at);
+}
 
 static void compute(long ms) {
     for (long end = really() + ms; really() < end;) {}
@@ -47,6 +53,27 @@ static void wait_on_timer(long end) {
     }
 }
 
+static void wait_on_timer_until(const struct timespec *until) {
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    CHECK(!timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){.it_value = *until}, NULL));
+    CHECK(read(timer, &(uint64_t){0}, sizeof(uint64_t)) > 0);
+}
+
+static void wait_on_lock(const struct timespec *until) {
+    extern int pthread_mutex_clocklock(pthread_mutex_t *, clockid_t, const struct timespec *) __attribute__((weak));
+    pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&mutex);
+    CHECK(pthread_mutex_clocklock(&mutex, CLOCK_MONOTONIC, until) == ETIMEDOUT);
+}
+
+/// As an event loop whose timer is always cut short, here by a timer that the library does not see.
+static void wait_among_events(long end) {
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    syscall(SYS_timerfd_settime, timer, 0, &(struct itimerspec){{0, 10000000}, {0, 10000000}}, NULL);
+    for (long left; (left = end - now(CLOCK_MONOTONIC)) > 0;)
+        if (poll(&(struct pollfd){timer, POLLIN, 0}, 1, left)) read(timer, &(uint64_t){0}, sizeof(uint64_t));
+}
+
 static void spend(const char *how, long ms) {
     struct timespec until = in_ms(ms);
     long end = now(CLOCK_MONOTONIC) + ms;
@@ -58,6 +85,9 @@ static void spend(const char *how, long ms) {
     else if (is(how, "condition")) wait_on_condition(&until);
     else if (is(how, "futex")) syscall(SYS_futex, &word, FUTEX_WAIT_BITSET, 0, &until, NULL, ~0);
     else if (is(how, "timerfd")) wait_on_timer(end);
+    else if (is(how, "alarm")) wait_on_timer_until(&until);
+    else if (is(how, "lock")) wait_on_lock(&until);
+    else if (is(how, "events")) wait_among_events(end);
     else if (is(how, "spin")) while (now(CLOCK_MONOTONIC) < end) {}
     else if (is(how, "unseen")) while (now(CLOCK_MONOTONIC) < end) syscall(SYS_nanosleep, &(struct timespec){0, 1000000}, NULL);
     else CHECK(!"a known way to spend time");
@@ -78,6 +108,40 @@ void measure(const char *how, long ms) {
     long second_part = really();
     spend(how, ms);
     printf("%ld %ld %d", now(CLOCK_MONOTONIC) - began, really() - second_part, timer_rounds);
+}
+
+/// Computes for `ms`, and prints every clock but the wall clock, each in its own unit.
+void show_clocks(long ms) {
+    const clockid_t clocks[] = {CLOCK_MONOTONIC, CLOCK_MONOTONIC_COARSE,   CLOCK_MONOTONIC_RAW,
+                                CLOCK_BOOTTIME,  CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID};
+    struct rusage usage;
+    struct tms used;
+    compute(ms);
+    for (int i = 0; i < 6; i++) printf("%ld ", now(clocks[i]));
+    long ticks = times(&used);
+    getrusage(RUSAGE_SELF, &usage);
+    printf("%ld %ld %ld %ld", (long)clock(), ticks, (long)(used.tms_utime + used.tms_stime),
+           (long)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec));
+}
+
+static void *report_sleep(void *unused) {
+    for (char state = 0; state != 'S';) {
+        FILE *about = fopen("/proc/self/stat", "r");
+        fscanf(about, "%*s %*s %c", &state), fclose(about);
+    }
+    printf("asleep\n"), fflush(stdout);
+    return unused;
+}
+
+/// Prints a line once it sleeps, and then by how much the monotonic clock has moved in its sleep.
+void doze(long ms) {
+    pthread_t reporter;
+    long began = now(CLOCK_MONOTONIC);
+    CHECK(!pthread_create(&reporter, NULL, report_sleep, NULL));
+    usleep(ms * 1000);
+    long slept = now(CLOCK_MONOTONIC) - began;
+    pthread_join(reporter, NULL);
+    printf("%ld", slept);
 }
 
 static void *finish_later(void *unused) {

@@ -78,6 +78,14 @@ static void compute_between_readings(void) {
     }
 }
 
+/// Reads the wall clock a fixed number of times, with `rounds` of arithmetic before each reading.
+static void read_often(long rounds) {
+    for (int i = 0; i < READINGS; i++) {
+        for (volatile long round = 0; round < rounds; round++) {}
+        now(CLOCK_REALTIME);
+    }
+}
+
 /// Prints how far the wall clock moved during `ms` of work, beside a thread that polls it.
 void work(const char *how, long ms) {
     pthread_t background;
@@ -90,6 +98,8 @@ void work(const char *how, long ms) {
         for (int i = 0; i < READINGS / 2; i++) clock(), now(CLOCK_REALTIME), clock(), time(NULL);
     } else if (is(how, "count")) {
         compute_between_readings();
+    } else if (is(how, "often")) {
+        read_often(ms);
     } else if (is(how, "idle")) {
         // An event loop as uvicorn's: it wakes ten times a second, and reads the clock once.
         for (int tick = 1; tick <= ms / 100; tick++)

@@ -1,6 +1,7 @@
 """Indexes each POST after its response, loads its index after it listens, and reports durations.
 
-GET lists the index. All of that depends on the machine's speed, unless the timing is agreed.
+GET lists the index, with the monotonic clock's value at each POST. All of that depends on the
+machine, unless the timing is agreed.
 """
 
 import hashlib
@@ -39,8 +40,9 @@ class Index(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         document = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        received = time.monotonic_ns()
         self.respond({"indexed": len(INDEX)})
-        TASKS.put(document)
+        TASKS.put([document, received])
 
     def respond(self, value: object) -> None:
         body = json.dumps(value).encode()
