@@ -97,6 +97,11 @@ pub const SERVERS: &[Server] = &[
     )
     .with_files("/flows", &[], &[])
     .with_options(&["--outbound-replays", "block", "--agreed-timing"]),
+    Server::new(
+        "vault",
+        "vault server -dev -dev-root-token-id test-token -dev-listen-address 127.0.0.1:{port} \
+         -config config.hcl",
+    ),
     Server::new("kinto", "kinto start --port {port}").with_options(BLOCK),
     Server::new(
         "meilisearch",
