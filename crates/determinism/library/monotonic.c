@@ -17,8 +17,9 @@ static const int64_t AFTER_RESPONSE = 3 * (int64_t)NS_PER_S;
 /// It also runs if the app has not begun to listen this long after its start.
 static const int64_t LONGEST_START = 30 * (int64_t)NS_PER_S;
 
-/// A wait ends this much after its deadline, as a real one does. Python's event loop relies on that.
-enum { LATENESS = NS_PER_US };
+/// Python's event loop needs a clock that is past a deadline, and reads it until then. Other waits end
+/// exactly, so that their sum does not show how often a background timer has divided one.
+enum { LATE_READINGS = 1000, LATENESS = NS_PER_US };
 
 /// Each reading after so many without a wait moves the clock, so that a loop on it ends.
 enum { FREE_READINGS = 100000, SPIN_STEP = NS_PER_US };
@@ -34,7 +35,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct thread {
     uint64_t period;
     int64_t base, moved, spun; // its clock shows the sum; `moved` is negative while it lags
     int64_t readings;          // since its last wait
-    int is_reader, is_early;
+    int is_reader, is_early, is_at_deadline;
     int64_t wait_began;                 // by the kernel's clock
     int64_t interrupted, interruptions; // a timeout, and for how long events have cut it short
     int64_t timer_due, timer_end;       // of its latest timer, by the kernel's clock and by its own
@@ -99,6 +100,7 @@ static int64_t shown(int64_t real) {
     if (thread.timer_due && real >= thread.timer_due) {
         if (thread.timer_end > thread.moved) thread.moved = thread.timer_end;
         thread.timer_due = 0;
+        thread.is_at_deadline = 1;
         note_drift(page, DRIFT_TIMER);
     }
     if (thread.is_early) note_drift(page, DRIFT_EARLY);
@@ -110,7 +112,8 @@ static int64_t shown(int64_t real) {
 /// A thread whose clock would run ahead of the real one is delayed.
 static void count_reading(int64_t real) {
     enter_period(real);
-    if (++thread.readings <= FREE_READINGS) return;
+    if (++thread.readings > LATE_READINGS && thread.is_at_deadline) thread.moved += LATENESS, thread.is_at_deadline = 0;
+    if (thread.readings <= FREE_READINGS) return;
     thread.spun += SPIN_STEP;
     if (thread.spun % NS_PER_MS) return;
     note_drift(page, DRIFT_POLLING);
@@ -198,7 +201,8 @@ void monotonic_wait_ends(enum wait_kind kind, int64_t ns, int expired) {
     if (!expired && thread.moved < 0) thread.moved = 0;
     if (ns < 0 || !(expired || (kind == WAIT_EVENTS && is_overdue(ns, real)))) return;
     thread.interrupted = 0;
-    thread.moved += ns + LATENESS;
+    thread.moved += ns;
+    thread.is_at_deadline = 1;
     if (kind == WAIT_EVENTS && thread.is_reader) note_drift(page, DRIFT_TIMER);
 }
 
@@ -206,5 +210,5 @@ void monotonic_timer_set(int64_t ns) {
     int64_t real = real_ns(CLOCK_MONOTONIC);
     shown(real);
     thread.timer_due = ns ? real + ns : 0;
-    thread.timer_end = thread.moved + ns + LATENESS;
+    thread.timer_end = thread.moved + ns;
 }

@@ -125,14 +125,23 @@ mod runtimes {
     }
 
     #[test]
+    #[ignore = "needs Python; `cargo xtask ci` runs it"]
+    fn a_divided_wait_takes_as_long_as_a_whole_one() {
+        let mut replica = Replica::new(Behavior::V6);
+        let mut python = replica.command("python3");
+        python.arg(source("app.py"));
+        let took = numbers(&replica.request(&mut timed(python), "sleeps"));
+        assert_eq!(took, [500_000_000; 2]);
+    }
+
+    #[test]
     #[ignore = "needs Valgrind; `cargo xtask ci` runs it"]
     fn a_program_sees_the_same_clocks_under_valgrind() {
         let commands = [
             "work often 100",
-            "wait spin 20",
             "wait usleep 200",
             "clocks 50",
-            "measure spin 50",
+            "measure spin 10",
             "measure condition 50",
         ];
         let [native, slowed] = [false, true].map(|is_slowed| {

@@ -68,6 +68,14 @@ def durations() -> list[int]:
     return [time.monotonic_ns() - began, began, time.process_time_ns()]
 
 
+def sleeps(parts: int) -> list[int]:
+    """The duration of one sleep that is divided into parts, as a background timer does."""
+    began = time.monotonic_ns()
+    for _ in range(parts):
+        time.sleep(0.5 / parts)
+    return [time.monotonic_ns() - began]
+
+
 def files() -> list[int]:
     os.mkdir("made")
     Path("made/written").write_text("x")
@@ -99,6 +107,7 @@ COMMANDS = {
     "sleep": lambda: asyncio.run(sleep_async()),
     "compute": compute,
     "durations": durations,
+    "sleeps": lambda: sleeps(1) + sleeps(4),
     "files": files,
     "module": module,
 }
