@@ -8,10 +8,12 @@
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::time::Duration;
 
-use byzantine_sidecar::executor::{START_APP, TERMINATE_APP};
+use byzantine_sidecar::executor::{APP_FAILED, START_APP, TERMINATE_APP};
 use byzantine_sidecar::runtime::unix_socket;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -162,6 +164,14 @@ impl Session {
     pub(crate) async fn reply(mut self, ending: u8) {
         // Without a sidecar there is nobody to take a snapshot.
         let _ = self.stream.write_u8(ending).await;
+    }
+
+    /// The same for an app that has failed with this status.
+    pub(crate) async fn reply_failure(mut self, status: ExitStatus) {
+        let code = status.code().or(status.signal().map(|it| 128 + it));
+        let code = code.map(|it| it.to_string()).unwrap_or_default();
+        let reply = format!("{}{code}", char::from(APP_FAILED));
+        let _ = self.stream.write_all(reply.as_bytes()).await;
     }
 }
 

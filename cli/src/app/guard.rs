@@ -28,7 +28,7 @@ use super::AppError;
 use super::control;
 use super::launcher;
 use super::pid_namespace::{self, Init};
-use super::process::is_orderly;
+use super::process::{is_orderly, was_killed};
 use super::wrappers;
 use crate::files;
 use crate::files::FileError;
@@ -267,7 +267,7 @@ fn watch_group(app: Pid, stopped: Pid, is_stopping: Arc<AtomicBool>, events: mps
 /// too: a shell dies of the signal at once, while the real app is still saving. `stopped`
 /// selects them, as for `waitpid`.
 fn group_status(app: Pid, stopped: Pid, is_stopping: &AtomicBool) -> nix::Result<ExitStatus> {
-    let (mut first, mut has_failed) = (None, false);
+    let (mut first, mut failed) = (None, None);
     while first.is_none() || is_stopping.load(Ordering::SeqCst) {
         let (id, status) = match waitpid(first.map(|_| stopped), None) {
             Ok(WaitStatus::Exited(id, code)) => (id, ExitStatus::from_raw(code << 8)),
@@ -276,13 +276,19 @@ fn group_status(app: Pid, stopped: Pid, is_stopping: &AtomicBool) -> nix::Result
             Err(Errno::ECHILD) => break,
             Err(errno) => return Err(errno),
         };
-        has_failed |= is_stopping.load(Ordering::SeqCst) && !is_orderly(status);
+        let is_failure = is_stopping.load(Ordering::SeqCst) && !is_orderly(status);
+        failed = failed.or(is_failure.then_some(status));
         first = first.or((id == app).then_some(status));
     }
-    match first.ok_or(Errno::ECHILD)? {
-        status if has_failed && is_orderly(status) => Ok(ExitStatus::from_raw(1 << 8)),
-        status => Ok(status),
-    }
+    let first = first.ok_or(Errno::ECHILD)?;
+    Ok(match failed.filter(|_| is_orderly(first)) {
+        // That status would count as a crash, which only the first process can have.
+        Some(other) if was_killed(&Ok(other)) => {
+            output::note("a process of the app was killed by SIGKILL, which counts as code 1");
+            ExitStatus::from_raw(1 << 8)
+        }
+        other => other.unwrap_or(first),
+    })
 }
 
 fn watch_app(mut app: Child, events: mpsc::Sender<Event>) {

@@ -310,14 +310,7 @@ impl ProcessMonitor {
             process.reap().await;
             return;
         };
-        process.terminate_group();
-        let exit = timeout(grace, async {
-            let status = process.ended().await;
-            if !was_killed(&status) {
-                control.wait_for_exit().await;
-            }
-            status
-        });
+        let exit = process.terminate(grace, control.wait_for_exit());
         let exit = tokio::select! {
             exit = exit => Some(exit),
             _ = session.stop_wanted() => None,
@@ -334,6 +327,7 @@ impl ProcessMonitor {
             Some(Ok(Ok(status))) if is_orderly(status) && is_settled => {
                 session.reply(APP_TERMINATED).await;
             }
+            Some(Ok(Ok(status))) if !is_orderly(status) => session.reply_failure(status).await,
             Some(Ok(_)) => session.reply(APP_FAILED).await,
             Some(Err(_)) => session.reply(APP_OVERDUE).await,
             None => {}

@@ -31,7 +31,7 @@ struct supervisor {
     long app;        // its first process; 0 once that has exited
     int code;        // the exit code of that process
     int was_killed;  // whether SIGKILL ended that process
-    int has_failed;  // a process has ended otherwise than with 0 or by SIGTERM
+    int failure;     // the first exit code that was neither 0 nor that of SIGTERM
     int is_ending;   // a signal has asked the container to stop
     int64_t held_until;        // unless 0, SIGTERM waits for the sidecar's end until then
     struct sockaddr_un notice; // where the sidecar is told of SIGTERM
@@ -44,7 +44,7 @@ static int reap(struct supervisor *self) {
     while ((id = SYSTEM(wait4, -1, &status, WNOHANG | __WALL)) > 0) {
         int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
         // Every process counts: a shell dies of SIGTERM at once, and leaves the real app to us.
-        if (code != 0 && code != 128 + SIGTERM) self->has_failed = 1;
+        if (!self->failure && code != 128 + SIGTERM) self->failure = code;
         if (id != self->app) continue;
         self->app = 0;
         self->was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
@@ -144,14 +144,14 @@ static void start(struct supervisor *self, char **command, uint64_t blocked, int
 
 /// Returns the reply that says how the app ended.
 static char terminate_all(struct supervisor *self, int64_t grace_ms) {
-    self->has_failed = 0;
+    self->failure = 0;
     terminate_descendants();
     int64_t deadline = monotonic_ms() + grace_ms;
     while (reap(self)) {
         int64_t left = deadline - monotonic_ms();
         if (left <= 0 || next_event(self, left) == CLOSED) return OVERDUE;
     }
-    return self->has_failed ? FAILED : DONE;
+    return self->failure ? FAILED : DONE;
 }
 
 /// Repeats, because a process may fork while the others are being killed.
@@ -160,6 +160,13 @@ static void kill_all(struct supervisor *self) {
         signal_descendants(SIGKILL);
         next_event(self, KILL_AGAIN_MS);
     }
+}
+
+static void send_reply(const struct supervisor *self, char reply) {
+    char digits[DIGITS], text[1 + DIGITS];
+    const char letter[] = {reply, 0};
+    JOIN(text, letter, reply == FAILED ? decimal(digits, self->failure) : "");
+    SYSTEM(sendto, self->connection, text, strlen(text), MSG_NOSIGNAL);
 }
 
 /// Returns when no process of the app is left: 1 if the sidecar stopped it, and 0 if it exited.
@@ -182,7 +189,7 @@ static int watch(struct supervisor *self) {
     // A SIGKILL from elsewhere, such as the OOM killer, may have left the app's files incomplete.
     if (!self->app && self->was_killed) reply = 0;
     kill_all(self);
-    if (reply) SYSTEM(sendto, self->connection, &reply, 1, MSG_NOSIGNAL);
+    if (reply) send_reply(self, reply);
     disconnect(self);
     return was_stopped;
 }

@@ -128,8 +128,9 @@ fn the_reply_says_how_the_app_ended() {
         (app("exit 143"), "60000T", "D"),
         (app("-"), "60000T", "D"),
         (wrapped("exit 0"), "60000T", "D"),
-        (app("exit 1"), "60000T", "F"),
-        (wrapped("exit 1"), "60000T", "F"),
+        (app("exit 1"), "60000T", "F1"),
+        (app("kill -USR1 $$"), "60000T", "F138"),
+        (wrapped("exit 3"), "60000T", "F3"),
         (app(""), "100T", "K"),
         // The sidecar of an earlier release.
         (app("exit 1"), "T", "D"),
@@ -154,7 +155,7 @@ fn a_shell_that_is_slow_to_die_hides_no_failure() {
         pod.take("app");
         std::thread::sleep(std::time::Duration::from_millis(20));
         stream.write_all(b"60000T").unwrap();
-        assert_eq!(last_words(stream), "F");
+        assert_eq!(last_words(stream), "F1");
     }
 }
 

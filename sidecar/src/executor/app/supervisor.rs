@@ -31,10 +31,14 @@ pub const TERMINATE_APP: u8 = b'T';
 pub const APP_TERMINATED: u8 = b'D';
 
 /// The reply when a process of the app ended otherwise than with status 0 or 143, or by SIGTERM.
+/// Its exit code follows in the same write, in decimal and as a shell tells it. The launchers of
+/// earlier releases omit it, and their sidecars ignore it.
 pub const APP_FAILED: u8 = b'F';
 
 /// The reply when the app was killed at the end of the grace period.
 pub const APP_OVERDUE: u8 = b'K';
+
+const LONGEST_REPLY: usize = "F255".len();
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
@@ -52,8 +56,20 @@ pub(in crate::executor) struct Stopped(UnixStream);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::executor) enum Ending {
     Orderly,
-    Failed,
+    /// With the exit code, if the supervisor has named it.
+    Failed(Option<u8>),
     Overdue,
+}
+
+impl Ending {
+    fn of(reply: &[u8]) -> Option<Self> {
+        match reply.split_first()? {
+            (&APP_TERMINATED, _) => Some(Self::Orderly),
+            (&APP_FAILED, code) => Some(Self::Failed(String::from_utf8_lossy(code).parse().ok())),
+            (&APP_OVERDUE, _) => Some(Self::Overdue),
+            _ => None,
+        }
+    }
 }
 
 /// The connection of a started app. Dropping it kills the app.
@@ -115,16 +131,32 @@ impl Supervisor {
         let _ = commands.write_u8(START_APP).await;
         let started = instance.clone();
         let exit = tokio::spawn(async move {
-            let reply = events.read_u8().await;
+            let mut reply = [0; LONGEST_REPLY];
+            let length = events.read(&mut reply).await;
             instances.retire(&started);
-            match reply.ok()? {
-                APP_TERMINATED => Some(Ending::Orderly),
-                APP_FAILED => Some(Ending::Failed),
-                APP_OVERDUE => Some(Ending::Overdue),
-                _ => None,
-            }
+            Ending::of(&reply[..length.ok()?])
         });
         self.running = Some(Running { commands, exit });
         instance
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_may_name_the_exit_code() {
+        for (reply, ending) in [
+            ("D", Some(Ending::Orderly)),
+            ("K", Some(Ending::Overdue)),
+            ("F", Some(Ending::Failed(None))),
+            ("F134", Some(Ending::Failed(Some(134)))),
+            ("F999", Some(Ending::Failed(None))),
+            ("", None),
+            ("1", None),
+        ] {
+            assert_eq!(Ending::of(reply.as_bytes()), ending, "{reply}");
+        }
     }
 }

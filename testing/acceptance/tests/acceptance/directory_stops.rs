@@ -85,7 +85,7 @@ async fn a_save_that_fails_on_all_replicas_loses_no_write() {
     let mend = async {
         let failures = async || fs::read(faults.path().join("failures-0")).unwrap_or_default();
         until("the stop is tried again", failures, |it| it.len() > 1).await;
-        service.printed("exited with an error after SIGTERM").await;
+        service.printed("exited with code 1 after SIGTERM").await;
         fs::remove_file(&full).unwrap();
     };
     tokio::join!(count(&service, 20..21), mend);

@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
+
 use crate::config::{Behavior, StateDirectory};
 use crate::executor::app::supervisor::Ending;
 use crate::storage::directory_snapshots::Shutdown;
@@ -128,8 +130,8 @@ impl Stops {
     ) -> Verdict {
         let failures = std::mem::take(&mut self.failures).saturating_add(1);
         let (what, remedy, attempts) = match ending {
-            Ending::Failed if !self.crash_safe => (
-                "exited with an error after SIGTERM".to_owned(),
+            Ending::Failed(code) if !self.crash_safe => (
+                format!("{} after SIGTERM", failure(code)),
                 "Check its log and its free space, and make it exit with status 0",
                 occasion.failed_attempts(),
             ),
@@ -171,9 +173,28 @@ impl Stops {
     }
 }
 
+/// How the app ended, from its exit code as a shell tells it.
+fn failure(code: Option<u8>) -> String {
+    match code.map(|it| (it, Signal::try_from(i32::from(it) - 128))) {
+        Some((_, Ok(signal))) => format!("was killed by {signal}"),
+        Some((code, Err(_))) => format!("exited with code {code}"),
+        None => "did not stop cleanly".to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const FAILED: Ending = Ending::Failed(Some(1));
+
+    #[test]
+    fn a_failure_is_named_by_its_code_or_signal() {
+        assert_eq!(failure(Some(3)), "exited with code 3");
+        assert_eq!(failure(Some(128)), "exited with code 128");
+        assert_eq!(failure(Some(134)), "was killed by SIGABRT");
+        assert_eq!(failure(Some(255)), "exited with code 255");
+    }
 
     /// The number of the first attempt, of 100, whose files are used, and whether they are clean.
     fn used(crash_safe: bool, ending: Ending, last: Option<Shutdown>) -> Option<(u32, bool)> {
@@ -199,13 +220,13 @@ mod tests {
             is_strict: false,
             failures: 0,
         };
-        let mut judge = |last| stops.judge(Ending::Failed, Occasion::Handover, last);
+        let mut judge = |last| stops.judge(FAILED, Occasion::Handover, last);
         assert!((0..100).all(|_| matches!(judge(None), Verdict::Retry { .. })));
         assert!(matches!(
             judge(Some(Shutdown::Unclean)),
             Verdict::Unclean { .. }
         ));
-        let mut migrate = || stops.judge(Ending::Failed, Occasion::Migration, None);
+        let mut migrate = || stops.judge(FAILED, Occasion::Migration, None);
         assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
     }
 
@@ -220,7 +241,7 @@ mod tests {
                     failures: 0,
                 };
                 let last = Some(Shutdown::Clean);
-                (1..=100).find(|_| match stops.judge(Ending::Failed, occasion, last) {
+                (1..=100).find(|_| match stops.judge(FAILED, occasion, last) {
                     Verdict::Retry { .. } => false,
                     Verdict::Skip { .. } => true,
                     verdict => panic!("the files are used: {verdict:?}"),
@@ -248,7 +269,7 @@ mod tests {
     #[test]
     fn a_new_service_never_uses_the_files_of_a_failed_stop() {
         let lasts = [None, Some(Shutdown::Clean), Some(Shutdown::Unclean)];
-        for (ending, attempts) in [(Ending::Failed, 4), (Ending::Overdue, 2)] {
+        for (ending, attempts) in [(FAILED, 4), (Ending::Overdue, 2)] {
             let skipped_at = |occasion, last| {
                 let mut stops = Stops {
                     grace: Duration::from_secs(1),
@@ -272,7 +293,7 @@ mod tests {
     #[test]
     fn only_an_app_that_is_not_known_to_stop_cleanly_gets_an_unclean_snapshot() {
         let (clean, unclean) = (Some(Shutdown::Clean), Some(Shutdown::Unclean));
-        for (ending, attempts) in [(Ending::Failed, 4), (Ending::Overdue, 2)] {
+        for (ending, attempts) in [(FAILED, 4), (Ending::Overdue, 2)] {
             assert_eq!(used(false, ending, clean), None);
             assert_eq!(used(false, ending, None), Some((attempts, false)));
             assert_eq!(used(false, ending, unclean), Some((1, false)));
