@@ -29,7 +29,11 @@ pub fn differences(ours: &Answer, theirs: &Answer) -> Vec<Differs> {
             found.push(differs("status", our, their));
         }
         headers(ours, theirs, &mut found);
-        content(&ours.content, &theirs.content, &mut found);
+        if [ours, theirs].iter().all(|it| has_content(it)) {
+            content(&ours.content, &theirs.content, &mut found);
+        } else if our.content != their.content {
+            found.push(differs("content", outline(&our), outline(&their)));
+        }
         if our.state != their.state {
             let side = |leaf: ResponseLeaf| shown(leaf.state.map(Digest::to_base64));
             found.push(differs("state", side(our), side(their)));
@@ -55,6 +59,17 @@ fn differs(part: &str, ours: String, theirs: String) -> Differs {
 
 pub(crate) fn leaf(answer: &Answer) -> Option<ResponseLeaf> {
     ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).ok()?).ok()
+}
+
+/// A long content is kept apart from its answer.
+fn has_content(answer: &Answer) -> bool {
+    !answer.content.is_empty() || answer.blob().is_none()
+}
+
+/// What a leaf says of its content. `byz status` tells that from an excerpt by the leading digit.
+fn outline(leaf: &ResponseLeaf) -> String {
+    let (length, digest) = (leaf.content_length, leaf.content);
+    format!("{length} bytes with the digest {:.12}…", digest.to_string())
 }
 
 /// The first line of a leaf that the other lacks.
@@ -271,6 +286,24 @@ pub(crate) mod tests {
         for (ours, theirs, expected) in cases {
             assert_eq!(of_content(ours, theirs), [expected]);
         }
+    }
+
+    #[test]
+    fn a_content_that_is_kept_apart_is_named_by_length_and_digest() {
+        let apart = |letter: &str| Answer {
+            content: Bytes::new(),
+            ..answer(200, &[], &letter.repeat(9000))
+        };
+        for other in [apart("b"), answer(200, &[], "b")] {
+            let [found] = &told(&apart("a"), &other)[..] else {
+                panic!("one place differs");
+            };
+            assert!(found.starts_with("content: 9000 bytes with the digest "));
+        }
+        assert_eq!(
+            told(&apart("a"), &answer(200, &[], &"a".repeat(9000))),
+            [""; 0]
+        );
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use byzantine_status::{Divergence, Observation, ObservationKind, Status};
+use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Status};
 
 use super::named;
 use crate::instant::rfc3339;
@@ -147,7 +147,27 @@ pub(super) fn divergences(statuses: &[Option<Status>]) -> Vec<String> {
         }
     };
     let groups = grouped(lines, |(sameness, _)| sameness.clone());
-    groups.into_iter().map(latest).collect()
+    let lines = groups.into_iter().map(latest);
+    lines.chain(where_to_look(statuses)).collect()
+}
+
+/// The next steps for differences whose values are not shown.
+fn where_to_look(statuses: &[Option<Status>]) -> impl Iterator<Item = String> {
+    let all = || statuses.iter().flatten().flat_map(|it| &it.divergences);
+    let is_hidden = all().any(|it| it.differs.ours.is_empty());
+    let is_long = all().any(|Divergence { differs, .. }| {
+        let is_excerpt = differs.ours.starts_with('`');
+        differs.part == "content" && differs.pointer.is_none() && !is_excerpt
+    });
+    let hidden =
+        format!("next: read the values in {EXCERPTS_FILE} in each replica's data directory");
+    let long = "next: replicas compare a body of more than 8 KiB only by its digest. To see where \
+                it differs, send the same requests to `byz doctor --record requests.json -- COMMAND`";
+    let steps = [
+        is_hidden.then_some(hidden),
+        is_long.then(|| long.to_owned()),
+    ];
+    steps.into_iter().flatten()
 }
 
 /// One difference in the responses of several replicas, with each value that is reported.
