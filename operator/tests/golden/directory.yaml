@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 26c5c4feaf
+    byzantine.dev/applied: 793bd43690
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine

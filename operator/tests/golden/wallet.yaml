@@ -117,7 +117,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 9e681d709f
+    byzantine.dev/applied: 77b4d97c4c
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
