@@ -547,7 +547,7 @@ spec:
                   maxBodyBytes: 134217728
                 description: |-
                   How gateways handle requests and responses. All replicas apply a change at one agreed
-                  request, except that `cors` and `unorderedPaths` are rolled out.
+                  request, except that `cors`, `readPaths` and `unorderedPaths` are rolled out.
                 properties:
                   behavior:
                     description: |-
@@ -639,6 +639,20 @@ spec:
                       includes credentials, and the app's random numbers become public. Nothing is pruned.
                       Immutable.
                     type: boolean
+                  readPaths:
+                    description: |-
+                      Paths at which a POST only reads, such as `/graphql` or `/**/git-upload-pack`. A replay still
+                      sends such a request, but only reports a differing response, unless a success has become an
+                      error. GraphQL mutations remain writes.
+                    items:
+                      maxLength: 256
+                      type: string
+                      x-kubernetes-validations:
+                      - message: a read path is one absolute path, without parameters, commas, a query or dot segments, and not only wildcards; write a path such as `/graphql`, `/indexes/*/search` or `/**/git-upload-pack`, where `*` matches within a segment and `**` any number of whole segments
+                        rule: self.matches('^/[!-~]*$') && !self.matches('[?#,;{}<>|^\\[\\]\\\\]|/:|//|[$]$|[.][.]|/[.](/|$)|%(2[5EeFf]|5[Cc])|[^/][*][*]|[*][*][^/]|^/[*][/*]*$')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   unorderedPaths:
                     description: |-
                       Paths that a gateway forwards to its own app only, without consensus or proof. They must not
@@ -2048,7 +2062,8 @@ spec:
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-                  `Stalled` are present only while they are true, and `Restartable` only while it is false.
+                  `Stalled` are present only while they are true, and `Restartable` and `ReplaysIsolated` only
+                  while they are false.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -43,11 +43,11 @@ use crate::facts::count;
 use crate::observed::Observed;
 use crate::render::AppVersion;
 use crate::situation::{Claims, Course, Situation, Succession, Switching};
-use conditions::{Conditions, RESTARTABLE, STALLED};
+use conditions::{Conditions, REPLAYS_ISOLATED, RESTARTABLE, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
-pub use crate::crd::reason::{OutboundReason, PruningReason, Reason};
+pub use crate::crd::reason::{IsolationReason, OutboundReason, PruningReason, Reason};
 pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
@@ -176,6 +176,10 @@ pub fn status(
     }
     if let Some(verdict) = last_copies::restartable(situation) {
         conditions.set(RESTARTABLE, &verdict);
+    }
+    if let Some(warning) = situation.observed.service.spec.unordered_paths_warning() {
+        let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
+        conditions.set(REPLAYS_ISOLATED, &verdict);
     }
     if let Some(verdict) = remote::agree(&assessment) {
         conditions.set("MembersAgree", &verdict);

@@ -43,6 +43,7 @@ use crate::storage::versions::IDLE_RECORD;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
+use crate::telemetry::Telemetry;
 
 pub(crate) use acknowledged::AcknowledgedWrites;
 use app::caller::{Caller, CallerParts};
@@ -145,6 +146,8 @@ pub struct Executor {
     switching: Option<Switching>,
     /// Without it, the app gets only committed batches.
     tentative: Option<Tentative>,
+    /// Without it, nobody learns why an answer may be outvoted.
+    telemetry: Option<Arc<Telemetry>>,
 }
 
 impl Executor {
@@ -201,6 +204,7 @@ impl Executor {
             outcome_log: parts.outcome_log,
             switching: None,
             tentative: None,
+            telemetry: None,
         }
     }
 
@@ -265,6 +269,20 @@ impl Executor {
         if let Some(mode) = mode {
             self.recovery.set_replay_check(mode);
         }
+        self
+    }
+
+    /// Only reports it if a replayed POST to one of these paths gives another response.
+    #[must_use]
+    pub fn reading_at(mut self, paths: byzantine_config::ReadPaths) -> Self {
+        self.recovery.set_read_paths(paths);
+        self
+    }
+
+    /// Tells of the calls in which the app has seen something of its machine.
+    #[must_use]
+    pub(crate) fn reporting_to(mut self, telemetry: Arc<Telemetry>) -> Self {
+        self.telemetry = Some(telemetry);
         self
     }
 

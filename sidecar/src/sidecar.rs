@@ -260,6 +260,9 @@ impl Foundation {
         if chain.current().http().behavior < 2 && !config.http.hosts.is_empty() {
             tracing::warn!("http.hosts is ignored: this service has behavior version 1");
         }
+        for warning in config.warnings() {
+            tracing::warn!(detail = warning, "a setting is risky");
+        }
         if chain.configurations().all(|it| *it.http() != http) {
             tracing::info!("the agreed HTTP settings apply in place of those in the file");
         }
@@ -432,6 +435,8 @@ impl Foundation {
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
         })
         .checking_replays(self.config.replay_check())
+        .reading_at(self.config.read_paths.clone())
+        .reporting_to(Arc::clone(&self.stores.telemetry))
     }
 
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {

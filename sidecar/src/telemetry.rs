@@ -5,6 +5,7 @@
 
 mod convictions;
 mod divergences;
+mod drifts;
 pub mod logging;
 mod metrics;
 mod observations;
@@ -13,6 +14,7 @@ pub mod status;
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use byzantine_determinism::Drift;
 use byzantine_evidence::Verdict;
 use byzantine_proof::Membership;
 
@@ -20,6 +22,7 @@ use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
 use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation, ScheduleStatus};
 
+pub(crate) use drifts::Drifts;
 pub use metrics::Metrics;
 pub(crate) use metrics::{FORECAST_SECONDS, PHASES, integer};
 pub use observations::Sighting;
@@ -34,6 +37,8 @@ pub struct Telemetry {
 struct Seen {
     observations: observations::Observations,
     divergences: divergences::Divergences,
+    /// By sequence and index.
+    drifts: Drifts<(u64, u32)>,
     convictions: convictions::Convictions,
     counters: Counters,
     schedules: Vec<ScheduleStatus>,
@@ -70,6 +75,17 @@ impl Telemetry {
     pub fn outvoted(&self, replica: u8, own: u8, sequence: u64, index: u32) {
         let mut seen = lock(&self.seen);
         seen.divergences.outvoted(replica, own, sequence, index);
+    }
+
+    /// Notes why the own app's answer to a request may depend on this machine.
+    pub(crate) fn note_drift(&self, sequence: u64, index: u32, drift: Drift) {
+        lock(&self.seen).drifts.set((sequence, index), Some(drift));
+    }
+
+    /// What was noted for that request, or without an index for any of the sequence.
+    pub(crate) fn drift(&self, sequence: u64, index: Option<u32>) -> Option<Drift> {
+        let matches = |it: (u64, u32)| it == (sequence, index.unwrap_or(it.1));
+        lock(&self.seen).drifts.find(matches)
     }
 
     /// Changes the counters that the status shows.

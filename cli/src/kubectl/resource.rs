@@ -55,8 +55,9 @@ impl Condition {
             reason,
             message,
         } = self;
-        // The replicas' own reports of their ledgers are printed already.
-        let is_notable = kind == "Ready" || (message.contains("Next: ") && kind != "LedgerBounded");
+        // The replicas' own reports of these are printed already.
+        let is_printed = ["LedgerBounded", "ReplaysIsolated"].contains(&kind.as_str());
+        let is_notable = kind == "Ready" || (message.contains("Next: ") && !is_printed);
         is_notable.then(|| format!("{kind}={status} {reason}: {message}").replace('\n', " "))
     }
 }

@@ -12,11 +12,13 @@ use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 
 use crate::app::outbound::{OutboundOptions, ReplaysOption};
+use crate::app::read_paths::ReadPathOptions;
 use crate::error::CliError;
 use crate::paths::LAST_RUN_FILE;
 use crate::{files, output};
 
 #[derive(Debug, Clone, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct AdditionOptions {
     /// Whether old entries of the ledger are deleted; can be changed later [default: keep]
     #[arg(long, value_enum)]
@@ -45,6 +47,11 @@ pub(super) struct AdditionOptions {
     /// restart of the app; may be repeated, and replaces the manifest's comparePaths
     #[arg(long = "compare-path", value_name = "PATH")]
     pub(super) compare_paths: Vec<String>,
+    #[command(flatten)]
+    pub(super) reads: ReadPathOptions,
+    /// Remove all read paths, also those of the manifest and of an earlier run
+    #[arg(long, conflicts_with = "read_paths")]
+    pub(super) no_read_paths: bool,
     #[command(flatten)]
     outbound: OutboundOptions,
     /// A job, as 'NAME=CRON [METHOD] PATH [DEADLINE]' in UTC, such as 'invoices=0 3 * * *
@@ -109,6 +116,9 @@ impl AdditionOptions {
         }
         if !self.compare_paths.is_empty() {
             additions.compare_paths.clone_from(&self.compare_paths);
+        }
+        if self.no_read_paths || !self.reads.read_paths.is_empty() {
+            additions.read_paths.clone_from(&self.reads.read_paths);
         }
         if self.no_schedules || !self.schedules.is_empty() {
             additions.schedules.clone_from(&self.schedules);

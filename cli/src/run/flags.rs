@@ -97,6 +97,7 @@ fn explain_addition(problem: &Problem) -> Option<CliError> {
     let (option, given, next) = match problem.path.as_str() {
         "spec.app.state.exactSnapshots" => ("--exact-snapshots", given, next),
         "spec.app.secretGeneration" => ("--secret-generation", given, next),
+        path if path.starts_with("spec.http.readPaths") => ("--read-path", given, next),
         path if path.starts_with("spec.rollout.comparePaths") => ("--compare-path", given, next),
         "spec.outbound.replays" => (
             "--outbound-replays",

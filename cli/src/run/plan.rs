@@ -168,6 +168,8 @@ impl Plan {
         {
             warnings.push(INEXACT_SNAPSHOTS.to_owned());
         }
+        let unordered = self.service.spec.unordered_paths_warning();
+        warnings.extend(unordered.map(|it| it.replace(". Next: ", "\n  next: ")));
         warnings
     }
 

@@ -11,8 +11,10 @@ use crate::last_copies;
 /// The time between two progress lines.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
 
-/// What each sidecar logs about the findings that [`Replays`] reports once.
-pub(super) const LOG_MESSAGES: [&str; 2] = [
+/// What each sidecar logs about the findings that [`Replays`] reports once, and about the settings
+/// that the start has warned of.
+pub(super) const LOG_MESSAGES: [&str; 3] = [
+    ": a setting is risky detail=",
     ": replay mismatch: this replica stays unready detail=",
     ": a replayed response differs from the certified one detail=",
 ];
@@ -88,7 +90,7 @@ impl Replays {
 
 /// A sidecar's explanation, with the causes and the next step on lines of their own.
 fn in_lines(detail: &str) -> String {
-    let detail = detail.replace(" Likely causes: ", "\n  likely causes: ");
+    let detail = detail.replace(" Likely cause", "\n  likely cause");
     // The flag that stands before this field works with and without a manifest.
     let detail = detail.replace(" (spec.app.state.replay: Report)", "");
     detail.replace(" Next: ", "\n  next: ")

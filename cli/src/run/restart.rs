@@ -177,6 +177,12 @@ impl Completion {
             let paths = last.compare_paths.iter().cloned();
             given.compare_paths = paths.map(|it| self.add("--compare-path", it)).collect();
         }
+        if given.reads.read_paths.is_empty() && !given.no_read_paths {
+            for path in &last.read_paths {
+                self.add("--read-path", format_args!("'{path}'"));
+            }
+            given.reads.read_paths.clone_from(&last.read_paths);
+        }
         if given.schedules.is_empty() && !given.no_schedules {
             // They are not announced, since `byz reconfigure` may have replaced them.
             given.schedules.clone_from(&last.schedules);

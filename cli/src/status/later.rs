@@ -1,9 +1,15 @@
 //! The members of `/status` that the released [`Status`] lacks.
 
+use std::collections::BTreeSet;
+
 use byzantine_status::{LedgerStatus, OutboundStatus, ScheduleStatus, Status, WholeStatus};
 use serde_json::{Value, json};
 
 use super::{ledgers, outbound, schedules};
+use crate::output;
+
+/// The most warnings of one replica that are printed.
+const MAX_WARNINGS: usize = 4;
 
 /// Those of one replica.
 #[derive(Default)]
@@ -11,6 +17,7 @@ pub(super) struct Later {
     ledger: Option<LedgerStatus>,
     outbound: Option<OutboundStatus>,
     schedules: Vec<ScheduleStatus>,
+    warnings: Vec<String>,
 }
 
 impl Later {
@@ -24,6 +31,9 @@ impl Later {
         if !self.schedules.is_empty() {
             status["schedules"] = json!(self.schedules);
         }
+        if !self.warnings.is_empty() {
+            status["warnings"] = json!(self.warnings);
+        }
     }
 }
 
@@ -33,6 +43,7 @@ pub(super) fn split(answers: Vec<Option<WholeStatus>>) -> (Vec<Option<Status>>, 
             ledger: it.ledger,
             outbound: it.outbound,
             schedules: it.schedules,
+            warnings: it.warnings,
         };
         (Some(it.status), later)
     };
@@ -45,4 +56,11 @@ pub(super) fn print(statuses: &[Option<Status>], later: &[Later]) {
     let answered = statuses.iter().zip(later).filter(|it| it.0.is_some());
     outbound::print(answered.filter_map(|it| it.1.outbound.as_ref()));
     schedules::print(statuses, later.iter().map(|it| &it.schedules[..]));
+    let warnings = later
+        .iter()
+        .flat_map(|it| it.warnings.iter().take(MAX_WARNINGS));
+    for warning in warnings.collect::<BTreeSet<_>>() {
+        let warning = output::quoted(warning).replacen(". Next: ", "\n    next: ", 1);
+        output::print(format!("warning: {warning}"));
+    }
 }

@@ -67,6 +67,19 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
+fn read_paths_last_until_they_are_changed() {
+    let (project, port) = (Project::new(), free_ports());
+    let paths_after = |options: &str| {
+        drop(project.run(&format!("--port {port} --faults 0 {options} {APP}")));
+        settings(&project)[1].get("readPaths").cloned()
+    };
+    assert_eq!(paths_after("--read-path /search"), Some(json!(["/search"])));
+    assert_eq!(paths_after(""), Some(json!(["/search"])));
+    assert_eq!(paths_after("--no-read-paths"), None);
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn history_and_its_archive_last_until_they_are_changed() {
     let (project, port) = (Project::new(), free_ports());
     let ledger_after = |options: &str| {

@@ -81,6 +81,35 @@ fn a_difference_among_all_replicas_is_listed_once_with_every_value() {
 }
 
 #[test]
+fn a_difference_without_its_values_says_where_to_see_them() {
+    let steps = |ours: &str| {
+        let text = status(0, |status| {
+            let differs = json!({"part": "content", "ours": ours, "theirs": ours});
+            let one = json!({
+                "replica": 1, "sequence": 2, "index": 0, "request": "GET /", "settled": true,
+                "differs": differs,
+            });
+            status.divergences = vec![serde_json::from_value(one).unwrap()];
+        });
+        ["divergences.json", "byz doctor --record"].map(|it| text.contains(it))
+    };
+    assert_eq!(steps("`a`"), [false, false]);
+    assert_eq!(steps("9702 bytes with the digest a9…"), [false, true]);
+    assert_eq!(steps(""), [true, true]);
+}
+
+#[test]
+fn a_warning_of_all_replicas_is_printed_once() {
+    let text = whole_status(0, |status| {
+        let mut report = json!(status);
+        report["warnings"] = json!([byzantine_config::UNORDERED_PATHS_WARNING]);
+        report
+    });
+    assert_eq!(text.matches("unorderedPaths").count(), 1, "{text}");
+    assert!(text.contains("restarts\n    next: check"), "{text}");
+}
+
+#[test]
 fn a_replay_difference_is_listed_once_even_if_replicas_are_not_ready() {
     let text = status(1, |status| {
         let first = "Call 7 got 500.";

@@ -24,6 +24,7 @@ impl Config {
         }
         self.check_app()?;
         self.app.check_read_only_paths()?;
+        self.read_paths.check()?;
         self.app.check_tentative_execution()?;
         self.check_directory()?;
         self.ledger.check(&self.http)?;

@@ -11,6 +11,7 @@ use crate::enrolment::Enrolment;
 use crate::error::{ConfigError, MAX_CONFIG_BYTES};
 use crate::ledger::Ledger;
 use crate::outbound::Outbound;
+use crate::read_paths::ReadPaths;
 use crate::sections::{Consensus, Http, Log, Proofs, Storage};
 use crate::state_directory::StateDirectory;
 
@@ -58,6 +59,9 @@ pub struct Config {
     /// What happens when a replayed write gives another response than the certified one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<ReplayCheck>,
+    /// The paths at which a POST only reads.
+    #[serde(default, skip_serializing_if = "ReadPaths::is_empty")]
+    pub read_paths: ReadPaths,
     /// Whether the snapshots of a `Memory` app with provided randomness hold all of its state, so
     /// that they may replace the requests before them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -111,6 +115,7 @@ impl Config {
             ledger: Ledger::default(),
             outbound: Outbound::default(),
             replay: None,
+            read_paths: ReadPaths::default(),
             exact_snapshots: false,
             directory: None,
             launcher: None,

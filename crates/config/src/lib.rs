@@ -14,10 +14,12 @@ mod file;
 mod ledger;
 mod outbound;
 mod read_only;
+mod read_paths;
 mod seal;
 mod sections;
 mod state_directory;
 mod tentative;
+mod warnings;
 
 pub use app::{APP_VOLUME_VARIABLE, App, AppState, Determinism, ReplayCheck, StateKind};
 pub use config::{Config, Listen, UNNUMBERED, read};
@@ -26,8 +28,11 @@ pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
 pub use ledger::{History, Ledger};
 pub use outbound::Outbound;
+pub use read_paths::ReadPaths;
 pub use seal::{Seal, SecretName};
 pub use sections::{
     Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,
 };
 pub use state_directory::{StateDirectory, StateRoot};
+#[doc(hidden)]
+pub use warnings::UNORDERED_PATHS_WARNING;

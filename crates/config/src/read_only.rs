@@ -48,7 +48,7 @@ fn covers(declared: &str, path: &str) -> bool {
 }
 
 /// As the `prefix` format of a manifest.
-fn is_literal(path: &str) -> bool {
+pub(crate) fn is_literal(path: &str) -> bool {
     let is_plain = |it: char| it.is_ascii_graphic() && !NOT_LITERAL.contains(it);
     path.chars().all(is_plain)
         && path.split('/').all(|it| it != "." && !it.starts_with(':'))
@@ -57,7 +57,7 @@ fn is_literal(path: &str) -> bool {
         && !is_ambiguous(path)
 }
 
-fn is_ambiguous(path: &str) -> bool {
+pub(crate) fn is_ambiguous(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
     AMBIGUOUS.iter().any(|it| path.contains(it))
 }

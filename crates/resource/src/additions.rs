@@ -32,6 +32,12 @@ pub struct Additions {
     #[serde(rename = "app.state.restartAtMost", skip_serializing_if = "is_default")]
     #[schemars(range(min = 10, max = 1_000_000_000))]
     pub restart_at_most: Option<u64>,
+    /// Paths at which a POST only reads, such as `/graphql` or `/**/git-upload-pack`. A replay still
+    /// sends such a request, but only reports a differing response, unless a success has become an
+    /// error. GraphQL mutations remain writes.
+    #[serde(rename = "http.readPaths", skip_serializing_if = "is_default")]
+    #[schemars(schema_with = "crate::format::routes")]
+    pub read_paths: Vec<String>,
     /// Paths whose responses to GET must be equal before and after a restart of the app, in the
     /// trial of a switch from `Memory` to `Directory` state.
     #[serde(rename = "rollout.comparePaths", skip_serializing_if = "is_default")]

@@ -187,6 +187,20 @@ static FORMATS: &[Format] = &[
                     below it",
     },
     Format {
+        name: "route",
+        longest: 256,
+        pattern: "^/[!-~]*$",
+        // As for a prefix but for `*`; then `**` inside a segment, and nothing but wildcards.
+        except: Some(concat!(
+            r"[?#,;{}<>|^\[\]\\]|/:|//|[$]$|[.][.]|/[.](/|$)|%(2[5EeFf]|5[Cc])",
+            "|[^/][*][*]|[*][*][^/]|^/[*][/*]*$",
+        )),
+        why: "a read path is one absolute path, without parameters, commas, a query or dot \
+            segments, and not only wildcards",
+        next_step: "write a path such as `/graphql`, `/indexes/*/search` or `/**/git-upload-pack`, \
+                    where `*` matches within a segment and `**` any number of whole segments",
+    },
+    Format {
         name: "variable",
         longest: 256,
         pattern: "^[A-Za-z_][A-Za-z0-9_]*$",
@@ -262,6 +276,11 @@ pub(crate) fn prefixes(_: &mut SchemaGenerator) -> Schema {
     list("prefix", "set")
 }
 
+/// The schema of paths with wildcards, each listed once.
+pub(crate) fn routes(_: &mut SchemaGenerator) -> Schema {
+    list("route", "set")
+}
+
 /// The schema of file patterns.
 pub(crate) fn patterns(_: &mut SchemaGenerator) -> Schema {
     list("pattern", "atomic")
@@ -308,6 +327,17 @@ mod tests {
             "", "a", "/a /b", "/a/*", "/a,/b", "/a;/b", "/a|/b", "/a/{id}", "/a/:id", "/a/<id>",
             "/a/[id]", "/a$", "/a\\b", "//a", "/a/../b", "/a/.", "/a%2Fb", "/a?b",
         ] {
+            assert!(!format.fits(invalid), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn a_route_is_a_path_with_wildcards() {
+        let format = Format::named("route").unwrap();
+        for valid in "/ /graphql /**/git-upload-pack /a/*.git/b /a/** /*/_search".split(' ') {
+            assert!(format.fits(valid), "{valid}");
+        }
+        for invalid in "a /* /** /**/* /a** /**a /a,/b /a/:id /a/{id} /a?b /a/../b //a".split(' ') {
             assert!(!format.fits(invalid), "{invalid}");
         }
     }

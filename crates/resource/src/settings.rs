@@ -39,6 +39,7 @@ impl Spec {
         config.ledger.history = additions.history.into();
         config.outbound = (&additions.outbound).into();
         config.exact_snapshots = additions.exact_snapshots;
+        config.read_paths = config::ReadPaths::new(additions.read_paths.clone());
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
         config.directory = has_directory.then(|| directory(state, additions, annotations));
@@ -49,6 +50,14 @@ impl Spec {
         config.log.format = self.sidecar.log_format.into();
         config.log.level.clone_from(&self.sidecar.log_level);
         ConfigFile::new(config, self.spelling(http, annotations))
+    }
+
+    /// The warning that the sidecars will give, if unordered paths share provided random numbers.
+    #[doc(hidden)]
+    pub fn unordered_paths_warning(&self) -> Option<&'static str> {
+        let is_provided = self.app.determinism() == crate::Determinism::Provided;
+        (is_provided && !self.http.unordered_paths.is_empty())
+            .then_some(config::UNORDERED_PATHS_WARNING)
     }
 
     /// The name and content of a file beside the secret, by which a new service of this behavior

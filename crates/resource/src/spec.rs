@@ -54,7 +54,7 @@ pub struct Spec {
     #[serde(default = "app_from_template")]
     pub app: Application,
     /// How gateways handle requests and responses. All replicas apply a change at one agreed
-    /// request, except that `cors` and `unorderedPaths` are rolled out.
+    /// request, except that `cors`, `readPaths` and `unorderedPaths` are rolled out.
     #[serde(default)]
     pub http: Http,
     /// Settings of the consensus protocol.

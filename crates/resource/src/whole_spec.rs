@@ -111,6 +111,7 @@ mod tests {
         let state = json!({"restartAtMost": 70, "exactSnapshots": true});
         let given = json!({
             "app": {"image": "a", "secretGeneration": 2, "state": state},
+            "http": {"readPaths": ["/graphql"]},
             "rollout": {"comparePaths": ["/rows"]},
             "outbound": {"replays": "Block", "databasePorts": [5433]},
             "schedules": [{"name": "a", "cron": "0 3 * * *", "path": "/a"}],
@@ -121,6 +122,7 @@ mod tests {
             secret_generation: 2,
             exact_snapshots: true,
             restart_at_most: Some(70),
+            read_paths: vec!["/graphql".to_owned()],
             compare_paths: vec!["/rows".to_owned()],
             schedules: vec![Schedule::new("a", "0 3 * * *", "/a")],
             history: History::Bounded,

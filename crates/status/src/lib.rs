@@ -56,6 +56,9 @@ pub struct WholeStatus {
     /// The schedules of its configuration.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<ScheduleStatus>,
+    /// Settings with which the service can break later, each with its next step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The answer of `/status`, without the later members of [`WholeStatus`].

@@ -22,6 +22,9 @@ pub(super) const STALLED: &str = "Stalled";
 /// Present while running apps have the last copies of the state.
 pub(super) const RESTARTABLE: &str = "Restartable";
 
+/// Present while requests outside the log can use up the app's random numbers.
+pub(super) const REPLAYS_ISOLATED: &str = "ReplaysIsolated";
+
 /// The conditions as they are being made.
 pub(super) struct Conditions<'a> {
     old: &'a [Condition],
@@ -68,7 +71,8 @@ impl<'a> Conditions<'a> {
     /// Those that were set, and those that others left as they were.
     pub(super) fn done(mut self) -> Vec<Condition> {
         for old in self.old {
-            let is_transient = [RECONCILING, STALLED, RESTARTABLE].contains(&old.type_.as_str());
+            let is_transient =
+                [RECONCILING, STALLED, RESTARTABLE, REPLAYS_ISOLATED].contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {
                 self.new.push(old.clone());
             }

@@ -181,3 +181,11 @@ reasons! {
     /// The app connects to other services, but not in replays.
     OutboundReplaysBlocked,
 }
+
+reasons! {
+    /// The same for the Condition `ReplaysIsolated`.
+    #[non_exhaustive]
+    IsolationReason:
+    /// Requests to unordered paths share the app's provided random numbers.
+    UnorderedPaths,
+}

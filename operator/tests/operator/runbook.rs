@@ -22,6 +22,7 @@ const CONDITIONS: &[&str] = &[
     "FaultsIndependent",
     "LedgerBounded",
     "SelfContained",
+    "ReplaysIsolated",
 ];
 
 fn runbook() -> String {
@@ -48,6 +49,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = reasons.chain(pruning.map(|reason| format!("{reason:?}")));
     let outbound = byzantine_operator::assess::OutboundReason::ALL.iter();
     let reasons = reasons.chain(outbound.map(|reason| format!("{reason:?}")));
+    let isolation = byzantine_operator::assess::IsolationReason::ALL.iter();
+    let reasons = reasons.chain(isolation.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());
 }

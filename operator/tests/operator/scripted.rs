@@ -30,6 +30,7 @@ mod single;
 mod story;
 mod switch;
 mod templates;
+mod unordered;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -33,6 +33,7 @@ pub(crate) struct ConfiguredAdmin {
     /// The app's page, if it gets the agreed time and randomness.
     pub(crate) app_page: Option<PathBuf>,
     pub(crate) blocks_replays: bool,
+    pub(crate) warnings: Vec<&'static str>,
     pub(crate) version: watch::Receiver<AppVersionStatus>,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) settings: Arc<VersionSettings>,
@@ -120,6 +121,7 @@ impl ConfiguredAdmin {
             outbound::explain_mismatch(&mut whole.status, outbound);
         }
         whole.schedules = admin.telemetry.schedules();
+        whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
         json(&whole)
     }
 }

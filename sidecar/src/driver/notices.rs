@@ -118,13 +118,14 @@ impl Notices {
         Metrics::count_for(&self.telemetry.metrics().divergences, replica);
         self.telemetry
             .outvoted(replica.0, self.own.0, sequence.0, index);
+        let cause = self.cause(sequence, Some(index));
         self.telemetry.observe(Sighting {
             kind: ObservationKind::WrongAnswer,
             replica: Some(replica.0),
             sequence: Some(sequence.0),
             detail: format!(
                 "the response of replica {replica} to sequence {sequence}, request {index}, \
-                 differs from the quorum's"
+                 differs from the quorum's{cause}"
             ),
             next_step: "if it is always the same replica, inspect its app and host; if it \
                         changes, the app is not deterministic: run `byz doctor`",
@@ -137,6 +138,7 @@ impl Notices {
         if verdicts == 0 {
             return;
         }
+        let cause = self.cause(sequence, None);
         let noun = if verdicts == 1 { "request" } else { "requests" };
         self.telemetry.observe(Sighting {
             kind: ObservationKind::NoQuorumAnswer,
@@ -144,11 +146,20 @@ impl Notices {
             sequence: Some(sequence.0),
             detail: format!(
                 "{verdicts} {noun} of sequence {sequence} got a certified 502: no quorum \
-                 of replicas gave the same response"
+                 of replicas gave the same response{cause}"
             ),
             next_step: "the 502 names the cause. If the app exited or timed out, read its log; if \
                         responses differed, run `byz doctor` on its command",
         });
+    }
+
+    /// Logs what the own app saw of its machine where responses differ, and returns it as a clause.
+    fn cause(&self, sequence: Sequence, index: Option<u32>) -> String {
+        let Some(drift) = self.telemetry.drift(sequence.0, index) else {
+            return String::new();
+        };
+        tracing::warn!(%sequence, index, likely_cause = %drift, "the replicas' responses differ");
+        format!(". Likely cause: {drift}")
     }
 
     fn leaving(&mut self, view: View, reason: &'static str) {

@@ -242,6 +242,9 @@ impl Executor {
             response: self.interposed(it.response),
             ..it
         });
+        if let Some((drift, telemetry)) = self.app.drift_of(ordinal).zip(self.telemetry.as_ref()) {
+            telemetry.note_drift(item.place.sequence.0, item.place.index, drift);
+        }
         match self.app.answer(item, base, ordinal, result) {
             Ok(answer) => {
                 if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {

@@ -155,6 +155,10 @@ impl Inputs {
         self.page.is_some()
     }
 
+    pub(super) const fn page(&self) -> Option<&Page> {
+        self.page.as_ref()
+    }
+
     /// What a request with this time and public seed finds.
     pub(super) fn moment(&self, time: u64, public: &Digest) -> Moment {
         let key = self.secret.key(public.as_bytes());

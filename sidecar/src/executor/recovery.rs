@@ -23,6 +23,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_config::ReadPaths;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::replay::Event;
 
@@ -89,6 +90,10 @@ impl Recovery {
     pub(super) fn set_replay_check(&mut self, mode: ReplayCheck) {
         let is_strict = mode == ReplayCheck::Strict;
         self.tracker.replayer.plan(|it| it.set_strict(is_strict));
+    }
+
+    pub(super) fn set_read_paths(&mut self, paths: ReadPaths) {
+        self.tracker.replayer.set_read_paths(paths);
     }
 
     /// Replays may now reach up to this batch.

@@ -3,6 +3,7 @@
 //! The [`Planner`] decides. This module reads the log, calls the app and stores the markers for it.
 
 pub(super) mod check;
+mod declared;
 mod markers;
 mod voids;
 mod waiting;
@@ -12,8 +13,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_config::ReadPaths;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
+use byzantine_determinism::Drift;
 use byzantine_recovery::replay::{
     Call, Difference, End, Event, Kind, Planner, Reason, Remedy, Step,
 };
@@ -39,6 +42,7 @@ use crate::submission::AppHealth;
 use crate::telemetry::status::{ReplayDifferences, ReplayProgress};
 
 use check::{Expected, Finding, certified, difference, is_failure, is_write};
+use declared::Declared;
 use markers::Markers;
 pub(super) use voids::Voids;
 pub(super) use waiting::Waited;
@@ -76,6 +80,9 @@ pub(super) struct Replayer {
     differences: Option<ReplayDifferences>,
     /// Without it, no call is void.
     voids: Option<Voids>,
+    read_paths: ReadPaths,
+    /// Whether one of the differences is at such a path.
+    has_declared_difference: bool,
 }
 
 /// One replay: the app, and how far to bring it.
@@ -119,7 +126,13 @@ impl Replayer {
             markers,
             differences: None,
             voids: None,
+            read_paths: ReadPaths::default(),
+            has_declared_difference: false,
         }
+    }
+
+    pub(super) fn set_read_paths(&mut self, paths: ReadPaths) {
+        self.read_paths = paths;
     }
 
     pub(super) const fn planner(&self) -> &Planner<Instance> {
@@ -149,18 +162,29 @@ impl Replayer {
     /// Forgets the differences of earlier replays: a new instance starts from the beginning.
     pub(super) fn start_over(&mut self, health: &mut Health) {
         self.observe(Event::Rebuilding);
-        self.differences = None;
+        (self.differences, self.has_declared_difference) = (None, false);
         health.set_differences(None);
     }
 
     /// The mismatch of an earlier replay, if a durable app has stored that call.
-    pub(super) fn stored_mismatch(&self, applied: u64) -> Option<String> {
-        let mismatch = self.markers.mismatch()?;
-        if self.planner.is_strict() && applied >= mismatch.0 {
-            return Some(mismatch.1);
+    pub(super) async fn stored_mismatch(&self, applied: u64) -> Option<String> {
+        let (call, finding) = self.markers.mismatch()?;
+        let applies = self.planner.is_strict() && applied >= call;
+        if applies && self.is_declared_since(call, &finding).await != Some(true) {
+            return Some(finding);
         }
         self.markers.clear_mismatch();
         None
+    }
+
+    /// Whether the replay that made a stored finding would now continue.
+    async fn is_declared_since(&self, call: u64, finding: &str) -> Option<bool> {
+        let sequence = self.batch_of(call).await.ok()?;
+        let batch = self.read_history(sequence, 1).await.ok()?.pop()?;
+        let item = batch.items.iter().find(|it| ordinal(it) == Some(call))?;
+        let is_tolerable = check::has_kept_status(finding, item);
+        let declared = Declared::of(&self.read_paths, item, &self.blobs, is_tolerable);
+        Some(matches!(declared, Declared::Read))
     }
 
     /// Another mark keeps that data out of use now.
@@ -298,6 +322,7 @@ impl Replayer {
             item,
             how,
             is_new_version,
+            drift: None,
         }
     }
 
@@ -309,10 +334,18 @@ impl Replayer {
         how: &str,
         remedy: Option<Remedy>,
     ) -> Result<(), ReplayError> {
-        let finding = self.finding(item, how);
+        self.act_on(health, &self.finding(item, how), remedy)
+    }
+
+    fn act_on(
+        &mut self,
+        health: &mut Health,
+        finding: &Finding<'_>,
+        remedy: Option<Remedy>,
+    ) -> Result<(), ReplayError> {
         let detail = match remedy {
             Some(Remedy::Void) => {
-                self.offer_void(item);
+                self.offer_void(finding.item);
                 finding.blocked(self.kind)
             }
             Some(Remedy::Repair(first)) => {
@@ -324,7 +357,7 @@ impl Replayer {
             }
             _ => {
                 self.report(health, finding.explained());
-                how.to_owned()
+                finding.how.to_owned()
             }
         };
         remedy.map_or(Ok(()), |_| Err(ReplayError::Mismatch(detail)))
@@ -396,7 +429,7 @@ impl Replayer {
             Ok(answer) => {
                 let now = Some(self.began.elapsed());
                 self.planner.responded(replay.instance, ordinal, now);
-                self.compare(replay.health, call, &answer)?;
+                self.compare(replay.health, call, &answer, replay.app.drift_of(ordinal))?;
                 self.watch_for_exit(replay, ordinal).await
             }
             Err(CallFailure::Late) => Ok(()),
@@ -412,6 +445,7 @@ impl Replayer {
         health: &mut Health,
         call: Replayed<'_>,
         answer: &Answer,
+        drift: Option<Drift>,
     ) -> Result<(), ReplayError> {
         let Some(expected) = call.expected.filter(|it| !it.is_met_by(answer)) else {
             return Ok(());
@@ -423,12 +457,33 @@ impl Replayer {
             _ if is_failure(answer) => Difference::Failure,
             _ => Difference::Success,
         };
-        let remedy = self.plan(|it| it.judge(&call.planned, difference));
+        let is_tolerable = expected.tolerates(answer);
+        let declared = Declared::of(&self.read_paths, item, &self.blobs, is_tolerable);
+        let judged = match declared {
+            Declared::Read => call.planned.as_read(),
+            _ => call.planned,
+        };
+        let remedy = self.plan(|it| it.judge(&judged, difference));
         if difference == Difference::Excused {
             self.report(health, self.finding(item, &how).excused());
             return Ok(());
         }
-        self.found(health, item, &how, remedy)
+        let how = match remedy {
+            None | Some(Remedy::Repair(_)) => declared.explain(how, remedy.is_some()),
+            _ => how,
+        };
+        let finding = Finding {
+            drift,
+            ..self.finding(item, &how)
+        };
+        // An earlier difference in a harmless read must not hide this one.
+        if matches!((declared, remedy), (Declared::Read, None))
+            && !std::mem::replace(&mut self.has_declared_difference, true)
+            && self.differences.is_some()
+        {
+            check::log(&finding.explained());
+        }
+        self.act_on(health, &finding, remedy)
     }
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.

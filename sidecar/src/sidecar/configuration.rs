@@ -461,6 +461,7 @@ impl Seat<'_> {
             in_pod: config.enrolment.is_some(),
             app_page: config.app.determinism.as_ref().map(|it| it.page.clone()),
             blocks_replays: config.outbound.block_replays,
+            warnings: config.warnings(),
             version: shared.version.subscribe(),
             fingerprint: self.foundation.fingerprint.clone(),
             settings: Arc::clone(&self.foundation.version),

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_config::ReadPaths;
 use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
@@ -135,8 +136,9 @@ async fn answer(
         std::future::pending::<()>().await;
     }
     let text = execute(&state, &head, ordinal)?;
+    let is_refused = head.uri.path() == "/first" && text != "1";
     let mut response = Response::new(Full::from(text));
-    if head.uri.path() == "/teapot" {
+    if head.uri.path() == "/teapot" || is_refused {
         *response.status_mut() = StatusCode::IM_A_TEAPOT;
     }
     Ok(response)
@@ -197,6 +199,7 @@ struct Storage {
     calls: Arc<Calls>,
     snapshots: Arc<Snapshots>,
     snapshot_path: Option<String>,
+    read_paths: ReadPaths,
     /// It measures whatever the link [`DISK`] points to.
     disk: Arc<DiskMonitor>,
 }
@@ -210,6 +213,7 @@ impl Storage {
             calls: Arc::default(),
             snapshots: Arc::new(Snapshots::open(directory.join("snapshots")).unwrap()),
             snapshot_path: None,
+            read_paths: ReadPaths::default(),
             disk: Arc::new(DiskMonitor::new(directory.join(DISK))),
         }
     }
@@ -281,6 +285,12 @@ impl Bench {
         bench.storage.snapshot_path = Some("/applied".into());
         bench.restart_executor();
         bench
+    }
+
+    /// Restarts the executor with this read path.
+    pub(crate) fn declare_read(&mut self, pattern: &str) {
+        self.storage.read_paths = ReadPaths::new(vec![pattern.to_owned()]);
+        self.restart_executor();
     }
 
     /// Restarts the executor with the short [`TIMEOUT`].
@@ -544,6 +554,7 @@ fn start(
         observer: Box::new(|_| {}),
     });
     let executor = executor.starting_after(last).with_last_call(last_call);
+    let executor = executor.reading_at(storage.read_paths.clone());
     let running = tokio::spawn(executor.checking_replays(replay).run());
     (executions, outcomes, diverged, announced, running)
 }

@@ -61,6 +61,52 @@ async fn reads_are_only_reported_and_so_are_writes_where_that_was_chosen() {
 }
 
 #[tokio::test]
+async fn the_advised_read_path_gets_a_replay_past_its_difference() {
+    for kind in [StateKind::Memory, StateKind::Durable] {
+        let mut bench = after(&["POST /search?q=a"], kind, ReplayCheck::Strict).await;
+        let wrong = with_old_data();
+        let app = bench.start_app(&wrong).await;
+        bench.until(|health| health.replay_mismatch).await;
+        let detail = bench.health.borrow().detail.clone();
+        assert!(detail.contains("`--read-path '/search'`"), "{detail}");
+        app.kill().await;
+
+        bench.declare_read("/search");
+        let is_durable = kind == StateKind::Durable;
+        let state = if is_durable { wrong } else { with_old_data() };
+        let _app = bench.start_app(&state).await;
+        bench.until(|health| health.healthy).await;
+        assert_eq!(state.lock().unwrap().ordinals, [1]);
+    }
+}
+
+#[tokio::test]
+async fn a_write_that_is_declared_to_read_is_still_replayed_and_its_difference_reported() {
+    let calls = ["POST /add", "POST /add"];
+    let mut bench = after(&calls, StateKind::Memory, ReplayCheck::Strict).await;
+    bench.declare_read("/add");
+    let _app = bench.start_app(&with_old_data()).await;
+    bench.until(|health| health.healthy).await;
+    let reported = bench.health.borrow().replay_differences.clone().unwrap();
+    assert_eq!(reported.count, 2);
+    assert!(
+        reported.first.contains("this is a read path"),
+        "{reported:?}"
+    );
+    assert_eq!(bench.run(&["POST /add"]).await, ["200 10"]);
+}
+
+#[tokio::test]
+async fn a_read_path_excuses_no_new_error_and_no_other_method() {
+    for call in ["POST /first", "PUT /add", "POST /a/b"] {
+        let mut bench = after(&[call], StateKind::Memory, ReplayCheck::Strict).await;
+        bench.declare_read("/*");
+        let _app = bench.start_app(&with_old_data()).await;
+        bench.until(|health| health.replay_mismatch).await;
+    }
+}
+
+#[tokio::test]
 async fn a_durable_app_does_not_get_past_a_mismatch_by_restarting() {
     let mut bench = after(&["POST /a"], StateKind::Durable, ReplayCheck::Strict).await;
     let wrong = with_old_data();

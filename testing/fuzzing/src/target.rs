@@ -20,6 +20,7 @@ mod point;
 mod policy;
 mod proof;
 mod read;
+mod read_path;
 mod reconfiguration;
 mod recovery;
 mod request;
@@ -34,7 +35,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 28] = [
+pub const DECODERS: [(&str, Check); 29] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -55,6 +56,7 @@ pub const DECODERS: [(&str, Check); 28] = [
     ("policy", policy::check),
     ("proof", proof::check),
     ("read", read::check),
+    ("read-path", read_path::check),
     ("reconfiguration", reconfiguration::check),
     ("recovery", recovery::check),
     ("request", request::check),

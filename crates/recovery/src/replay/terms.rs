@@ -24,6 +24,13 @@ impl Call {
         }
     }
 
+    /// The same call, for judging its response as that of a read.
+    #[must_use]
+    pub const fn as_read(mut self) -> Self {
+        self.kind = Kind::Read;
+        self
+    }
+
     pub(super) const fn has_response(&self) -> bool {
         matches!(self.certified, Certified::Success | Certified::Failure)
     }

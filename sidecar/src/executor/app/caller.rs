@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place};
+use byzantine_determinism::{Drift, Page};
 use byzantine_proof::RequestBase;
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -29,6 +30,7 @@ use crate::message::rules::HttpRules;
 use crate::storage::blobs::BlobStore;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::void_log::position;
+use crate::telemetry::Drifts;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
@@ -91,6 +93,8 @@ pub(in crate::executor) struct Caller {
     /// The last call whose body could not be read.
     unreadable: Option<u64>,
     serving: ServingRecord,
+    /// By ordinal.
+    drifts: Drifts<u64>,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -155,6 +159,7 @@ impl Caller {
             unanswered: Vec::new(),
             unreadable: None,
             serving: ServingRecord::default(),
+            drifts: Drifts::default(),
         }
     }
 
@@ -180,6 +185,10 @@ impl Caller {
 
     pub(in crate::executor) const fn inputs(&mut self) -> &mut Inputs {
         &mut self.inputs
+    }
+
+    pub(in crate::executor) const fn page(&self) -> Option<&Page> {
+        self.inputs.page()
     }
 
     /// Which writes the files of a `Directory` app contain.
@@ -336,6 +345,8 @@ impl Caller {
             self.serving.finish(ordinal);
         }
         self.inputs.leave();
+        let drift = self.page().and_then(|it| it.drift().ok()?);
+        self.drifts.set(ordinal, drift);
         self.has_failed_on_reuse = could_reuse && !self.client.reuses();
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {
@@ -348,6 +359,11 @@ impl Caller {
             });
             Err(CallFailure::Late)
         })
+    }
+
+    /// Why the response to a recent call may depend on this machine.
+    pub(in crate::executor) fn drift_of(&self, ordinal: u64) -> Option<Drift> {
+        self.drifts.find(|it| it == ordinal)
     }
 
     /// Whether the last call failed on a reused connection. No later call gets such a connection.

@@ -41,7 +41,7 @@ impl Durable {
         tracker.hung_since = None;
         app.instances().mark_used(&instance);
         tracker.replayer.observe(Event::Stored(applied));
-        if let Some(detail) = tracker.replayer.stored_mismatch(applied) {
+        if let Some(detail) = tracker.replayer.stored_mismatch(applied).await {
             return tracker.halt(instance, detail);
         }
         if self.rebuilder.marks().diverged_at().is_some() {

@@ -3,7 +3,9 @@
 //! An app whose replayed write gives another response is in another state than the one that
 //! clients were shown. Serving from it would certify a rewritten history.
 
+use byzantine_config::ReadPaths;
 use byzantine_consensus::{Answer, Execution, ExecutionItem};
+use byzantine_determinism::Drift;
 use byzantine_proof::{LeafKind, ResponseLeaf};
 use byzantine_recovery::replay::{Certified, Harm};
 
@@ -16,10 +18,8 @@ use crate::telemetry::status::ReplayDifferences;
 
 pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
 
-/// The methods that IANA registers as safe and that a gateway forwards.
-const READS: [&str; 7] = [
-    "GET", "HEAD", "OPTIONS", "PROPFIND", "QUERY", "REPORT", "SEARCH",
-];
+/// Stored findings contain these words.
+const DIFFERS: &str = "differs from the certified response";
 
 const CAUSES: &str = " Likely causes: the app's code or settings changed; it found data from an \
     earlier run outside its own directory; or it depends on timers, on work after a response or \
@@ -47,6 +47,11 @@ impl<'a> Expected<'a> {
         self.leaf.status >= 500
     }
 
+    /// Whether a declared read may give this answer instead.
+    pub(super) fn tolerates(&self, replayed: &Answer) -> bool {
+        leaf(replayed).is_some_and(|it| ReadPaths::tolerates(self.leaf.status, it.status))
+    }
+
     pub(in crate::executor) fn is_met_by(&self, replayed: &Answer) -> bool {
         if replayed.leaf == self.answer.leaf {
             return true;
@@ -61,9 +66,9 @@ pub(in crate::executor) fn recorded(batch: &Execution, position: usize) -> Optio
     batch.recorded.as_ref()?.get(position)?.as_ref()
 }
 
-/// Whether a call is meant to change the app's state.
+/// Whether a call may change the app's state. That includes a declared read, which nothing verifies.
 pub(in crate::executor) fn is_write(item: &ExecutionItem) -> bool {
-    !READS.contains(&item.request.method.as_str())
+    !ReadPaths::is_safe_method(&item.request.method)
 }
 
 /// Whether a call has a certified 5xx, so that no client relies on its effect.
@@ -106,12 +111,14 @@ pub(in crate::executor) fn difference(replayed: &Answer, certified: &Answer) -> 
         Some(it) if it.part == "status" => {
             format!("gave status {}, and {} was certified", it.ours, it.theirs)
         }
-        Some(it) => format!(
-            "differs from the certified response in the {}",
-            shown(&it.place())
-        ),
-        None => "differs from the certified response".to_owned(),
+        Some(it) => format!("{DIFFERS} in the {}", shown(&it.place())),
+        None => DIFFERS.to_owned(),
     }
+}
+
+/// Whether a stored finding says that this call gave its certified status, but another response.
+pub(super) fn has_kept_status(finding: &str, item: &ExecutionItem) -> bool {
+    finding.contains(&format!(" (request {}) {DIFFERS}", position(item)))
 }
 
 /// Says what a call does to the app.
@@ -130,6 +137,7 @@ pub(super) struct Finding<'a> {
     pub(super) item: &'a ExecutionItem,
     pub(super) how: &'a str,
     pub(super) is_new_version: bool,
+    pub(super) drift: Option<Drift>,
 }
 
 impl Finding<'_> {
@@ -139,7 +147,10 @@ impl Finding<'_> {
     }
 
     pub(super) fn explained(&self) -> String {
-        self.followed_by(if self.is_new_version { "" } else { CAUSES })
+        match self.drift {
+            Some(drift) => self.followed_by(&format!(" Likely cause: {drift}.")),
+            None => self.followed_by(if self.is_new_version { "" } else { CAUSES }),
+        }
     }
 
     /// For a difference that a void write explains.
@@ -195,11 +206,15 @@ pub(super) fn report(reported: &mut Option<ReplayDifferences>, found: String) {
     let reported = reported.get_or_insert_default();
     reported.count += 1;
     if reported.count == 1 {
-        tracing::error!(
-            target: LOG_TARGET,
-            detail = found,
-            "a replayed response differs from the certified one"
-        );
+        log(&found);
         reported.first = found;
     }
+}
+
+pub(super) fn log(found: &str) {
+    tracing::error!(
+        target: LOG_TARGET,
+        detail = found,
+        "a replayed response differs from the certified one"
+    );
 }

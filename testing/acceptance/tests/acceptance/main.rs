@@ -44,6 +44,7 @@ mod reconfiguration;
 mod recovery;
 mod refusals;
 mod remedies;
+mod replay_risks;
 mod replays;
 mod run_switch;
 mod saving;

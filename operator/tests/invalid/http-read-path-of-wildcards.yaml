@@ -1,0 +1,8 @@
+# a read path is one absolute path
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  http: {readPaths: ["/**"]}
