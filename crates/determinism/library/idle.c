@@ -46,7 +46,7 @@ static uint64_t take_number(const char **text) {
 // ---- Looking at the app ----
 
 struct activity {
-    int is_running;
+    int running; // threads
     /// Changes when a thread has run, started or ended.
     uint64_t sum;
 };
@@ -72,11 +72,12 @@ static const char *after_label(const char *line, const char *label) {
 static void add_status(struct activity *activity, const char *status) {
     for (const char *line = status, *value; *line; line++) {
         // A thread that waits for a disk will go on by itself.
-        if ((value = after_label(line, "\nState:\t"))) activity->is_running |= *value == 'R' || *value == 'D';
+        if ((value = after_label(line, "\nState:\t"))) activity->running += *value == 'R' || *value == 'D';
         if ((value = after_label(line, "_ctxt_switches:\t"))) activity->sum += take_number(&value);
     }
 }
 
+/// The ID 0 stands for the calling process.
 static void add_process(struct activity *activity, uint64_t id, int depth);
 
 static void add_thread(struct activity *activity, long threads, const char *id, int depth) {
@@ -95,21 +96,29 @@ static void add_process(struct activity *activity, uint64_t id, int depth) {
     enum { RECORD_LENGTH = 16, NAME = 19 }; // offsets in struct linux_dirent64
     char path[DIGITS + 16];
     _Alignas(8) char entries[1024];
-    append(append_number(append(path, "/proc/"), id), "/task");
+    append(id ? append_number(append(path, "/proc/"), id) : append(path, "/proc/self"), "/task");
     long threads = call(SYS_openat, AT_FDCWD, (long)path, O_RDONLY), length;
     if (threads < 0) return;
-    while (!activity->is_running && (length = call(SYS_getdents64, threads, (long)entries, sizeof entries)) > 0)
+    while (activity->running <= 0 && (length = call(SYS_getdents64, threads, (long)entries, sizeof entries)) > 0)
         for (char *at = entries; at < entries + length; at += *(uint16_t *)(at + RECORD_LENGTH))
             if (at[NAME] != '.') add_thread(activity, threads, at + NAME, depth);
     call(SYS_close, threads, 0, 0);
 }
 
+int is_other_thread_running(void) {
+    // Each generation takes 9 KiB of the app's stack.
+    enum { GENERATIONS = 3 };
+    struct activity activity = {.running = -1};
+    add_process(&activity, 0, MAX_DEPTH - GENERATIONS);
+    return activity.running > 0;
+}
+
 /// Returns early if the sidecar has given up.
 static void answer(long connection, long app) {
-    for (struct activity before = {.is_running = 1};;) {
+    for (struct activity before = {.running = 1};;) {
         struct activity now = {0};
         add_process(&now, app, 0);
-        if (!before.is_running && !now.is_running && before.sum == now.sum) break;
+        if (!before.running && !now.running && before.sum == now.sum) break;
         before = now;
         struct pollfd closing = {connection, POLLIN, 0};
         struct timespec pause = {0, QUIET_NS};

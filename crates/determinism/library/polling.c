@@ -102,6 +102,9 @@ void note_other_clock(void) { thread.round.other_readings++; }
 /// for less, and never for more than one step.
 static int64_t slept_in_event_loop(const struct round *round) {
     if (!round->wakeups) return 0;
+    // A slow machine would otherwise move the clock of a handler that waits for its workers.
+    struct page *page = shared_v6();
+    if (page && (page->starting || page->answered != page->running) && is_other_thread_running()) return 0;
     int64_t slept = round->wakeups > MAX_WAKEUPS ? round->last_wakeup : round->expired[WAIT_EVENTS];
     int64_t others = real_ns(CLOCK_PROCESS_CPUTIME_ID) - real_ns(CLOCK_THREAD_CPUTIME_ID);
     int others_work = thread.rounds && others - thread.others_cpu > slept / 20;

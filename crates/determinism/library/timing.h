@@ -9,6 +9,9 @@
 /// first process that finds it also starts the watcher for the app that uses the page at `path`.
 int begin_agreed_timing(const char *path, char *value);
 
+/// Whether another thread of this process, or a child, is running or waiting for a processor or a disk.
+int is_other_thread_running(void);
+
 // ---- durations.c: before behavior V6, which has monotonic.h ----
 
 /// Lets the monotonic clock of this process stand still during requests.

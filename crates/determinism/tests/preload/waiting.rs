@@ -8,7 +8,7 @@ use crate::replica::{Replica, in_parallel, numbers};
 crate::on_each_libc!(only_a_wait_moves_the_clock);
 
 /// A command, and by how many milliseconds it moves the clock.
-const CASES: [(Behavior, &str, u64); 27] = [
+const CASES: [(Behavior, &str, u64); 29] = [
     (Behavior::V2, "wait usleep 200", 2000),
     (Behavior::V2, "wait usleep 2500", 3000),
     (Behavior::V2, "wait nanosleep 200", 2000),
@@ -30,7 +30,9 @@ const CASES: [(Behavior, &str, u64); 27] = [
     (Behavior::V2, "work retry 3500", 3000),
     (Behavior::V6, "wait usleep 200", 2000),
     (Behavior::V6, "wait condition 2500", 3000),
+    (Behavior::V6, "wait epoll 200", 2000),
     (Behavior::V6, "wait spin 200", 200),
+    (Behavior::V6, "work worker 9000", 0),
     (Behavior::V6, "work retry 3500", 3000),
     // The same readings give the same clock, however much is computed between them.
     (Behavior::V6, "work often 0", 20),

@@ -65,6 +65,11 @@ static void *poll_the_clock(void *unused) {
     return unused;
 }
 
+static void *compute_for_ever(void *unused) {
+    for (;;) {}
+    return unused;
+}
+
 /// More readings than a loop needs to count as spinning.
 enum { READINGS = 1100000 };
 
@@ -104,6 +109,10 @@ void work(const char *how, long ms) {
         // An event loop as uvicorn's: it wakes ten times a second, and reads the clock once.
         for (int tick = 1; tick <= ms / 100; tick++)
             if (pause_by("epoll", 100), tick % 10 == 0) now(CLOCK_REALTIME);
+    } else if (is(how, "worker")) {
+        // An event loop whose timer reads the clock while another thread does the request's work.
+        CHECK(!pthread_create(&background, NULL, compute_for_ever, NULL));
+        for (int i = 0; i < ms / 100; i++) pause_by("epoll", 100), now(CLOCK_REALTIME);
     } else if (is(how, "retry")) {
         for (int i = 0; i < ms / 100; i++) pause_by("usleep", 100), now(CLOCK_REALTIME);
     } else {
