@@ -19,6 +19,7 @@ mod replay;
 mod rerun;
 mod snapshot_schedule;
 mod snapshots;
+mod solo;
 mod switch;
 mod tentative;
 
@@ -76,6 +77,8 @@ pub use recovery::served::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 pub use rerun::{HandedOver, Rerun};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub(crate) use snapshots::restart_points::{Placing, RestartPoints};
+#[doc(hidden)]
+pub use solo::{SoloApp, SoloFailure, SoloResponse};
 pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 

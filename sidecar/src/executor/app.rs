@@ -9,7 +9,7 @@ pub(super) mod health;
 pub(super) mod idleness;
 pub(super) mod instance;
 pub(super) mod listening;
-mod outgoing;
+pub(super) mod outgoing;
 pub(super) mod pass;
 pub(super) mod plain;
 mod plain_connection;

@@ -105,7 +105,7 @@ impl Inputs {
     ///
     /// # Errors
     /// [`SidecarError::Page`].
-    pub fn watching_outbound(mut self, config: &Config) -> Result<Self, SidecarError> {
+    pub fn watching_outbound(self, config: &Config) -> Result<Self, SidecarError> {
         let mut policy = OutboundPolicy::default();
         policy.blocks_replays = config.outbound.block_replays;
         policy.owns_loopback = config.enrolment.is_some();
@@ -113,8 +113,16 @@ impl Inputs {
         policy
             .database_ports
             .clone_from(&config.outbound.database_ports);
-        let provided = config.app.determinism.as_ref();
-        let opened = provided.map(|it| Outbound::open(&it.page, &policy));
+        self.watching(&config.app, &policy)
+    }
+
+    pub(super) fn watching(
+        mut self,
+        app: &App,
+        policy: &OutboundPolicy,
+    ) -> Result<Self, SidecarError> {
+        let provided = app.determinism.as_ref();
+        let opened = provided.map(|it| Outbound::open(&it.page, policy));
         self.outbound = opened
             .transpose()
             .map_err(|source| SidecarError::Page { source })?;
@@ -169,6 +177,11 @@ impl Inputs {
     pub(super) fn enter(&mut self, Moment { time, key }: &Moment, occasion: Occasion) {
         self.write(|page| page.begin(*time, key));
         self.declare(occasion);
+    }
+
+    /// Puts a time and randomness into force without a request.
+    pub(super) fn interrupt(&mut self, Moment { time, key }: &Moment) {
+        self.write(|page| page.interrupt(*time, key));
     }
 
     /// Tells an unmodified app that its response has arrived.

@@ -10,14 +10,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request};
 use byzantine_proof::is_hop_by_hop;
-use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
+use http::{HeaderMap, HeaderName, Response};
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
-use crate::config::Behavior;
 use crate::config::limits::SLOWEST_CLIENT;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::RequestRules;
@@ -76,8 +75,9 @@ impl Unordered {
                 Either::Right(reader.observed(move |bytes| progress.advance(bytes)))
             }
         };
-        let sent = self
-            .request(request, rules, body)
+        let url = format!("http://{}{}", self.address, request.target);
+        let sent = rules
+            .unordered(request, &self.host, &url, body)
             .ok_or_else(|| unavailable("the request has no URL"))?;
         let answered = progress
             .within(HEAD_TIMEOUT, self.client.request(sent))
@@ -86,29 +86,6 @@ impl Unordered {
         let mut response = answered.map_err(|error| unavailable(&error.to_string()))?;
         drop_connection_fields(response.headers_mut());
         Ok(response)
-    }
-
-    fn request(
-        &self,
-        request: &Request,
-        rules: &RequestRules,
-        body: SentBody,
-    ) -> Option<http::Request<SentBody>> {
-        let mut builder = http::Request::builder()
-            .method(request.method.as_str())
-            .uri(format!("http://{}{}", self.address, request.target));
-        for (name, value) in rules.site_fields(request, &self.host) {
-            builder = builder.header(name, value);
-        }
-        let has_content = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
-        if has_content && rules.behavior() >= Behavior::V2 {
-            builder = builder.header(header::CONTENT_LENGTH, request.body.length());
-        }
-        for (name, value) in rules.app_fields(request) {
-            let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
-            builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
-        }
-        builder.body(body).ok()
     }
 }
 

@@ -153,6 +153,30 @@ impl RequestRules {
         }
     }
 
+    /// What the app gets at `url` for a request to an unordered path.
+    pub(crate) fn unordered<B>(
+        &self,
+        request: &Request,
+        fixed_host: &str,
+        url: &str,
+        body: B,
+    ) -> Option<http::Request<B>> {
+        let mut builder = http::Request::builder()
+            .method(request.method.as_str())
+            .uri(url);
+        for (name, value) in self.site_fields(request, fixed_host) {
+            builder = builder.header(name, value);
+        }
+        let has_content = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
+        if has_content && self.behavior >= Behavior::V2 {
+            builder = builder.header(header::CONTENT_LENGTH, request.body.length());
+        }
+        for (name, value) in self.app_fields(request) {
+            builder = builder.header(name, &value[..]);
+        }
+        builder.body(body).ok()
+    }
+
     /// The `Idempotency-Key` field that the app gets.
     pub(crate) fn key_field(&self, request: &Request) -> Option<String> {
         if self.hosts.is_some() && Context::of_request(request).is_bare(&request.key) {

@@ -28,6 +28,7 @@ use crate::message::request::is_safe;
 use crate::message::response::{Received, Responder};
 use crate::message::rules::HttpRules;
 use crate::storage::blobs::BlobStore;
+use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::void_log::position;
 use crate::telemetry::Drifts;
@@ -222,11 +223,7 @@ impl Caller {
     /// Lets the app finish the last call, and with agreed timing all that this or its start has begun.
     /// This must come before its time and randomness change.
     pub(in crate::executor) async fn wait_until_idle(&self) {
-        self.client.wait_until_closed().await;
-        let Some(provided) = &self.app.determinism else {
-            return;
-        };
-        let why = match wait_until_idle(&provided.page, self.app.timeout).await {
+        let why = match self.idleness().await {
             Idleness::Idle => return,
             Idleness::Busy => {
                 "it was not idle within `app.timeout`; turn off its polling, or raise the timeout"
@@ -236,6 +233,22 @@ impl Caller {
             }
         };
         tracing::warn!(target: LOG_TARGET, "the app's next response may differ in spite of agreed timing: {why}");
+    }
+
+    /// The same without the warning.
+    pub(in crate::executor) async fn idleness(&self) -> Idleness {
+        self.client.wait_until_closed().await;
+        match &self.app.determinism {
+            Some(provided) => wait_until_idle(&provided.page, self.app.timeout).await,
+            None => Idleness::Idle,
+        }
+    }
+
+    /// Does all that precedes SIGTERM at a restart point.
+    pub(in crate::executor) async fn prepare_stop(&mut self, point: RestartPoint) {
+        self.wait_until_idle().await;
+        self.inputs.stop_at(point);
+        self.client.close_all();
     }
 
     /// Returns the request of the next call, and sets the app's time and randomness for it.

@@ -92,6 +92,11 @@ impl Instances {
         Self::new(sign, record)
     }
 
+    /// Those of an app whose starts are counted by [`Instances::advance`].
+    pub(in crate::executor) fn supervised(record: PathBuf) -> Self {
+        Self::new(Sign::Supervised, record)
+    }
+
     fn new(sign: Sign, record: PathBuf) -> Self {
         Self {
             sign,

@@ -43,6 +43,15 @@ impl Stamp {
         }
     }
 
+    /// For a call that is in no batch.
+    pub(in crate::executor) const fn given(time: u64, public_seed: Digest, ordinal: u64) -> Self {
+        Self {
+            time: UnixMillis(time),
+            public_seed,
+            ordinal,
+        }
+    }
+
     /// Rule 50: for an unordered read. The ordinal 0 tells the app to store nothing.
     pub(in crate::executor) fn of_read(id: RequestId, place: Place) -> Self {
         let sequence = place.sequence.0.to_be_bytes();

@@ -250,9 +250,7 @@ impl RestartPoints {
             && point.ordinal == self.started_after
             && !self.placing.schedule().is_exact();
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
-        app.wait_until_idle().await;
-        app.inputs().stop_at(RestartPoint { ordinal, ..point });
-        app.client().close_all();
+        app.prepare_stop(RestartPoint { ordinal, ..point }).await;
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
         app.serving().note_terminated();

@@ -1,0 +1,234 @@
+//! Calls one app outside any service, with the executor's connections, rules, time and randomness.
+//!
+//! `byz doctor` uses it to see what a replica of a new service would see. Its user starts and stops
+//! the app, and chooses the time and the seed of each call.
+
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use byzantine_consensus::{Answer, Place, Request, Sequence, UnixMillis};
+use byzantine_determinism::{OutboundPolicy, Page};
+use byzantine_proof::{Digest, FieldNames, ServiceName};
+use http::{HeaderMap, StatusCode};
+use http_body_util::Full;
+use hyper::body::Incoming;
+
+use super::app::caller::{Caller, CallerParts};
+use super::app::client::AppClient;
+use super::app::failure::CallFailure;
+use super::app::idleness::Idleness;
+use super::app::instance::{Instance, Instances};
+use super::app::outgoing::Outgoing;
+use super::app::stamp::Stamp;
+use super::determinism::{Inputs, Occasion};
+use crate::config::{App, Behavior};
+use crate::error::SidecarError;
+use crate::message::problem::{Problem, ProblemKind};
+use crate::message::request::{Hosts, RequestRules};
+use crate::message::response::Responder;
+use crate::storage::blobs::BlobStore;
+use crate::storage::directory_snapshots::RestartPoint;
+
+/// The place of every answer, so that those of two apps differ only where their responses do.
+const PLACE: Place = Place {
+    sequence: Sequence(1),
+    index: 0,
+    time: UnixMillis(0),
+    until: UnixMillis(0),
+};
+
+/// One start of an app.
+pub struct SoloApp {
+    caller: Caller,
+    responder: Responder,
+    blobs: Arc<BlobStore>,
+    instance: Instance,
+    occasion: Occasion,
+}
+
+/// A complete response.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SoloResponse {
+    /// As the app sent it. The answer has another if the response cannot be certified.
+    pub status: StatusCode,
+    /// As the app sent them.
+    pub headers: HeaderMap,
+    /// What a replica would vote for, with all of its content.
+    pub answer: Answer,
+}
+
+/// Why there is no complete response.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum SoloFailure {
+    /// A gateway would not order the request.
+    Refused(Problem),
+    /// The response is an event stream, which was closed.
+    EventStream,
+    /// The app responded in HTTP/2.
+    OnlyHttp2,
+    /// The response is incomplete or invalid, and the app still listens.
+    Dropped(String),
+    /// The app stopped listening during the call.
+    Exited,
+    /// The app's timeout has passed.
+    TimedOut,
+    /// The app had stopped listening before the call.
+    Unreachable(String),
+}
+
+impl SoloApp {
+    /// The HTTP rules of a new service. `dropped`: `spec.http.dropResponseHeaders`.
+    pub fn rules(hosts: Hosts, max_body_bytes: usize, dropped: &[String]) -> Responder {
+        let service = ServiceName::parse("app.default.local").expect("these are three labels");
+        let rules = RequestRules::new(FieldNames::default(), max_body_bytes);
+        let rules = rules.version(Behavior::LATEST, hosts);
+        Responder::new(service, rules, dropped.iter().map(String::as_str))
+    }
+
+    /// Lays out what the app starts with. Large responses pass through `directory`. If `outbound`
+    /// blocks replays, every call is one.
+    pub fn open(
+        app: App,
+        responder: Responder,
+        outbound: &OutboundPolicy,
+        directory: &Path,
+    ) -> Result<Self, SidecarError> {
+        let path = directory.join("blobs");
+        let blobs = BlobStore::open(path.clone(), |_| false);
+        let blobs = Arc::new(blobs.map_err(|source| SidecarError::DataDirectory { path, source })?);
+        let hosts = responder.rules().hosts();
+        let host = hosts.map(|it| it.default_site().authority.clone());
+        let (address, host) = (app.address.clone(), host.unwrap_or_default());
+        let instances = Instances::supervised(directory.join("instance"));
+        Ok(Self {
+            instance: instances.advance(),
+            caller: Caller::new(CallerParts {
+                client: AppClient::new(address, host, responder.clone(), app.timeout),
+                inputs: Inputs::open_with(&app, Behavior::LATEST)?.watching(&app, outbound)?,
+                responder: responder.clone(),
+                blobs: Arc::clone(&blobs),
+                observer: Box::new(|_| {}),
+                late_timeout: app.timeout,
+                instances,
+                app,
+            }),
+            responder,
+            blobs,
+            occasion: if outbound.blocks_replays {
+                Occasion::Replay
+            } else {
+                Occasion::New
+            },
+        })
+    }
+
+    /// Absent if the app has its own time and randomness.
+    pub const fn page(&self) -> Option<&Page> {
+        self.caller.page()
+    }
+
+    /// Makes one health check.
+    pub async fn is_healthy(&self) -> bool {
+        self.caller.prober().check_health().await.is_ok()
+    }
+
+    /// Lets the app finish its start or the last call. This must precede each call and the stop.
+    pub async fn settle(&self) -> Idleness {
+        self.caller.idleness().await
+    }
+
+    /// Orders a client's request as call number `ordinal`, at the agreed `time`.
+    pub async fn call(
+        &mut self,
+        request: http::Request<Bytes>,
+        ordinal: u64,
+        time: u64,
+        seed: Digest,
+    ) -> Result<SoloResponse, SoloFailure> {
+        let (request, body) = self.canonical(request)?;
+        let (rules, stamp) = (self.responder.rules(), Stamp::given(time, seed, ordinal));
+        let base = rules.check(&request).map_err(SoloFailure::Refused)?;
+        let sent = stamp.request(self.caller.inputs(), rules, "", &request, body);
+        let mut sent = sent.ok_or_else(malformed)?;
+        // There is no secret to keep, and recordings have tokens that were made from this value.
+        let public = seed.to_string().parse().map_err(|_| malformed())?;
+        sent.headers_mut().insert("byzantine-seed", public);
+        let sent = Outgoing::in_memory(sent);
+        stamp.begin(self.caller.inputs(), self.occasion);
+        let called = self.caller.call(sent, &self.instance, ordinal).await;
+        let received = called.map_err(|failure| self.explain(&failure))?;
+        let (status, headers) = (received.response.status, received.response.headers.clone());
+        let mut answer = (self.responder).answer_admitted(PLACE, &request, &base, received);
+        if let Some(blob) = answer.blob().filter(|_| answer.content.is_empty()) {
+            // Without its content, it is still compared by its digest.
+            answer.content = self.blobs.read(&blob).unwrap_or_default();
+            let none = (Sequence(0), Sequence(0));
+            let _ = self.blobs.sweep(&BTreeSet::new(), none, |_| false);
+        }
+        Ok(SoloResponse {
+            status,
+            headers,
+            answer,
+        })
+    }
+
+    /// Begins a request to an unordered path. The future yields the head of its response, and calls
+    /// may be made meanwhile.
+    pub async fn pass(
+        &self,
+        request: http::Request<Bytes>,
+    ) -> Result<impl Future<Output = hyper::Result<http::Response<Incoming>>> + use<>, SoloFailure>
+    {
+        let (request, body) = self.canonical(request)?;
+        let rules = self.responder.rules();
+        let sent = rules.unordered(&request, "", &request.target, Full::new(body));
+        let connected = self.caller.client().connect().await;
+        let mut sender = connected.map_err(|failure| self.explain(&failure))?;
+        Ok(sender.send_request(sent.ok_or_else(malformed)?))
+    }
+
+    /// Moves the agreed clock, as the request of another client does.
+    pub fn pass_time(&mut self, time: u64, seed: Digest) {
+        let inputs = self.caller.inputs();
+        inputs.interrupt(&inputs.moment(time, &seed));
+    }
+
+    /// Prepares the app for SIGTERM at a restart point.
+    pub async fn stop_at(&mut self, point: RestartPoint) {
+        self.caller.prepare_stop(point).await;
+    }
+
+    /// Sets what the app finds when it starts at a restart point.
+    pub fn start_at(&mut self, point: RestartPoint) {
+        self.caller.inputs().start_at(Some(point));
+    }
+
+    fn canonical(&self, request: http::Request<Bytes>) -> Result<(Request, Bytes), SoloFailure> {
+        let (head, body) = request.into_parts();
+        let request = self.responder.rules().canonicalise(&head, body.clone());
+        Ok((request.map_err(SoloFailure::Refused)?, body))
+    }
+
+    fn explain(&self, failure: &CallFailure) -> SoloFailure {
+        let causes = std::iter::successors(Some(failure as &dyn Error), |&it| it.source());
+        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        match failure {
+            _ if self.caller.client().protocol().trouble().is_some() => SoloFailure::OnlyHttp2,
+            CallFailure::EventStream => SoloFailure::EventStream,
+            CallFailure::Broken(_) => SoloFailure::Exited,
+            CallFailure::Late | CallFailure::TimedOut | CallFailure::Hung => SoloFailure::TimedOut,
+            CallFailure::Unreachable { .. } => SoloFailure::Unreachable(cause),
+            _ => SoloFailure::Dropped(cause),
+        }
+    }
+}
+
+fn malformed() -> SoloFailure {
+    let why = "The request is not valid HTTP.";
+    SoloFailure::Refused(Problem::new(ProblemKind::MalformedRequest, why))
+}
