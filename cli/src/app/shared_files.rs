@@ -57,6 +57,8 @@ impl SharedFiles {
                 }
             }
         }
+        // All apps choose the same names for temporary files, which PHP removes at once.
+        shared.retain(|path| path.exists());
         shared.retain(|path| {
             self.reported.len() < MAX_REPORTED && self.reported.insert(path.clone())
         });
