@@ -5,16 +5,14 @@
 //! warnings (they might), and `report` prints it, with the command and the manifest of
 //! `recommendation`.
 
-mod agreed;
-mod call;
 mod choice;
 mod comparison;
 mod crash_safety;
 mod diagnosis;
 mod examination;
 mod finding;
-mod first_bytes;
 mod generators;
+mod history;
 mod host;
 mod instances;
 mod linkage;
@@ -22,16 +20,25 @@ mod logs;
 mod manifest;
 mod orphans;
 mod outbound;
+mod outcome;
 mod outside;
+mod pair;
+mod private_files;
+mod progress;
+mod reads;
 mod recommendation;
 mod recorder;
 mod recording;
 mod rejection;
 mod report;
 mod restart_point;
+mod series;
 mod settings;
 mod shell;
+mod sidecar;
+mod traffic;
 mod trial;
+mod warm_up;
 mod warning;
 mod written;
 
@@ -44,6 +51,7 @@ use clap::Args;
 use crate::app::interruption::interruptible;
 use crate::app::options::{DeterminismOption, StateOption};
 use crate::app::outbound::OutboundOptions;
+use crate::app::read_paths::ReadPathOptions;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments, ProjectCopy};
@@ -61,7 +69,8 @@ use settings::Settings;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Two instances of the program get the same requests, first with their own time and randomness, then
-with the agreed values that `byz run` provides. One is then restarted and gets the requests again.
+with the agreed values that `byz run` provides. The doctor adds errors, a HEAD and concurrent
+clients. One instance is then restarted and gets all of it again, at another speed.
 The report shows statuses, responses that differ, shared files, a rejected host, work done after the
 response, timers, calls to other services, event streams and static binaries. It covers only the
 requests that were sent, so list the important ones with --request: a write first, then a read of
@@ -77,7 +86,7 @@ Examples:
 
 Exit codes:
   0  nothing found, or only warnings
-  1  a response differed, or a request failed
+  1  a response differed, a request failed, or the time limit was reached
   2  invalid usage")]
 pub(crate) struct DoctorArguments {
     /// A request to send: METHOD PATH [BODY]; may be repeated [default: GET /]
@@ -107,12 +116,22 @@ pub(crate) struct DoctorArguments {
     /// checked as memory; directory is chosen if the app's files survive a restart point]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
+    /// With --state directory: count every stop as clean, as in `byz run`, and check that the app
+    /// survives a kill
+    #[arg(long, requires = "state")]
+    crash_safe: bool,
     /// The source of the app's time and random numbers, as in `byz run` [default: provided with
     /// --state memory or directory, otherwise own]
     #[arg(long, value_enum)]
     determinism: Option<DeterminismOption>,
     #[command(flatten)]
     timing: TimingOption,
+    #[command(flatten)]
+    reads: ReadPathOptions,
+    /// A path that is served without ordering, like spec.http.unorderedPaths in a manifest; its
+    /// requests must not affect the others; may be repeated
+    #[arg(long = "unordered-path", value_name = "PATH")]
+    unordered_paths: Vec<String>,
     /// A response header to ignore, like spec.http.dropResponseHeaders in a manifest; may be repeated
     #[arg(long, value_name = "NAME")]
     drop_response_header: Vec<String>,
@@ -126,6 +145,10 @@ pub(crate) struct DoctorArguments {
     /// How long a response may take, like spec.app.timeout in a manifest
     #[arg(long, value_name = "DURATION", default_value = "30s")]
     timeout: humantime::Duration,
+    /// How long the examination may take, without the recording; up to 48h [default: 15m, plus the
+    /// idle period and the pauses]
+    #[arg(long, value_name = "DURATION")]
+    time_limit: Option<humantime::Duration>,
     /// The size limit of response bodies, as in `byz run`
     #[arg(
         long,
@@ -188,6 +211,6 @@ async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination),
         recorder.record(&settings, &copy, recording).await?;
         settings = Settings::new(arguments, Some(recording))?;
     }
-    let examination = examination::examine(&settings, &base, scratch.path(), &orphans).await?;
+    let examination = examination::examine(&mut settings, &base, scratch.path(), &orphans).await?;
     Ok((settings, examination))
 }

@@ -42,7 +42,7 @@ pub(crate) struct Exchange {
 pub(crate) struct Recorded {
     pub(crate) fields: HeaderMap,
     pub(crate) body: Bytes,
-    /// The status that it got.
+    /// The status that it got; 0 on an unordered path.
     pub(crate) status: u16,
 }
 
@@ -88,6 +88,22 @@ impl Exchange {
         matches!(&*self.method, "GET" | "HEAD" | "OPTIONS" | "PROPFIND")
     }
 
+    /// The target without its query.
+    pub(crate) fn path(&self) -> &str {
+        self.target.split('?').next().unwrap_or_default()
+    }
+
+    /// The body, in which `{i}` is not replaced.
+    pub(crate) fn content(&self) -> &[u8] {
+        let recorded = self.recorded.as_ref();
+        recorded.map_or(self.body.as_bytes(), |it| &it.body)
+    }
+
+    /// The status that a recorded client got from an ordered request.
+    pub(crate) fn recorded_status(&self) -> Option<u16> {
+        Some(self.recorded.as_ref()?.status).filter(|status| *status != 0)
+    }
+
     /// What a client sends to a gateway.
     ///
     /// # Errors
@@ -119,42 +135,12 @@ impl Exchange {
     /// # Errors
     /// [`CliError::Url`].
     pub(crate) fn stamped(&self, address: &str, ordinal: u64) -> Result<Request<Bytes>, CliError> {
-        let host = HeaderValue::from_static(GATEWAY);
-        Ok(self.stamp(
-            self.request(address, ordinal)?,
-            ordinal,
-            &Scheme::HTTP,
-            host,
-        ))
-    }
-
-    /// The same for a connection that is already open, with the user's `host` and `fields`.
-    pub(crate) fn customized(
-        &self,
-        ordinal: u64,
-        scheme: &Scheme,
-        host: &HeaderValue,
-        fields: &HeaderMap,
-    ) -> Result<Request<Bytes>, CliError> {
-        let mut request = self.request("http://app", ordinal)?;
-        let target = request.uri().path_and_query().cloned();
-        *request.uri_mut() = target.map(Uri::from).unwrap_or_default();
-        request.headers_mut().extend(fields.clone());
-        Ok(self.stamp(request, ordinal, scheme, host.clone()))
-    }
-
-    fn stamp(
-        &self,
-        mut request: Request<Bytes>,
-        ordinal: u64,
-        scheme: &Scheme,
-        host: HeaderValue,
-    ) -> Request<Bytes> {
+        let mut request = self.request(address, ordinal)?;
         let mut own = std::mem::take(request.headers_mut());
         let mut stamps = vec![
             // The preloaded library recognises a request by this first field.
             ("byzantine-time", time(ordinal).to_string()),
-            ("x-forwarded-proto", scheme.to_string()),
+            ("x-forwarded-proto", "http".to_owned()),
             ("accept-encoding", "identity".to_owned()),
             ("idempotency-key", format!("\"{ordinal}\"")),
             ("byzantine-seed", seed(ordinal).to_string()),
@@ -168,9 +154,32 @@ impl Exchange {
             own.remove(name);
             headers.insert(name, value.parse().expect("these are printable"));
         }
-        headers.insert(header::HOST, host);
+        headers.insert(header::HOST, HeaderValue::from_static(GATEWAY));
         headers.extend(own);
-        request
+        Ok(request)
+    }
+
+    /// What a gateway receives as request number `ordinal`, with the user's `host` and `fields`.
+    pub(crate) fn customized(
+        &self,
+        ordinal: u64,
+        scheme: &Scheme,
+        host: &HeaderValue,
+        fields: &HeaderMap,
+    ) -> Result<Request<Bytes>, CliError> {
+        let mut request = self.request("http://app", ordinal)?;
+        let target = request.uri().path_and_query().cloned();
+        *request.uri_mut() = target.map(Uri::from).unwrap_or_default();
+        let headers = request.headers_mut();
+        headers.extend(fields.clone());
+        headers.insert(header::HOST, host.clone());
+        for (name, value) in [
+            ("x-forwarded-proto", scheme.to_string()),
+            ("idempotency-key", format!("\"{ordinal}\"")),
+        ] {
+            headers.insert(name, value.parse().expect("these are printable"));
+        }
+        Ok(request)
     }
 }
 

@@ -73,18 +73,16 @@ impl Instance {
     }
 
     /// Sends all of its processes SIGTERM, as at a restart point, and waits until they have `exited`.
-    /// Returns whether they did so in time and without a failure.
-    pub(crate) async fn terminate(mut self, exited: impl Future<Output = ()>) -> bool {
-        self.process.terminate_group();
-        let ended = async {
-            let status = self.process.ended().await;
-            exited.await;
-            status
-        };
+    /// Returns what the app did instead, if it failed or took too long.
+    pub(crate) async fn terminate(mut self, exited: impl Future<Output = ()>) -> Option<String> {
         // A replica's app is killed after this time too.
-        let status = tokio::time::timeout(STOP, ended).await;
+        let ended = self.process.terminate(STOP, exited).await;
         self.process.reap().await;
-        matches!(status, Ok(Ok(status)) if is_orderly(status))
+        match ended {
+            Ok(Ok(status)) if is_orderly(status) => None,
+            Ok(status) => Some(describe_exit(&status)),
+            Err(_) => Some(format!("did not exit within {}s", STOP.as_secs())),
+        }
     }
 
     /// Kills all of its processes.

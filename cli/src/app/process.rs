@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::task::JoinHandle;
+use tokio::time::error::Elapsed;
 
 use super::AppError;
 use super::log_file::LogFile;
@@ -165,12 +166,25 @@ impl Process {
         lock(&self.sink).transcript.clone()
     }
 
-    /// Makes a guard send SIGTERM to its whole group.
-    pub(crate) fn terminate_group(&self) {
+    /// Makes a guard send SIGTERM to its whole group, as at a restart point, and waits until all of
+    /// the app's processes have `exited`. Fails if that takes longer than `grace`.
+    pub(crate) async fn terminate(
+        &mut self,
+        grace: Duration,
+        exited: impl Future<Output = ()>,
+    ) -> Result<io::Result<ExitStatus>, Elapsed> {
         if let Some(input) = &self.stdin {
             // It may have ended already.
             let _ = nix::unistd::write(input, b"T");
         }
+        let ended = async {
+            let status = self.ended().await;
+            if !was_killed(&status) {
+                exited.await;
+            }
+            status
+        };
+        tokio::time::timeout(grace, ended).await
     }
 
     /// Asks it to end, by SIGTERM or the end of its input, and waits for `timeout`.

@@ -3,8 +3,8 @@
 //! `Memory` is right for every app that passes the replay. `Directory` loses what the files lack, so
 //! it is chosen only on evidence.
 
-use super::call::Outcome;
 use super::examination::Examination;
+use super::outcome::Outcome;
 use super::settings::Settings;
 use crate::app::options::StateOption;
 
@@ -18,13 +18,14 @@ impl Choice {
     pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
         let pair = examination.replicas(settings);
         let mut outcomes = settings.exchanges.iter().zip(pair.outcomes()[0]);
-        let has_write = outcomes.any(|(exchange, outcome)| !exchange.is_read() && is_ok(outcome));
+        let has_write =
+            outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && is_ok(outcome));
         let memory = |reason| (StateOption::Memory, reason);
         let (state, reason) = match &examination.restart_point {
             _ if settings.is_state_given => (settings.state, "given with --state"),
             _ if pair.storage.is_empty() => memory("the app wrote no files, or only logs"),
             None => memory("no restart point could be tried"),
-            Some(effects) if effects.has_unclean_stop => memory(
+            Some(effects) if effects.failed_stop.is_some() => memory(
                 "the app has files, but --state directory needs it to exit cleanly on SIGTERM",
             ),
             Some(effects) if !effects.losses.is_empty() => {

@@ -1,32 +1,19 @@
-//! All differences between two series of responses, after what a sidecar leaves out.
+//! The differences between two series of responses, as replicas would see them.
 
-use bytes::Bytes;
-use byzantine_consensus::{Answer, Body, Request, Sequence, UnixMillis};
-use byzantine_proof::{FieldNames, ResponseLeaf, ServiceName};
 use byzantine_sidecar::message::diff::differences;
-use byzantine_sidecar::message::request::{Hosts, RequestRules};
-use byzantine_sidecar::message::response::{AppResponse, Place, Responder};
-use serde_json::Value;
 
-use super::call::Outcome;
 use super::finding::{Finding, Kind};
+use super::outcome::Outcome;
 use crate::exchange::Exchange;
 
-/// What a sidecar makes of a response.
-pub(super) struct Comparison(Responder);
+/// Compares outcomes.
+#[derive(Clone, Default)]
+pub(super) struct Comparison {
+    /// Declared reads whose responses are known to vary. Only their statuses count.
+    pub(super) excused: Vec<Exchange>,
+}
 
 impl Comparison {
-    pub(super) fn new(dropped: &[String], max_body_bytes: usize) -> Self {
-        let service = ServiceName::parse("app.default.local").expect("these are three labels");
-        let hosts = Hosts::local(&[]).expect("an empty list has no invalid host");
-        let rules = RequestRules::new(FieldNames::default(), max_body_bytes).version_2(hosts);
-        Self(Responder::new(
-            service,
-            rules,
-            dropped.iter().map(String::as_str),
-        ))
-    }
-
     /// What differs or failed, each place once a request. Differences get the given `kind`.
     pub(super) fn findings(
         &self,
@@ -38,7 +25,7 @@ impl Comparison {
         let pairs = exchanges.iter().cycle().zip(first.iter().zip(second));
         for (exchange, (ours, theirs)) in pairs {
             for finding in self.compare(kind, exchange, [ours, theirs]) {
-                if !findings.iter().any(|known| known.is_same(&finding)) {
+                if !findings.iter().any(|known| known.is_alike(&finding)) {
                     findings.push(finding);
                 }
             }
@@ -46,18 +33,7 @@ impl Comparison {
         findings
     }
 
-    /// Why a sidecar would replace this response with an error, if it would.
-    pub(super) fn refusal(&self, exchange: &Exchange, response: &AppResponse) -> Option<String> {
-        let answer = self.canonical(exchange, response);
-        let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).ok()?).ok()?;
-        if leaf.status == response.status.as_u16() {
-            return None;
-        }
-        let problem: Value = serde_json::from_slice(&answer.content).ok()?;
-        problem["detail"].as_str().map(str::to_owned)
-    }
-
-    /// The same for one request.
+    /// The same for one request. Another status explains all else that differs.
     pub(super) fn compare(
         &self,
         kind: Kind,
@@ -67,14 +43,33 @@ impl Comparison {
         let [Some(ours), Some(theirs)] = outcomes.map(Outcome::response) else {
             return Vec::from_iter(Finding::failure(exchange, outcomes));
         };
-        let answers = [ours, theirs].map(|response| self.canonical(exchange, response));
-        let found = differences(&answers[0], &answers[1]).into_iter();
-        found
+        let found = differences(&ours.answer, &theirs.answer).into_iter();
+        let mut found: Vec<_> = found
             .map(|differs| Finding::difference(kind, exchange, differs))
-            .collect()
+            .collect();
+        if found.iter().any(Finding::is_status) || self.excused.contains(exchange) {
+            found.retain(Finding::is_status);
+        }
+        for finding in &mut found {
+            finding.drift = ours.drift.or(theirs.drift);
+        }
+        found
     }
+}
 
-    fn canonical(&self, exchange: &Exchange, response: &AppResponse) -> Answer {
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use byzantine_consensus::{Body, Place, Request, Sequence, UnixMillis};
+    use byzantine_sidecar::executor::SoloApp;
+    use byzantine_sidecar::message::request::Hosts;
+    use byzantine_sidecar::message::response::{AppBody, AppResponse};
+    use http::{HeaderMap, StatusCode};
+
+    use super::*;
+    use crate::doctor::outcome::Response;
+
+    fn outcome(status: u16, body: &'static str) -> Outcome {
         let place = Place {
             sequence: Sequence(1),
             index: 0,
@@ -82,55 +77,42 @@ impl Comparison {
             until: UnixMillis(0),
         };
         let request = Request {
-            method: exchange.method.clone(),
-            target: exchange.target.clone(),
+            method: "GET".to_owned(),
+            target: "/".to_owned(),
             headers: Vec::new(),
-            body: Body::of(Bytes::from(exchange.body.clone())),
-            key: "doctor".to_owned(),
+            body: Body::of(Bytes::new()),
+            key: "1".to_owned(),
         };
-        self.0.answer(place, &request, response.clone())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use byzantine_sidecar::message::response::AppBody;
-    use http::Response;
-
-    use super::*;
-
-    fn response(date: &str, order: [&str; 2], body: &'static str) -> AppResponse {
-        let builder = Response::builder().header("date", date);
-        let builder = builder.header("x-dropped", date).header(order[0], "1");
-        let (head, ()) = builder.header(order[1], "1").body(()).unwrap().into_parts();
-        AppResponse {
-            status: head.status,
-            headers: head.headers,
+        let status = StatusCode::from_u16(status).unwrap();
+        let response = AppResponse {
+            status,
+            headers: HeaderMap::new(),
             body: AppBody::Whole(body.into()),
-        }
+        };
+        let responder = SoloApp::rules(Hosts::local(&[]).unwrap(), 1024, &[]);
+        Outcome::Response(Box::new(Response {
+            status,
+            headers: HeaderMap::new(),
+            answer: responder.answer(place, &request, response),
+            drift: None,
+        }))
     }
 
     #[test]
-    fn what_a_sidecar_drops_is_no_difference() {
-        let comparison = Comparison::new(&["x-dropped".to_owned()], 1024);
-        let places = |theirs| {
-            let ours = Outcome::Response(response("now", ["a", "b"], "x"));
-            let exchange = [Exchange::parse("GET /").unwrap()];
+    fn one_cause_is_one_finding_and_only_the_status_of_an_excused_read_counts() {
+        let exchange = [Exchange::parse("GET /").unwrap()];
+        let places = |comparison: &Comparison, theirs| {
+            let ours = outcome(200, r#"[{"id":1},{"id":2}]"#);
             let found = comparison.findings(Kind::Difference, &exchange, [&[ours], &[theirs]]);
             found.iter().map(Finding::place).collect::<Vec<_>>()
         };
-        let later = |order| Outcome::Response(response("later", order, "x"));
-        assert_eq!(places(later(["b", "a"])), [""; 0]);
-        let expected = ["header `b` of GET /", "header `c` of GET /"];
-        assert_eq!(places(later(["a", "c"])), expected);
-        assert_eq!(places(Outcome::EventStream), ["status of GET /"]);
-    }
-
-    #[test]
-    fn a_body_over_the_limit_is_refused() {
-        let (comparison, exchange) = (Comparison::new(&[], 4), Exchange::parse("GET /").unwrap());
-        let refusal = |body| comparison.refusal(&exchange, &response("now", ["a", "b"], body));
-        assert_eq!(refusal("four"), None);
-        assert!(refusal("five!").unwrap().contains("spec.http.maxBodyBytes"));
+        let (strict, other_ids) = (Comparison::default(), r#"[{"id":3},{"id":4}]"#);
+        assert_eq!(places(&strict, outcome(200, other_ids)), ["/0/id of GET /"]);
+        assert_eq!(places(&strict, outcome(503, "[]")), ["status of GET /"]);
+        assert_eq!(places(&strict, Outcome::EventStream), ["status of GET /"]);
+        let excused = exchange.to_vec();
+        let lenient = Comparison { excused };
+        assert_eq!(places(&lenient, outcome(200, other_ids)), [""; 0]);
+        assert_eq!(places(&lenient, outcome(503, "[]")), ["status of GET /"]);
     }
 }

@@ -6,11 +6,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::instances::{is_log, locate};
+use super::private_files::{is_log, locate};
 use super::restart_point::Effects;
 use super::settings::Settings;
-use super::trial;
-use crate::error::CliError;
 use crate::files;
 use crate::output::summary;
 use crate::project::ProjectCopy;
@@ -55,32 +53,25 @@ impl Storage {
         self.journaled.is_empty() && self.others.is_empty()
     }
 
-    /// Whether the app responds after a kill as it does after a clean stop. `None` if that was not
-    /// tried, because it would not decide the matter.
-    pub(super) async fn survives_kill(
-        &self,
-        settings: &Settings,
-        copy: &ProjectCopy,
-        point: &Effects,
-    ) -> Result<Option<bool>, CliError> {
-        let reads = settings.exchanges.iter().filter(|it| it.is_read()).count();
-        let has_both = (1..settings.exchanges.len()).contains(&reads);
-        let has_passed = !point.has_unclean_stop && point.losses.is_empty();
-        if self.journaled.is_empty() || !self.others.is_empty() || !has_both || !has_passed {
-            return Ok(None);
-        }
-        let Some(outcomes) = trial::with_kill(settings, copy).await? else {
-            return Ok(Some(false));
-        };
-        Ok(Some(point.is_repeated_by(settings, &outcomes)))
+    /// Whether a kill would decide the matter, or check what the user has declared.
+    pub(super) fn needs_kill(&self, settings: &Settings, point: &Effects) -> bool {
+        let reads = settings.exchanges.iter().filter(|it| settings.is_read(it));
+        let has_both = (1..settings.exchanges.len()).contains(&reads.count());
+        let has_passed = point.failed_stop.is_none() && point.losses.is_empty();
+        let is_journaled = !self.journaled.is_empty() && self.others.is_empty();
+        has_passed && (settings.is_crash_safe || is_journaled && has_both)
     }
 }
 
 impl CrashSafety {
-    pub(super) fn new(storage: &Storage, survives_kill: Option<bool>) -> Self {
+    pub(super) fn new(storage: &Storage, survives_kill: Option<bool>, is_declared: bool) -> Self {
         let [journaled, others] = [&storage.journaled, &storage.others]
             .map(|all| summary(&all.iter().map(|it| it.display()).collect::<Vec<_>>()));
         let reason = match survives_kill {
+            Some(true) if is_declared => {
+                "yes: given with --crash-safe, and these requests survive SIGKILL".to_owned()
+            }
+            None if is_declared => "given with --crash-safe, and not checked".to_owned(),
             Some(true) => format!(
                 "yes: the data is in a database with a journal ({journaled}), and these requests \
                  survive SIGKILL. Declare it with --crash-safe, unless the app turns the journal \

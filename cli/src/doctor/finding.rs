@@ -2,11 +2,12 @@
 
 use std::fmt;
 
+use byzantine_determinism::Drift;
 use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::call::Outcome;
+use super::outcome::Outcome;
 use super::rejection::Rejection;
 use crate::app::options::StateOption;
 use crate::exchange::Exchange;
@@ -26,6 +27,19 @@ pub(super) enum Kind {
     WorkAfterResponse,
     /// The response depends on an idle period before the request.
     Timer,
+    /// Two instances respond differently to the requests of one batch.
+    ConcurrentClients,
+    /// The response has another status than the recorded client got.
+    RecordedStatus,
+    /// A request to an unordered path affects the ordered ones.
+    UnorderedPath,
+    /// The app listens before it can serve.
+    WarmUp,
+    /// The app is declared crash-safe, and is not.
+    CrashSafety,
+    /// The time limit ended the examination.
+    Unfinished,
+    RefusedRequest,
     RejectedHost,
     EventStream,
     DroppedConnection,
@@ -41,6 +55,8 @@ pub(super) struct Finding {
     differs: Differs,
     message: String,
     pub(super) advice: String,
+    /// What the library saw of the cause.
+    pub(super) drift: Option<Drift>,
 }
 
 impl Finding {
@@ -57,6 +73,8 @@ impl Finding {
                 ["with a pause between requests", "without one"],
                 FINISH_FIRST,
             ),
+            Kind::ConcurrentClients => (["in one instance", "in the other"], ONE_BATCH),
+            Kind::UnorderedPath => (["without the unordered requests", "after them"], NO_EFFECTS),
             _ => (["in one instance", "in the other"], advice(&differs)),
         };
         let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
@@ -66,6 +84,7 @@ impl Finding {
             message: format!("{place} is {ours} {first} and {theirs} {second}"),
             advice: advice.to_owned(),
             differs,
+            drift: None,
         }
     }
 
@@ -78,6 +97,7 @@ impl Finding {
             differs: statuses(outcomes.map(ToString::to_string)),
             message,
             advice: advice.to_owned(),
+            drift: None,
         })
     }
 
@@ -89,6 +109,7 @@ impl Finding {
             differs: statuses([status.clone(), status]),
             message: rejection.to_string(),
             advice: rejection.advice(),
+            drift: None,
         }
     }
 
@@ -97,24 +118,64 @@ impl Finding {
         let lines = error.lines().map(str::trim);
         let cause: Vec<_> = lines.filter(|line| !line.starts_with("next:")).collect();
         let cause = cause.join(" ");
-        Self {
-            kind: Kind::RestartPoint,
-            request: exchange.to_string(),
-            differs: statuses(["a response", "none"].map(str::to_owned)),
-            message: format!("the app does not start again after a restart point: {cause}"),
-            advice: START_AGAIN.to_owned(),
-        }
+        let message = format!("the app does not start again after a restart point: {cause}");
+        Self::lacking(Kind::RestartPoint, exchange, message, START_AGAIN)
     }
 
     /// The app did not start without `addresses`, so `exchange` would wait forever.
     pub(super) fn blocked_start(exchange: &Exchange, addresses: &str) -> Self {
+        let message = format!("the app does not start when it cannot connect to {addresses}");
+        Self::lacking(Kind::Restart, exchange, message, IF_BLOCKED)
+    }
+
+    pub(super) fn recorded_status(exchange: &Exchange, recorded: u16, status: u16) -> Self {
+        let message = format!("the recorded client got {recorded}, but a replay gives {status}");
         Self {
-            kind: Kind::Restart,
+            differs: statuses([recorded, status].map(|it| it.to_string())),
+            ..Self::lacking(Kind::RecordedStatus, exchange, message, AS_RECORDED)
+        }
+    }
+
+    pub(super) fn warm_up(exchange: &Exchange, status: u16) -> Self {
+        let message = format!("the app responds with {status} for a while after it listens");
+        Self {
+            differs: statuses([status.to_string(), "another".to_owned()]),
+            ..Self::lacking(Kind::WarmUp, exchange, message, WAIT_FOR_HEALTH)
+        }
+    }
+
+    pub(super) fn unordered_draw(exchange: &Exchange) -> Self {
+        let message = "the app draws random numbers for this unordered request".to_owned();
+        Self::lacking(Kind::UnorderedPath, exchange, message, NO_EFFECTS)
+    }
+
+    pub(super) fn not_crash_safe(exchange: &Exchange) -> Self {
+        let message = "after SIGKILL the app does not start, or has lost something".to_owned();
+        let advice = "remove --crash-safe, and make the app exit cleanly on SIGTERM";
+        Self::lacking(Kind::CrashSafety, exchange, message, advice)
+    }
+
+    pub(super) fn unfinished(exchange: &Exchange, step: &str) -> Self {
+        let message = format!("the doctor reached its time limit while {step}");
+        let advice = "raise --time-limit, or send fewer or faster requests";
+        Self::lacking(Kind::Unfinished, exchange, message, advice)
+    }
+
+    /// One without two values to show.
+    fn lacking(kind: Kind, exchange: &Exchange, message: String, advice: &str) -> Self {
+        Self {
+            kind,
             request: exchange.to_string(),
             differs: statuses(["a response", "none"].map(str::to_owned)),
-            message: format!("the app does not start when it cannot connect to {addresses}"),
-            advice: IF_BLOCKED.to_owned(),
+            message,
+            advice: advice.to_owned(),
+            drift: None,
         }
+    }
+
+    /// Adds the circumstances to the message.
+    pub(super) fn remark(&mut self, text: &str) {
+        self.message = format!("{} ({text})", self.message);
     }
 
     /// Replaces advice that assumes a replay, for an app that gets none.
@@ -135,13 +196,15 @@ impl Finding {
                 | Kind::Restart
                 | Kind::RestartPoint
                 | Kind::Timer
+                | Kind::ConcurrentClients
+                | Kind::UnorderedPath
                 | Kind::WorkAfterResponse
         )
     }
 
     /// Whether it names the same place, whatever the values are. Byte ranges in one content move
     /// from round to round, and count as one place.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
+    fn is_same(&self, other: &Self) -> bool {
         let are_ranges = self.is_byte_range() && other.is_byte_range();
         self.request == other.request
             && self.is_difference() == other.is_difference()
@@ -168,9 +231,11 @@ impl Finding {
         pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
     }
 
-    /// Whether the second response refuses the client, and the first has another status.
-    pub(super) fn is_refusal(&self) -> bool {
-        is_refusal(&self.differs)
+    /// Makes it the effect of a restart point that has followed a login.
+    pub(super) fn blame_lost_login(&mut self) {
+        self.kind = Kind::RestartPoint;
+        LOST_LOGIN.clone_into(&mut self.advice);
+        self.remark("the restart point came after a login");
     }
 
     /// Whether two values that look random differ between instances, or in a replay.
@@ -197,7 +262,10 @@ impl Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}: {}", self.request, self.message)
+        match self.kind {
+            Kind::Unfinished | Kind::CrashSafety => formatter.write_str(&self.message),
+            _ => write!(formatter, "{}: {}", self.request, self.message),
+        }
     }
 }
 
@@ -220,6 +288,23 @@ const STATELESS: &str = "a stateless app gets no earlier request again, so no re
 
 const DURABLE: &str = "a durable app gets no request again that it has stored: write all state to \
     its files before it responds, or use --state memory";
+
+const ONE_BATCH: &str = "the requests of concurrent clients follow each other without a pause, and \
+    have the same agreed time: finish all work before the response, and do not wait for the clock to \
+    advance";
+
+const NO_EFFECTS: &str = "only one replica gets such a request and no replay repeats it, so any \
+    client could keep all replicas from restarting: make its handler draw no random numbers and \
+    change nothing, serve it from another program, or remove the path from unorderedPaths";
+
+const AS_RECORDED: &str = "a replay has the recorded times and another speed, so the app follows a \
+    timer or a clock that is not the agreed one: make it check expiries against the wall clock as a \
+    request arrives, as with signed tokens. Unless it is written in Go, --agreed-timing covers its \
+    monotonic clock too. Record again after any change to the app or the options";
+
+const WAIT_FOR_HEALTH: &str = "a replica would certify these errors, and no replay would repeat \
+    them: add --health-path, here and in `byz run`, with a path that returns 2xx only once the app \
+    is ready";
 
 /// The advice for work that no request causes.
 pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica, and a replay \
@@ -244,7 +329,16 @@ fn statuses([ours, theirs]: [String; 2]) -> Differs {
 
 fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
     Some(match outcome {
-        Outcome::Response(_) => return None,
+        Outcome::Response(_) | Outcome::Omitted(_) => return None,
+        Outcome::Refused(problem) => (
+            Kind::RefusedRequest,
+            format!(
+                "clients will get {}. {outcome}",
+                problem.kind.status().as_u16()
+            ),
+            "change the request; if its body is too large, raise --max-body-bytes, here and in \
+             `byz run`",
+        ),
         Outcome::EventStream => (
             Kind::EventStream,
             "the app opens an event stream; clients will get 405 instead".to_owned(),
@@ -266,8 +360,8 @@ fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
             Kind::NoResponse,
             format!("{outcome}; every other client would wait that long too"),
             "replicas run one request at a time, so a handler must not wait for another request \
-             or stream without end; serve long polling on a path in spec.http.unorderedPaths; \
-             if it is only slow, raise --timeout here, and spec.app.timeout in a manifest",
+             or stream without end; serve long polling on a path in spec.http.unorderedPaths, and \
+             check that with --unordered-path; if it is only slow, raise --timeout here, and spec.app.timeout in a manifest",
         ),
         Outcome::Busy(_) => (
             Kind::NoResponse,

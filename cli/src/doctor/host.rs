@@ -1,13 +1,15 @@
 //! Recognises an app that rejects the `Host` of its requests.
 
-use byzantine_sidecar::message::response::{AppBody, AppResponse};
 use http::{HeaderValue, StatusCode};
 
-use super::call::Outcome;
 use super::instances::Subject;
+use super::outcome::{Outcome, Response};
 use super::rejection::{Rejection, name};
 use crate::error::CliError;
 use crate::exchange::{Exchange, GATEWAY};
+
+/// What a service of behavior version 1 sends.
+pub(super) const FIRST_VERSION: &str = "app.default";
 
 /// What frameworks say, in lower case, when they reject a host.
 const PHRASES: [&str; 8] = [
@@ -34,9 +36,9 @@ pub(super) async fn rejection(
     let status = response.status;
     let text = String::from_utf8_lossy(host.as_bytes()).into_owned();
     let is_named = status == StatusCode::MISDIRECTED_REQUEST
-        || blames_host(&body(response), &text)
+        || blames_host(&response.text(), &text)
         || has_phrase(&subject.log());
-    let accepted = accepted_host(subject, exchange, host, status).await?;
+    let accepted = accepted_host(subject, exchange, status).await?;
     Ok((is_named || accepted.is_some()).then_some(Rejection {
         status,
         host: text,
@@ -45,7 +47,7 @@ pub(super) async fn rejection(
 }
 
 /// The first response, if all have one status that apps use for a wrong host.
-fn constant_refusal<'a>(outcomes: &[&'a Outcome]) -> Option<&'a AppResponse> {
+fn constant_refusal<'a>(outcomes: &[&'a Outcome]) -> Option<&'a Response> {
     let first = outcomes.first()?.response()?;
     let is_constant = outcomes.iter().all(|other| has_status(other, first.status));
     (is_constant && matches!(first.status.as_u16(), 400 | 403 | 421)).then_some(first)
@@ -55,24 +57,24 @@ fn has_status(outcome: &Outcome, status: StatusCode) -> bool {
     outcome.response().map(|response| response.status) == Some(status)
 }
 
-/// A common host that gets another status, while `host` still gets `refusal` afterwards.
+/// A common host that gets another status, while the usual one still gets `refusal` afterwards.
 async fn accepted_host(
     subject: &mut Subject<'_>,
     exchange: &Exchange,
-    host: &HeaderValue,
     refusal: StatusCode,
 ) -> Result<Option<String>, CliError> {
     let own_port = format!("127.0.0.1:{}", subject.port());
-    // The last is what a service of behavior version 1 sends.
-    let others = ["localhost:15080", "localhost", "127.0.0.1", "app.default"];
+    let others = ["localhost:15080", "localhost", "127.0.0.1", FIRST_VERSION];
     for other in [GATEWAY].into_iter().chain(others).chain([&*own_port]) {
         let value = HeaderValue::from_str(other).expect("these are printable");
-        let outcome = subject.send(exchange, &value).await?;
+        let outcome = subject
+            .send_with(exchange, &value, subject.next_time())
+            .await?;
         if outcome.is_final() {
             break;
         }
         if !has_status(&outcome, refusal) {
-            let is_still_refused = has_status(&subject.send(exchange, host).await?, refusal);
+            let is_still_refused = has_status(&subject.send(exchange).await?, refusal);
             let shown = if other == own_port {
                 "127.0.0.1 with its own port"
             } else {
@@ -82,13 +84,6 @@ async fn accepted_host(
         }
     }
     Ok(None)
-}
-
-fn body(response: &AppResponse) -> String {
-    match &response.body {
-        AppBody::Whole(body) => String::from_utf8_lossy(body).into_owned(),
-        AppBody::TooLarge => String::new(),
-    }
 }
 
 /// Whether an error text is about the host. Any error page may echo the request's URL or its

@@ -1,22 +1,23 @@
-//! One running instance of the program, and a series of requests to it.
+//! One running instance of the program, which is called and stopped as the app of a replica is.
 
-use std::collections::BTreeSet;
 use std::io::{Read as _, Seek as _, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use bytes::Bytes;
+use byzantine_consensus::Sequence;
 use byzantine_resource::Determinism;
-use byzantine_sidecar::executor::{Idleness, wait_until_idle};
-use http::{HeaderValue, Request, header};
+use byzantine_sidecar::executor::{Idleness, SoloApp};
+use byzantine_sidecar::storage::directory_snapshots::RestartPoint;
+use http::HeaderValue;
+use hyper::body::Incoming;
 use tokio::time::{Instant, sleep};
 
-use super::agreed::Agreed;
-use super::call::{Outcome, call};
 use super::linkage::Unreached;
+use super::outcome::{Outcome, Response};
+use super::private_files::listing;
 use super::settings::Settings;
 use super::written::Listing;
-use super::{logs, outbound};
+use super::{outbound, sidecar};
 use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Workspace};
@@ -24,22 +25,12 @@ use crate::app::options::StateOption;
 use crate::error::CliError;
 use crate::exchange::Exchange;
 use crate::paths::ReplicaDirectory;
-use crate::project::{ProjectCopy, digest_of, home};
-
-/// How reports name the app's data directory.
-const DATA_PREFIX: &str = "{data}";
-
-/// The same for the private home directory.
-pub(super) const HOME_PREFIX: &str = "~";
-
-/// Every request is sent so often to each instance: what is random may be equal once.
-pub(super) const ROUNDS: usize = 3;
+use crate::project::ProjectCopy;
 
 /// What an app does this soon after a response, such as writing an access log, is not reported.
-const GRACE: Duration = Duration::from_millis(40);
+pub(super) const GRACE: Duration = Duration::from_millis(40);
 
-/// How long a health path may fail after the app has begun to listen, and how often it is tried.
-const HEALTHY_WITHIN: Duration = Duration::from_secs(5);
+/// How often the health of a starting app is checked.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often the agreed clock moves in an idle period.
@@ -48,15 +39,6 @@ const TICK: Duration = Duration::from_millis(100);
 /// How much of the end of the app's output is read.
 const LOG_BYTES: u64 = 256 << 10;
 
-/// How a series of requests is spaced.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Pace {
-    /// As in a replay, or under load.
-    BackToBack,
-    /// With a pause after each response, during which the app is watched.
-    Paused,
-}
-
 /// Something that an app did after it had responded.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Activity {
@@ -64,46 +46,15 @@ pub(super) enum Activity {
     DrewRandomNumbers,
 }
 
-/// What one instance did with [`ROUNDS`] rounds of all requests.
-#[derive(Debug, Default)]
-pub(super) struct Series {
-    /// In the order sent; shorter if the instance got stuck or ended.
-    pub(super) outcomes: Vec<Outcome>,
-    /// How long each outcome took.
-    durations: Vec<Duration>,
-    /// With the index of the request that it followed.
-    pub(super) late: BTreeSet<(usize, Activity)>,
-    /// Whether the instance then failed to stop as at a restart point.
-    pub(super) has_unclean_stop: bool,
-}
-
-impl Series {
-    pub(super) fn is_complete(&self) -> bool {
-        !self.outcomes.last().is_some_and(Outcome::is_final)
-    }
-
-    /// The median time of one of `count` requests, so that a cold start does not count.
-    pub(super) fn usual_duration(&self, index: usize, count: usize) -> Duration {
-        let rounds = self.durations.iter().skip(index).step_by(count);
-        let mut durations: Vec<Duration> = rounds.copied().collect();
-        durations.resize(ROUNDS, Duration::ZERO);
-        durations.sort_unstable();
-        durations[ROUNDS / 2]
-    }
-
-    /// The outcomes of one of `count` requests, round by round.
-    pub(super) fn of(&self, index: usize, count: usize) -> impl Iterator<Item = &Outcome> {
-        self.outcomes.iter().skip(index).step_by(count)
-    }
-}
-
-/// The place of a restart point.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct RestartPoint {
-    /// The number of the last request before it.
-    pub(super) ordinal: u64,
-    /// The app starts with the time and randomness of a point so many requests later.
-    pub(super) variant: u64,
+/// What an app finds after a restart point, compared with one that was not interrupted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Variant {
+    /// What it would find in a service.
+    Usual,
+    /// Another time and other random numbers at its start.
+    OtherStart,
+    /// Other random numbers in the requests too.
+    OtherRequests,
 }
 
 /// What an instance is started for.
@@ -121,24 +72,27 @@ enum Purpose {
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
     instance: Instance,
+    solo: SoloApp,
     copy: &'a ProjectCopy,
-    agreed: Option<Agreed>,
     at_start: Listing,
+    has_been_healthy: bool,
     /// The number of the last request.
     ordinal: u64,
     /// The agreed time that has passed without requests, in milliseconds.
     skipped: u64,
+    /// Changes the random numbers of all requests.
+    salt: u64,
 }
 
 impl<'a> Subject<'a> {
-    /// Starts replica `number` in `view`. What an earlier instance left there is reset.
+    /// Starts replica `number` in `copy`. What an earlier instance left there is reset.
     pub(super) async fn start(
         settings: &'a Settings,
         determinism: Determinism,
         number: usize,
         copy: &'a ProjectCopy,
     ) -> Result<Self, CliError> {
-        std::fs::create_dir_all(copy.directory()).map_err(runtime)?;
+        std::fs::create_dir_all(copy.directory()).map_err(|source| CliError::Runtime { source })?;
         copy.reset()?;
         Self::launch(settings, determinism, number, copy, Purpose::Series).await
     }
@@ -161,28 +115,19 @@ impl<'a> Subject<'a> {
         Self::launch(settings, settings.determinism, 0, copy, Purpose::Trial).await
     }
 
-    /// Starts replica 0 on the files that it left at a restart point.
+    /// Starts replica 0 on the files that it left at the restart point after request `ordinal`.
     pub(super) async fn start_at(
         settings: &'a Settings,
         copy: &'a ProjectCopy,
-        point: RestartPoint,
+        ordinal: u64,
+        variant: Variant,
     ) -> Result<Self, CliError> {
-        let purpose = Purpose::Resuming(point);
+        let later = u64::from(variant != Variant::Usual);
+        let purpose = Purpose::Resuming(point(settings, ordinal + later));
         let mut subject = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
-        subject.ordinal = point.ordinal;
+        subject.ordinal = ordinal;
+        subject.salt = u64::from(variant == Variant::OtherRequests);
         Ok(subject)
-    }
-
-    /// Gives the app the time and randomness for its shutdown.
-    pub(super) fn reach_restart_point(&mut self) -> Result<RestartPoint, CliError> {
-        if let Some(agreed) = &mut self.agreed {
-            let time = self.settings.time(self.ordinal);
-            agreed.stop_at(self.ordinal, time).map_err(runtime)?;
-        }
-        Ok(RestartPoint {
-            ordinal: self.ordinal,
-            variant: 0,
-        })
     }
 
     /// Replaces the process of replica 0 by a new one, which keeps its files and its place in the order.
@@ -204,112 +149,107 @@ impl<'a> Subject<'a> {
         copy: &'a ProjectCopy,
         purpose: Purpose,
     ) -> Result<Self, CliError> {
-        let directory = copy.directory();
         let policy = outbound::policy(settings, matches!(purpose, Purpose::Replay));
-        let agreed = match determinism {
-            Determinism::Own => None,
-            Determinism::Provided => Some(
-                Agreed::install(directory, settings.time(0), settings.timeout, &policy)
-                    .map_err(runtime)?,
-            ),
-        };
-        if let (Some(agreed), Purpose::Resuming(point)) = (&agreed, purpose) {
-            let ordinal = point.ordinal + point.variant;
-            agreed
-                .start_at(ordinal, settings.time(ordinal))
-                .map_err(runtime)?;
+        let port = free_port()?;
+        let place = (copy.directory(), port);
+        let (mut solo, preload) = sidecar::open(settings, determinism, place, &policy)?;
+        if let Purpose::Resuming(point) = purpose {
+            solo.start_at(point);
         }
         let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
         let at_start = listing(copy);
-        let port = free_port()?;
         let variables = settings.timing.variables();
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .variables(&variables)
-            .preload(agreed.as_ref().map(Agreed::preload))
+            .preload(preload)
             .sparing_home(settings.determinism == Determinism::Provided)
             .restart_points(is_trial || settings.state == StateOption::Directory)
             .build()?;
-        let instance = Instance::start(&launch, port).await?;
-        let subject = Self {
+        let mut subject = Self {
             settings,
-            instance,
+            instance: Instance::start(&launch, port).await?,
+            solo,
             copy,
-            agreed,
             at_start,
+            has_been_healthy: false,
             ordinal: 0,
             skipped: 0,
+            salt: 0,
         };
-        subject.wait_until_healthy().await;
-        subject.wait_until_idle().await;
+        subject.has_been_healthy = subject.wait_until_healthy().await;
         Ok(subject)
     }
 
-    /// Sends all requests, [`ROUNDS`] times. With `probed`, the health path is probed between them.
-    pub(super) async fn series(&mut self, pace: Pace, probed: bool) -> Result<Series, CliError> {
-        let mut series = Series::default();
-        self.extend(&mut series, ROUNDS, pace, probed).await?;
-        Ok(series)
+    pub(super) const fn settings(&self) -> &'a Settings {
+        self.settings
     }
 
-    /// Adds so many `rounds` of all requests to a series.
-    pub(super) async fn extend(
-        &mut self,
-        series: &mut Series,
-        rounds: usize,
-        pace: Pace,
-        probed: bool,
-    ) -> Result<(), CliError> {
-        let settings = self.settings;
-        let exchanges = settings.exchanges.iter().enumerate().cycle();
-        for (index, exchange) in exchanges.take(rounds * settings.exchanges.len()) {
-            let sent = Instant::now();
-            let outcome = self.send(exchange, &settings.host).await?;
-            series.durations.push(sent.elapsed());
-            series.outcomes.push(outcome);
-            if !series.is_complete() {
-                break;
-            }
-            if pace == Pace::Paused {
-                let late = self.watch().await.into_iter();
-                series.late.extend(late.map(|activity| (index, activity)));
-            }
-            if probed {
-                self.probe().await;
-            }
-        }
-        Ok(())
+    /// The number of the last request.
+    pub(super) const fn ordinal(&self) -> u64 {
+        self.ordinal
+    }
+
+    pub(super) const fn has_been_healthy(&self) -> bool {
+        self.has_been_healthy
+    }
+
+    /// The agreed time of the next request.
+    pub(super) fn next_time(&self) -> u64 {
+        self.settings.time(self.ordinal + 1) + self.skipped
     }
 
     /// Sends one request as the next in the order.
-    pub(super) async fn send(
+    pub(super) async fn send(&mut self, exchange: &Exchange) -> Result<Outcome, CliError> {
+        let (host, time) = (&self.settings.host, self.next_time());
+        self.send_with(exchange, host, time).await
+    }
+
+    /// The same for another host, or at another agreed time. A request that is left out uses up its
+    /// number, so that the later ones get the random numbers that they were recorded with.
+    pub(super) async fn send_with(
         &mut self,
         exchange: &Exchange,
         host: &HeaderValue,
+        time: u64,
     ) -> Result<Outcome, CliError> {
         self.ordinal += 1;
-        let Settings { scheme, fields, .. } = self.settings;
-        let mut request = exchange.customized(self.ordinal, scheme, host, fields)?;
-        let time = self.settings.time(self.ordinal) + self.skipped;
-        request.headers_mut().insert("byzantine-time", time.into());
-        if let Some(agreed) = &mut self.agreed {
-            agreed.begin(self.ordinal, time).map_err(runtime)?;
+        let (settings, ordinal) = (self.settings, self.ordinal);
+        if let Some(why) = settings.omits(exchange, ordinal) {
+            return Ok(Outcome::Omitted(why));
         }
-        let (timeout, limit) = (self.settings.timeout, self.settings.max_body_bytes);
-        let outcome = call(self.port(), request, timeout, limit).await;
-        if !outcome.is_final() && !self.wait_until_idle().await {
-            return Ok(Outcome::Busy(timeout));
+        let request = exchange.customized(ordinal, &settings.scheme, host, &settings.fields)?;
+        // An app that stays busy is reported after its response.
+        self.solo.settle().await;
+        let seed = sidecar::seed(ordinal, self.salt);
+        let outcome = match self.solo.call(request, ordinal, time, seed).await {
+            Ok(response) => Outcome::Response(Box::new(Response {
+                status: response.status,
+                headers: response.headers,
+                answer: response.answer,
+                drift: self.solo.page().and_then(|page| page.drift().ok()?),
+            })),
+            Err(failure) => Outcome::of_failure(failure, settings.timeout),
+        };
+        if !outcome.is_final() && self.solo.settle().await == Idleness::Busy {
+            return Ok(Outcome::Busy(settings.timeout));
         }
         Ok(outcome)
     }
 
-    /// Only an app with agreed timing is waited for. Returns false if it stays busy.
-    async fn wait_until_idle(&self) -> bool {
-        match &self.agreed {
-            Some(agreed) => {
-                wait_until_idle(agreed.page_file(), self.settings.timeout).await != Idleness::Busy
-            }
-            None => true,
-        }
+    /// Begins a request outside the order. The future yields the head of its response, if one comes.
+    pub(super) async fn pass(
+        &self,
+        exchange: &Exchange,
+    ) -> Result<impl Future<Output = Option<http::Response<Incoming>>> + use<>, CliError> {
+        let Settings {
+            scheme,
+            host,
+            fields,
+            ..
+        } = self.settings;
+        let request = exchange.customized(self.ordinal, scheme, host, fields)?;
+        let begun = self.solo.pass(request).await.ok();
+        Ok(async move { begun?.await.ok() })
     }
 
     /// Makes the agreed time of all further requests later by this much.
@@ -321,19 +261,18 @@ impl<'a> Subject<'a> {
     ///
     /// The agreed clock runs on, as it does in a service with other clients. A scheduler that reads
     /// it would otherwise find no job due.
-    pub(super) async fn idle(&mut self) -> Result<Vec<PathBuf>, CliError> {
+    pub(super) async fn idle(&mut self) -> Vec<PathBuf> {
         let (started, last) = (Instant::now(), self.settings.time(self.ordinal));
         sleep(GRACE).await;
         let files = listing(self.copy);
         while let passed = started.elapsed()
             && passed < self.settings.idle
         {
-            if let Some(agreed) = &mut self.agreed {
-                agreed.tick(last + milliseconds(passed)).map_err(runtime)?;
-            }
+            let time = last + milliseconds(passed);
+            self.solo.pass_time(time, sidecar::seed(time, 0));
             sleep(TICK).await;
         }
-        Ok(listing(self.copy).changed_since(&files))
+        listing(self.copy).changed_since(&files)
     }
 
     pub(super) fn port(&self) -> u16 {
@@ -342,11 +281,10 @@ impl<'a> Subject<'a> {
 
     /// Why it does not get the agreed time and randomness that it was started with, if so.
     pub(super) fn unreached(&self) -> Option<Unreached> {
-        let agreed = self.agreed.as_ref()?;
-        if agreed.page().is_request_read().unwrap_or(false) {
+        if self.solo.page()?.is_request_read().unwrap_or(false) {
             return None;
         }
-        Unreached::of_listener(self.port(), agreed.page_file())
+        Unreached::of_listener(self.port(), &sidecar::page_in(self.copy.directory()))
     }
 
     /// The files in its private directory that it has created, changed or removed.
@@ -369,30 +307,42 @@ impl<'a> Subject<'a> {
         self.instance.stop().await;
     }
 
-    /// Stops it, and returns what it has written before or meanwhile.
-    pub(super) async fn finish(self) -> Vec<PathBuf> {
+    /// Stops it with the time and randomness of a restart point after request `ordinal`, and returns
+    /// what it has written before or meanwhile.
+    pub(super) async fn finish(mut self, ordinal: u64) -> Vec<PathBuf> {
         let mut written = self.written();
+        self.solo.stop_at(point(self.settings, ordinal)).await;
         self.instance.stop().await;
         written.extend(listing(self.copy).changed_since(&self.at_start));
         written
     }
 
-    /// Stops a `Directory` app as at a restart point. Returns whether it exited cleanly.
-    pub(super) async fn terminate(self) -> bool {
-        let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
-        self.instance.terminate(control.wait_for_exit()).await && control.settle_files()
+    /// Stops a `Directory` app at a restart point. Returns how that failed, if a service would then
+    /// take no snapshot.
+    pub(super) async fn terminate(mut self) -> Option<String> {
+        let control = self.control();
+        self.solo.stop_at(point(self.settings, self.ordinal)).await;
+        let failure = self.instance.terminate(control.wait_for_exit()).await;
+        let unsettled = "left files in its home directory that no snapshot can hold";
+        let unsettled = (!control.settle_files()).then(|| unsettled.to_owned());
+        let failure = failure.filter(|_| !self.settings.is_crash_safe);
+        failure.or(unsettled)
     }
 
     /// Ends a `Directory` app as a crash does.
     pub(super) async fn kill(self) {
-        let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
+        let control = self.control();
         self.instance.kill().await;
         // What this cannot settle shows in the responses after the next start.
         control.settle_files();
     }
 
+    fn control(&self) -> Control {
+        Control::of(&ReplicaDirectory(self.copy.directory().to_owned()))
+    }
+
     /// What the app does during one pause.
-    async fn watch(&self) -> Vec<Activity> {
+    pub(super) async fn watch(&self) -> Vec<Activity> {
         sleep(GRACE.min(self.settings.pause)).await;
         let (drawn, files) = (self.drawn(), listing(self.copy));
         sleep(self.settings.pause.saturating_sub(GRACE)).await;
@@ -401,106 +351,39 @@ impl<'a> Subject<'a> {
         written.map(Activity::Wrote).chain(drew).collect()
     }
 
-    fn drawn(&self) -> Option<u64> {
-        self.agreed.as_ref()?.page().random_blocks().ok()
+    /// How many blocks of agreed random bytes it has drawn since the last request began.
+    pub(super) fn drawn(&self) -> Option<u64> {
+        self.solo.page()?.random_blocks().ok()
     }
 
-    /// A health path that keeps failing shows in the statuses of the series.
-    async fn wait_until_healthy(&self) {
-        let deadline = Instant::now() + HEALTHY_WITHIN;
-        while !self.probe().await && Instant::now() < deadline {
+    async fn wait_until_healthy(&self) -> bool {
+        let deadline = Instant::now() + self.settings.healthy_within;
+        while !self.probe().await {
+            if Instant::now() >= deadline {
+                return false;
+            }
             sleep(PROBE_INTERVAL).await;
         }
+        true
     }
 
-    /// Probes the health path outside the order, as a sidecar does. Without one nothing is sent,
-    /// and the app counts as healthy.
-    async fn probe(&self) -> bool {
-        let Some(health) = &self.settings.health else {
-            return true;
-        };
-        let request = Request::get(&health.target).header(header::HOST, &self.settings.host);
-        let Ok(request) = request.body(Bytes::new()) else {
-            return false;
-        };
-        let outcome = call(
-            self.port(),
-            request,
-            HEALTHY_WITHIN,
-            self.settings.max_body_bytes,
-        )
-        .await;
-        let response = outcome.response();
-        response.is_some_and(|response| response.status.is_success())
+    /// Makes a health check, if those of the service would reach the app's handlers.
+    pub(super) async fn probe(&self) -> bool {
+        let settings = self.settings;
+        let uses_http = settings.health.is_some() || settings.determinism == Determinism::Own;
+        !uses_http || self.solo.is_healthy().await
     }
 }
 
-/// The app's private files, named as the user knows them.
-fn listing(copy: &ProjectCopy) -> Listing {
-    let (working, data) = (copy.working_directory(), copy.data_directory());
-    let mut listing = Listing::default();
-    listing.add(&working, "");
-    if data != working {
-        listing.add(&data, DATA_PREFIX);
-    }
-    listing.add_except(&copy.home_layer(), HOME_PREFIX, home::is_cached);
-    listing
-}
-
-/// Those of the `written` files whose content differs between two stopped instances.
-pub(super) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
-    let digest = |copy: &ProjectCopy, name: &Path| {
-        let (root, inside) = locate(copy, name);
-        digest_of(&root.join(inside)).ok()
-    };
-    let differs = |name: &PathBuf| digest(&copies[0], name) != digest(&copies[1], name);
-    written.into_iter().filter(differs).collect()
-}
-
-/// The patterns for `--state-logs` that cover the logs among the `differing` files. A file that is
-/// equal may be state, whatever it is called, unless it is the log of a web server.
-pub(super) fn log_patterns(
-    copy: &ProjectCopy,
-    written: &[PathBuf],
-    differing: &[PathBuf],
-) -> BTreeSet<String> {
-    // A pattern applies in all directories, and another file of that name may be data.
-    let roots = BTreeSet::from([
-        copy.working_directory(),
-        copy.data_directory(),
-        copy.home_layer(),
-    ]);
-    let is_unique = |path: &Path| roots.iter().filter(|it| it.join(path).exists()).count() == 1;
-    let of_server = written.iter().filter(|it| it.ends_with("access.log"));
-    let places = differing
-        .iter()
-        .chain(of_server)
-        .map(|name| locate(copy, name));
-    let places = places.filter(|(_, inside)| is_unique(inside));
-    places
-        .filter_map(|(root, inside)| logs::pattern(&root, inside))
-        .collect()
-}
-
-/// Whether a file that the app has written is evidently a log.
-pub(super) fn is_log(copy: &ProjectCopy, name: &Path) -> bool {
-    let (root, inside) = locate(copy, name);
-    logs::pattern(&root, inside).is_some()
-}
-
-/// The directory that holds a file of [`listing`], and its path there.
-pub(super) fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
-    match [DATA_PREFIX, HOME_PREFIX].map(|it| name.strip_prefix(it)) {
-        [Ok(inside), _] => (copy.data_directory(), inside),
-        [_, Ok(inside)] => (copy.home_layer(), inside),
-        _ => (copy.working_directory(), name),
+/// The restart point after request `ordinal`.
+fn point(settings: &Settings, ordinal: u64) -> RestartPoint {
+    RestartPoint {
+        sequence: Sequence(ordinal),
+        ordinal,
+        time: settings.time(ordinal),
     }
 }
 
 fn milliseconds(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).expect("the idle period has a limit")
-}
-
-fn runtime(source: std::io::Error) -> CliError {
-    CliError::Runtime { source }
 }

@@ -3,8 +3,8 @@
 use byzantine_determinism::{Connections, OutboundPolicy};
 use byzantine_resource::{Determinism, OutboundReplays};
 
-use super::agreed;
 use super::settings::Settings;
+use super::sidecar::page_in;
 use crate::app::options::StateOption;
 use crate::project::ProjectCopy;
 
@@ -27,13 +27,13 @@ pub(super) fn policy(settings: &Settings, is_replay: bool) -> OutboundPolicy {
 
 /// The destinations of all instances that have run in `copy` with the agreed time and randomness.
 pub(super) fn destinations(copy: &ProjectCopy) -> Vec<String> {
-    let all = Connections::read(&agreed::page_in(copy.directory())).destinations;
+    let all = Connections::read(&page_in(copy.directory())).destinations;
     all.into_iter().map(|it| it.address).collect()
 }
 
 /// Those that a replay could not reach.
 pub(super) fn blocked(copy: &ProjectCopy) -> Vec<String> {
-    let all = Connections::read(&agreed::page_in(copy.directory())).destinations;
+    let all = Connections::read(&page_in(copy.directory())).destinations;
     let blocked = all.into_iter().filter(|it| it.blocked > 0);
     blocked.map(|it| it.address).collect()
 }

@@ -73,7 +73,7 @@ fn service_settings(
         let patterns = patterns.into_iter();
         all.push(patterns.fold(logs, |logs, it| logs.flag("--state-logs", it)));
     }
-    if diagnosis.is_crash_safe() {
+    if diagnosis.is_crash_safe() || settings.is_crash_safe {
         let mut setting = Setting::annotation(CRASH_SAFE_ANNOTATION, "true".to_owned());
         setting.flags.push("--crash-safe".to_owned());
         all.push(setting);
@@ -84,6 +84,11 @@ fn service_settings(
         all.push(setting);
     }
     all.extend(outbound_settings(settings));
+    if diagnosis.history.is_bounded {
+        let history = Setting::new("spec.storage.ledger.history", "Bounded");
+        all.push(history.flag("--history", "bounded"));
+    }
+    all.extend(path_settings(settings));
     if let Some(path) = &arguments.health_path {
         all.push(Setting::new("spec.app.healthPath", &**path).flag("--health-path", path));
     }
@@ -103,6 +108,23 @@ fn service_settings(
     if json!(arguments.timeout.to_string()) != json!(defaults.timeout) {
         let timeout = format!("{}ms", settings.timeout.as_millis());
         all.push(Setting::new("spec.app.timeout", timeout));
+    }
+    all
+}
+
+fn path_settings(settings: &Settings) -> Vec<Setting> {
+    let (reads, unordered) = (&settings.read_paths, &settings.unordered_paths);
+    let mut all = Vec::new();
+    if !reads.is_empty() {
+        let setting = Setting::new("spec.http.readPaths", json!(reads));
+        all.push(
+            reads
+                .iter()
+                .fold(setting, |it, path| it.flag("--read-path", path)),
+        );
+    }
+    if !unordered.is_empty() {
+        all.push(Setting::new("spec.http.unorderedPaths", json!(unordered)));
     }
     all
 }
@@ -140,6 +162,12 @@ impl Recommendation {
         let local = with(manifest::local(), &all);
         let checked = if diagnosis.choice.state == StateOption::Durable {
             Err("a durable app needs its --applied-path, which the doctor does not know".to_owned())
+        } else if diagnosis.is_unready {
+            Err(
+                "no replica would be ready, because the health check fails; give a path that \
+                 returns 2xx with --health-path"
+                    .to_owned(),
+            )
         } else {
             manifest::check(&local.to_string())
         };

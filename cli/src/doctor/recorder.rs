@@ -10,9 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use byzantine_sidecar::message::response::AppBody;
-use http::{HeaderMap, Request, Response, StatusCode, header};
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http::{HeaderMap, Method, Request, Response, StatusCode, header};
+use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -21,8 +20,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::call::Outcome;
 use super::instances::Subject;
+use super::outcome::Outcome;
 use super::recording::{MAX_BYTES, MAX_REQUESTS, Recording};
 use super::settings::Settings;
 use crate::error::CliError;
@@ -50,7 +49,7 @@ const HOP_BY_HOP: [&str; 7] = [
     "upgrade",
 ];
 
-type Reply = Response<Full<Bytes>>;
+type Reply = Response<Either<Full<Bytes>, Incoming>>;
 
 /// A client's request, and the way back.
 type Call = (Request<Bytes>, oneshot::Sender<Reply>);
@@ -82,9 +81,7 @@ impl Recorder {
 
     /// A recording without requests that starts now, or clients would take their cookies for expired.
     pub(super) fn blank(&self) -> Recording {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let start = now.unwrap_or_default().as_secs() * 1000;
-        Recording::new(self.address.clone(), start)
+        Recording::new(self.address.clone(), now() / 1000 * 1000)
     }
 
     /// Adds to the `recording` until the user ends it or it is full, and saves it.
@@ -95,6 +92,9 @@ impl Recorder {
         recording: &mut Recording,
     ) -> Result<(), CliError> {
         let mut subject = Subject::start(settings, settings.determinism, 0, copy).await?;
+        recording
+            .unordered_paths
+            .clone_from(&settings.unordered_paths);
         let (sender, mut calls) = mpsc::channel(1);
         // Dropping the set closes the port and all connections.
         let mut server = JoinSet::new();
@@ -110,12 +110,12 @@ impl Recorder {
                 _ = &mut entered => break,
             };
             bytes += size(&request);
-            let reply = match bytes {
-                ..=MAX_BYTES => serve(settings, &mut subject, request, recording).await?,
-                _ => too_large(),
-            };
-            // The client may have given up.
-            let _ = back.send(reply);
+            match bytes {
+                ..=MAX_BYTES => {
+                    serve(&mut subject, (request, back), recording, &mut server).await?;
+                }
+                _ => answer(back, too_large()),
+            }
             if bytes > MAX_BYTES || recording.count() == MAX_REQUESTS {
                 output::warn("the recording is full, so later requests are not examined");
                 tokio::time::sleep(LAST_RESPONSE).await;
@@ -126,6 +126,16 @@ impl Recorder {
         subject.stop().await;
         save(recording, &self.file)
     }
+}
+
+fn now() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    u64::try_from(now.unwrap_or_default().as_millis()).unwrap_or_default()
+}
+
+fn answer(back: oneshot::Sender<Reply>, reply: Reply) {
+    // The client may have given up.
+    let _ = back.send(reply);
 }
 
 fn check_file(file: &Path) -> Result<(), CliError> {
@@ -181,13 +191,14 @@ fn size(request: &Request<Bytes>) -> usize {
     request.uri().to_string().len() + fields.sum::<usize>() + request.body().len()
 }
 
+/// A request to an unordered path continues among the `tasks`, beside the ordered ones.
 async fn serve(
-    settings: &Settings,
     subject: &mut Subject<'_>,
-    request: Request<Bytes>,
+    (request, back): Call,
     recording: &mut Recording,
-) -> Result<Reply, CliError> {
-    let (head, body) = request.into_parts();
+    tasks: &mut JoinSet<()>,
+) -> Result<(), CliError> {
+    let (settings, (head, body)) = (subject.settings(), request.into_parts());
     let mut fields = end_to_end(head.headers);
     fields.remove(header::HOST);
     fields.remove(header::CONTENT_LENGTH);
@@ -198,19 +209,41 @@ async fn serve(
     };
     let target = head.uri.path_and_query().map_or("", |it| it.as_str());
     let Some(exchange) = Exchange::recorded(&head.method, target, recorded.clone()) else {
-        return Ok(refusal(StatusCode::BAD_REQUEST, "the target is not a path"));
+        answer(
+            back,
+            refusal(StatusCode::BAD_REQUEST, "the target is not a path"),
+        );
+        return Ok(());
     };
-    let reply = reply(subject.send(&exchange, &settings.host).await?);
-    recorded.status = reply.status().as_u16();
-    recording.push(&exchange, &recorded);
-    output::note(format_args!("  {exchange}: {}", recorded.status));
-    Ok(reply)
+    let time = now().max(recording.times().pop().unwrap_or(recording.start));
+    let outcome = subject.send_with(&exchange, &settings.host, time).await?;
+    if outcome.is_omitted() {
+        output::note(format_args!("  {exchange}: {outcome}"));
+        let response = subject.pass(&exchange).await?;
+        tasks.spawn(async move { answer(back, streamed(response.await)) });
+    } else {
+        let reply = reply(outcome, head.method == Method::HEAD);
+        recorded.status = reply.status().as_u16();
+        output::note(format_args!("  {exchange}: {}", recorded.status));
+        answer(back, reply);
+    }
+    recording.push(&exchange, &recorded, time);
+    Ok(())
+}
+
+fn streamed(response: Option<Response<Incoming>>) -> Reply {
+    let Some((mut head, body)) = response.map(Response::into_parts) else {
+        return refusal(StatusCode::BAD_GATEWAY, "the app did not respond");
+    };
+    head.headers = end_to_end(head.headers);
+    Response::from_parts(head, Either::Right(body))
 }
 
 /// What a gateway would make of it.
-fn reply(outcome: Outcome) -> Reply {
-    let response = match outcome {
+fn reply(outcome: Outcome, is_head: bool) -> Reply {
+    let mut response = match outcome {
         Outcome::Response(response) => response,
+        Outcome::Refused(problem) => return refusal(problem.kind.status(), &problem.detail),
         Outcome::EventStream => {
             return refusal(
                 StatusCode::METHOD_NOT_ALLOWED,
@@ -219,10 +252,15 @@ fn reply(outcome: Outcome) -> Reply {
         }
         other => return refusal(StatusCode::BAD_GATEWAY, &other.to_string()),
     };
-    let AppBody::Whole(body) = response.body else {
-        return refusal(StatusCode::BAD_GATEWAY, "the response is too large");
-    };
-    let mut reply = Response::new(Full::new(body));
+    if let Some(why) = response.refusal() {
+        return refusal(StatusCode::BAD_GATEWAY, &why);
+    }
+    // The content is decoded.
+    response.headers.remove(header::CONTENT_ENCODING);
+    if !is_head {
+        response.headers.remove(header::CONTENT_LENGTH);
+    }
+    let mut reply = Response::new(Either::Left(Full::new(response.answer.content)));
     *reply.status_mut() = response.status;
     *reply.headers_mut() = end_to_end(response.headers);
     reply
@@ -236,7 +274,7 @@ fn end_to_end(mut fields: HeaderMap) -> HeaderMap {
 }
 
 fn refusal(status: StatusCode, why: &str) -> Reply {
-    let mut reply = Response::new(Full::from(format!("byz doctor: {why}\n")));
+    let mut reply = Response::new(Either::Left(Full::from(format!("byz doctor: {why}\n"))));
     *reply.status_mut() = status;
     reply
 }

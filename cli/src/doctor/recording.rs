@@ -12,7 +12,13 @@ use crate::error::CliError;
 use crate::exchange::{Exchange, Recorded};
 use crate::files;
 
-const FORMAT: &str = "byzantine-recording/1";
+const FORMAT: &str = "byzantine-recording/2";
+
+/// It has no times: each request came a second after the last.
+const FIRST_FORMAT: &str = "byzantine-recording/1";
+
+/// The latest time in a recording, in milliseconds since 1970.
+const LATEST: u64 = u32::MAX as u64 * 1000;
 
 /// The most requests in a recording, and the most bytes in their targets, fields and bodies.
 pub(super) const MAX_REQUESTS: usize = 100;
@@ -21,12 +27,14 @@ pub(super) const MAX_BYTES: usize = 16 << 20;
 /// Requests in their order. The app makes the same tokens and identifiers again only at the same
 /// agreed time and for the same host, so those are kept too.
 #[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Recording {
     format: String,
     pub(super) host: String,
     /// The agreed time of the app's start, in milliseconds since 1970.
     pub(super) start: u64,
+    #[serde(default)]
+    pub(super) unordered_paths: Vec<String>,
     requests: Vec<Entry>,
 }
 
@@ -39,8 +47,10 @@ struct Entry {
     headers: Vec<(String, String)>,
     /// In base64.
     body: String,
-    /// What the client got.
+    /// What the client got; 0 on an unordered path.
     status: u16,
+    /// The agreed time, in milliseconds since 1970.
+    time: Option<u64>,
 }
 
 impl Recording {
@@ -49,6 +59,7 @@ impl Recording {
             format: FORMAT.to_owned(),
             host,
             start,
+            unordered_paths: Vec::new(),
             requests: Vec::new(),
         }
     }
@@ -67,14 +78,23 @@ impl Recording {
     }
 
     fn check(&self) -> Result<(), String> {
-        if self.format != FORMAT {
+        if self.format != FORMAT && self.format != FIRST_FORMAT {
             return Err(format!("its format is not {FORMAT}"));
         }
         if !(1..=MAX_REQUESTS).contains(&self.count()) {
             return Err(format!("it must have from 1 to {MAX_REQUESTS} requests"));
         }
-        if self.start > u64::from(u32::MAX) * 1000 {
+        if self.start > LATEST {
             return Err("its start is not a time in milliseconds".to_owned());
+        }
+        let times = [vec![self.start], self.times(), vec![LATEST]].concat();
+        let expected = if self.format == FORMAT {
+            self.count()
+        } else {
+            0
+        };
+        if !times.is_sorted() || self.times().len() != expected {
+            return Err("its requests do not have times in their order".to_owned());
         }
         let mut entries = self.requests.iter();
         match entries.position(|entry| entry.exchange().is_none()) {
@@ -89,7 +109,7 @@ impl Recording {
         Ok(files::write_private(path, &text)?)
     }
 
-    pub(super) fn push(&mut self, exchange: &Exchange, recorded: &Recorded) {
+    pub(super) fn push(&mut self, exchange: &Exchange, recorded: &Recorded, time: u64) {
         let fields = recorded.fields.iter();
         let text = |value: &HeaderValue| value.as_bytes().iter().copied().map(char::from).collect();
         self.requests.push(Entry {
@@ -100,11 +120,16 @@ impl Recording {
                 .collect(),
             body: BASE64_STANDARD.encode(&recorded.body),
             status: recorded.status,
+            time: Some(time),
         });
     }
 
     pub(super) fn count(&self) -> usize {
         self.requests.len()
+    }
+
+    pub(super) fn times(&self) -> Vec<u64> {
+        self.requests.iter().filter_map(|it| it.time).collect()
     }
 
     pub(super) fn exchanges(&self) -> impl Iterator<Item = Exchange> {
@@ -146,7 +171,7 @@ mod tests {
         let exchange = Exchange::recorded(&Method::PUT, "/a?{i}", recorded.clone()).unwrap();
         let mut recording = Recording::new("a".to_owned(), 1);
         assert!(recording.check().unwrap_err().contains("from 1 to"));
-        recording.push(&exchange, &recorded);
+        recording.push(&exchange, &recorded, 2);
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("recording");
         recording.write(&path).unwrap();
@@ -162,5 +187,16 @@ mod tests {
             recording.check().unwrap_err(),
             "request 1 is not valid HTTP"
         );
+        recording.start = 3;
+        assert!(recording.check().unwrap_err().contains("times"));
+    }
+
+    #[test]
+    fn a_recording_of_the_first_format_is_read() {
+        let text = r#"{"format": "byzantine-recording/1", "host": "a", "start": 1, "requests": [
+            {"method": "GET", "target": "/", "headers": [], "body": "", "status": 200}]}"#;
+        let recording: Recording = serde_json::from_str(text).unwrap();
+        assert_eq!((recording.check(), recording.times()), (Ok(()), vec![]));
+        assert_eq!(recording.exchanges().count(), 1);
     }
 }

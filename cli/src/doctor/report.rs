@@ -7,14 +7,18 @@ use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
 use super::finding::{Finding, Kind};
-use super::instances::ROUNDS;
+use super::progress;
 use super::recommendation::Recommendation;
+use super::series::ROUNDS;
 use super::settings::Settings;
 use crate::app::options::StateOption;
 
 /// The most items in one line of the text, and the most lines in one list. The JSON has all.
 const IN_A_LINE: usize = 6;
 const IN_A_LIST: usize = 20;
+
+/// The most lines for one cause.
+const OF_A_CAUSE: usize = 3;
 
 pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) -> Value {
     let findings = |found: &[Finding]| found.iter().map(Finding::to_json).collect::<Value>();
@@ -30,6 +34,11 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "replayed": diagnosis.replayed.as_deref().map(findings),
         "restartPoint": diagnosis.restart_point.as_deref().map(findings),
         "idle": diagnosis.idle.as_deref().map(findings),
+        "unordered": diagnosis.unordered.as_deref().map(findings),
+        "agreedTimingHelps": diagnosis.timing_helps,
+        "history": diagnosis.history.name(),
+        "historyReason": diagnosis.history.reason,
+        "seconds": diagnosis.duration.as_secs(),
         "state": diagnosis.choice.name(),
         "stateReason": diagnosis.choice.reason,
         "crashSafe": diagnosis.is_crash_safe(),
@@ -57,25 +66,11 @@ pub(super) fn text(
     lines.extend(
         statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
     );
-    let provided = diagnosis.provided.as_deref().map(places);
-    let replayed = diagnosis.replayed.as_deref().map(places);
-    let (restart, files_are) = if settings.replays() {
-        ("after a restart and replay", "reset")
-    } else {
-        ("after a restart", "kept")
-    };
-    lines.extend([
-        format!("unchanged  {}", places(&diagnosis.own)),
-        format!(
-            "with agreed time and randomness  {}",
-            provided.as_deref().unwrap_or("does not run")
-        ),
-        format!(
-            "{restart:<33}{}",
-            replayed.as_deref().unwrap_or("not tried")
-        ),
-    ]);
-    lines.extend(trials(diagnosis));
+    if !diagnosis.is_cut_short {
+        lines.extend(comparisons(settings, diagnosis));
+        lines.extend(trials(diagnosis));
+    }
+    let files_are = if settings.replays() { "reset" } else { "kept" };
     let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
     if diagnosis.findings.iter().any(is_rejected) {
         lines.push("           (responses that reject the host were not compared)".to_owned());
@@ -87,7 +82,11 @@ pub(super) fn text(
         ));
     }
     lines.extend(differing_files(diagnosis));
-    lines.extend(state(diagnosis));
+    if !diagnosis.is_cut_short {
+        lines.extend(state(diagnosis));
+    }
+    let time = progress::share(diagnosis.duration, settings.time_limit);
+    lines.push(format!("time       {time}"));
     lines.extend(findings("problems", &diagnosis.findings));
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
@@ -97,8 +96,43 @@ pub(super) fn text(
     lines.join("\n")
 }
 
+fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
+    let restart = if settings.replays() {
+        "after a restart and replay"
+    } else {
+        "after a restart"
+    };
+    let line = |title: &str, found: &Option<Vec<Finding>>, absent: &str| {
+        let result = found.as_deref().map_or(absent.to_owned(), places);
+        format!("{title:<33}{result}")
+    };
+    let mut lines = vec![
+        format!("unchanged  {}", places(&diagnosis.own)),
+        line(
+            "with agreed time and randomness",
+            &diagnosis.provided,
+            "does not run",
+        ),
+        line(restart, &diagnosis.replayed, "not tried"),
+        line(
+            "with errors, HEAD, concurrency",
+            &diagnosis.added,
+            "not judged",
+        ),
+    ];
+    let timing = |helps| if helps { "equal" } else { "no better" };
+    let title = "with --agreed-timing";
+    lines.extend(
+        diagnosis
+            .timing_helps
+            .map(|it| format!("{title:<33}{}", timing(it))),
+    );
+    lines
+}
+
 fn trials(diagnosis: &Diagnosis) -> impl Iterator<Item = String> {
     let trials = [
+        ("after the unordered requests", &diagnosis.unordered),
         ("after an idle period", &diagnosis.idle),
         ("after a restart point", &diagnosis.restart_point),
     ];
@@ -131,6 +165,10 @@ fn state(diagnosis: &Diagnosis) -> Vec<String> {
     let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
     let safety = diagnosis.crash_safety.as_ref();
     lines.extend(safety.map(|it| format!("crash-safe {}", it.reason)));
+    if diagnosis.findings.is_empty() {
+        let history = &diagnosis.history;
+        lines.push(format!("history    {}: {}", history.name(), history.reason));
+    }
     if choice.state != StateOption::Directory {
         let losses = diagnosis.restart_point.as_deref().unwrap_or_default();
         lines.extend(findings("only with --state directory", losses));
@@ -150,7 +188,7 @@ fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
         lines.push(format!(
             "differing  {files} (with --state directory, the history is then never pruned; name \
              logs with --state-logs and disposable files with --state-exclude, but never the app's \
-             data)"
+             data; if that holds durations, try --agreed-timing)"
         ));
     }
     if !diagnosis.logs.is_empty() {
@@ -166,7 +204,7 @@ fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
 /// A recording has too many to name; the statuses show each.
 fn summary(requests: &[&str]) -> String {
     match requests.len() {
-        ..=IN_A_LIST => requests.join(", "),
+        ..=3 => requests.join(", "),
         count => format!("{count} requests"),
     }
 }
@@ -210,16 +248,22 @@ fn in_a_line(items: &[String]) -> String {
     }
 }
 
-/// Messages with their advice, which is printed once for neighbours that share it.
+/// Messages by their advice, which stands for their cause.
 fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
     let mut lines = Vec::from_iter((!items.is_empty()).then(|| title.to_owned()));
-    let shown = &items[..items.len().min(IN_A_LIST)];
-    for group in shown.chunk_by(|one, other| one.1 == other.1) {
-        lines.extend(group.iter().map(|(message, _)| format!("  - {message}")));
-        lines.push(format!("    next: {}", group[0].1));
-    }
-    if let more @ 1.. = items.len() - shown.len() {
-        lines.push(format!("  and {more} more: --output json"));
+    let mut rest: Vec<_> = items.iter().collect();
+    while let Some(&(_, advice)) = rest.first() {
+        if lines.len() > IN_A_LIST {
+            lines.push(format!("  and {} more: --output json", rest.len()));
+            break;
+        }
+        let group: Vec<_> = rest.extract_if(.., |it| it.1 == *advice).collect();
+        let shown = group.iter().take(OF_A_CAUSE);
+        lines.extend(shown.map(|(message, _)| format!("  - {message}")));
+        if let more @ 1.. = group.len().saturating_sub(OF_A_CAUSE) {
+            lines.push(format!("    and {more} more of this kind: --output json"));
+        }
+        lines.push(format!("    next: {advice}"));
     }
     lines
 }
@@ -230,8 +274,11 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
     {
         "the responses are equal with the agreed time and randomness: add --determinism provided, \
          here and in `byz run`"
+    } else if diagnosis.timing_helps == Some(true) {
+        "add --agreed-timing, and run `byz doctor` again; a recording must be made with it too"
     } else if !is_own
         && !settings.timing.agreed_timing
+        && diagnosis.timing_helps.is_none()
         && diagnosis.findings.iter().any(Finding::is_difference)
     {
         "fix the problems above and run `byz doctor` again; if the app measures durations, or works \

@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
+use byzantine_config::ReadPaths;
 use byzantine_resource::{Determinism, Outbound, OutboundReplays};
-use byzantine_sidecar::config::MAX_BODY_LIMIT;
+use byzantine_sidecar::executor::SoloApp;
+use byzantine_sidecar::message::request::Hosts;
+use byzantine_sidecar::message::response::Responder;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
 
-use super::DoctorArguments;
 use super::comparison::Comparison;
+use super::host::FIRST_VERSION;
 use super::recording::Recording;
+use super::series::ROUNDS;
+use super::{DoctorArguments, reads};
 use crate::app::command::Template;
 use crate::app::options::StateOption;
 use crate::error::CliError;
@@ -23,20 +28,46 @@ use crate::timing::TimingOption;
 const DEFAULT_IDLE: Duration = Duration::from_secs(25);
 const MAX_IDLE: Duration = Duration::from_hours(24);
 
+/// The time for an examination besides its waits, and the most that can be given.
+const DEFAULT_TIME: Duration = Duration::from_mins(15);
+const MAX_TIME: Duration = Duration::from_hours(48);
+
+/// How many series of an examination can have pauses.
+const PAUSED_SERIES: usize = 3;
+
+/// How long a health check may fail after the app has begun to listen, and the same once it has never
+/// passed.
+const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
+const UNHEALTHY_WAIT: Duration = Duration::from_secs(5);
+
 /// What to run, and what to send to it.
+#[derive(Clone)]
 pub(super) struct Settings {
     pub(super) template: Template,
     pub(super) state: StateOption,
     /// If not, `state` is what is checked, and the diagnosis may choose another.
     pub(super) is_state_given: bool,
+    /// Whether the user has declared that.
+    pub(super) is_crash_safe: bool,
     /// What `byz run` would give the app.
     pub(super) determinism: Determinism,
     pub(super) timing: TimingOption,
-    /// The recorded requests, those of `--request`, and one for the health path.
+    /// The recorded requests, those of `--request`, and one for the health path and for each unordered
+    /// path that has none.
     pub(super) exchanges: Vec<Exchange>,
     pub(super) health: Option<Exchange>,
     /// The agreed time of the first start, in milliseconds since 1970.
     start: u64,
+    /// The agreed times of the recorded requests; none for a recording without them.
+    times: Vec<u64>,
+    /// The reads that are sent only once to each instance.
+    slow: Vec<Exchange>,
+    /// Those that were given, and those that a protocol implies.
+    pub(super) read_paths: Vec<String>,
+    pub(super) unordered_paths: Vec<String>,
+    pub(super) responder: Responder,
+    pub(super) healthy_within: Duration,
+    pub(super) time_limit: Duration,
     pub(super) host: HeaderValue,
     pub(super) scheme: Scheme,
     pub(super) max_body_bytes: usize,
@@ -57,7 +88,46 @@ impl Settings {
 
     /// The agreed time of a request, if no idle period came before it.
     pub(super) fn time(&self, ordinal: u64) -> u64 {
-        self.start + (exchange::time(ordinal) - exchange::time(0))
+        let recorded = (1..=ordinal).zip(&self.times).last();
+        let (last, time) = recorded.unwrap_or((0, &self.start));
+        time + (exchange::time(ordinal) - exchange::time(last))
+    }
+
+    pub(super) fn has_recorded_times(&self) -> bool {
+        !self.times.is_empty()
+    }
+
+    /// Whether a read path covers this request.
+    pub(super) fn declares(&self, exchange: &Exchange) -> bool {
+        let paths = ReadPaths::new(self.read_paths.clone());
+        paths.declares(&exchange.method, &exchange.target, exchange.content())
+    }
+
+    pub(super) fn is_read(&self, exchange: &Exchange) -> bool {
+        exchange.is_read() || self.declares(exchange)
+    }
+
+    pub(super) fn is_unordered(&self, exchange: &Exchange) -> bool {
+        self.unordered_paths.iter().any(|it| it == exchange.path())
+    }
+
+    /// Why an instance does not get this request as number `ordinal`.
+    pub(super) fn omits(&self, exchange: &Exchange, ordinal: u64) -> Option<&'static str> {
+        if self.is_unordered(exchange) {
+            return Some("unordered");
+        }
+        let is_repeated = ordinal > self.exchanges.len() as u64;
+        (is_repeated && self.slow.contains(exchange)).then_some("not repeated")
+    }
+
+    /// Sends the reads among these requests only once from now on.
+    pub(super) fn spare(&mut self, slow: &[(usize, Duration)]) {
+        let slow = slow.iter().map(|(index, _)| &self.exchanges[*index]);
+        self.slow = slow.filter(|it| self.is_read(it)).cloned().collect();
+    }
+
+    pub(super) const fn expect_no_health(&mut self) {
+        self.healthy_within = UNHEALTHY_WAIT;
     }
 
     pub(super) fn new(
@@ -65,34 +135,48 @@ impl Settings {
         recording: Option<&Recording>,
     ) -> Result<Self, CliError> {
         let template = Template::new(&arguments.command, &executable::directory())?;
-        let health = arguments.health_path.as_ref();
-        let health = health.map(|path| Exchange::parse(&format!("GET {path}")));
-        let health = health.transpose()?;
+        let health = arguments.health_path.as_deref().map(get).transpose()?;
         let mut exchanges = exchanges(&arguments.requests, recording)?;
         exchanges.extend(health.clone());
+        let unordered_paths = unordered_paths(arguments, recording, &mut exchanges)?;
         let recorded = recording.map_or(GATEWAY, |it| &it.host);
         let given = arguments.host.as_deref().unwrap_or(recorded);
         let ((scheme, host), fields) = (host(given)?, fields(&arguments.headers)?);
         for exchange in &exchanges {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
-        let state = arguments.state.unwrap_or(StateOption::Memory);
+        let state = state(arguments)?;
         let mut outbound = Outbound::default();
         outbound.replays = OutboundReplays::Block;
         arguments.outbound.apply(&mut outbound);
         let determinism = arguments.determinism;
         let determinism = determinism.map_or(state.default_determinism(), Into::into);
         arguments.timing.check(determinism)?;
+        let known = exchanges
+            .iter()
+            .filter(|it| reads::known_pattern(it).is_some());
+        let excused: Vec<_> = known.cloned().collect();
+        let mut read_paths = arguments.reads.read_paths.clone();
+        let implied = excused.first().and_then(reads::known_pattern);
+        read_paths.extend(implied.filter(|it| !arguments.reads.read_paths.contains(it)));
         Ok(Self {
             outbound,
             state,
             is_state_given: arguments.state.is_some(),
+            is_crash_safe: arguments.crash_safe,
             determinism,
             timing: arguments.timing,
             template,
+            time_limit: time_limit(arguments, exchanges.len())?,
             exchanges,
             health,
             start: recording.map_or(exchange::time(0), |it| it.start),
+            times: recording.map(Recording::times).unwrap_or_default(),
+            slow: Vec::new(),
+            read_paths,
+            unordered_paths,
+            responder: responder(arguments, given)?,
+            healthy_within: HEALTHY_WITHIN,
             host,
             scheme,
             max_body_bytes: arguments.max_body_bytes,
@@ -100,9 +184,80 @@ impl Settings {
             pause: *arguments.pause,
             idle: idle(arguments)?,
             timeout: timeout(arguments.timeout)?,
-            comparison: Comparison::new(&arguments.drop_response_header, MAX_BODY_LIMIT),
+            comparison: Comparison { excused },
         })
     }
+}
+
+fn get(path: &str) -> Result<Exchange, CliError> {
+    Exchange::parse(&format!("GET {path}"))
+}
+
+fn state(arguments: &DoctorArguments) -> Result<StateOption, CliError> {
+    if arguments.crash_safe && arguments.state != Some(StateOption::Directory) {
+        return Err(CliError::Usage {
+            problem: "--crash-safe: only an app whose state is a directory has this setting".into(),
+            next: "use --state directory, or remove the option",
+        });
+    }
+    Ok(arguments.state.unwrap_or(StateOption::Memory))
+}
+
+/// Those that were given or recorded. Each gets a request among the `exchanges`.
+fn unordered_paths(
+    arguments: &DoctorArguments,
+    recording: Option<&Recording>,
+    exchanges: &mut Vec<Exchange>,
+) -> Result<Vec<String>, CliError> {
+    let recorded = recording.into_iter().flat_map(|it| &it.unordered_paths);
+    let mut paths: Vec<_> = recorded
+        .chain(&arguments.unordered_paths)
+        .cloned()
+        .collect();
+    paths.sort();
+    paths.dedup();
+    for path in &paths {
+        let exchange = get(path).ok().filter(|it| it.path() == path);
+        let exchange = exchange.ok_or_else(|| CliError::Option {
+            option: "--unordered-path",
+            given: path.clone(),
+            why: "it is not a path".to_owned(),
+            next: "write a whole path without a query, such as /events".to_owned(),
+        })?;
+        if exchanges.iter().all(|it| it.path() != path) {
+            exchanges.push(exchange);
+        }
+    }
+    Ok(paths)
+}
+
+/// The rules of a service with these options. They also admit the hosts that the doctor tries.
+fn responder(arguments: &DoctorArguments, host: &str) -> Result<Responder, CliError> {
+    let default = arguments.host.as_deref().unwrap_or("localhost");
+    let listed = [default, host, FIRST_VERSION].map(str::to_ascii_lowercase);
+    let hosts = Hosts::local(&listed).map_err(|_| invalid_host(host))?;
+    let dropped = &arguments.drop_response_header;
+    Ok(SoloApp::rules(hosts, arguments.max_body_bytes, dropped))
+}
+
+fn time_limit(arguments: &DoctorArguments, requests: usize) -> Result<Duration, CliError> {
+    let Some(given) = arguments.time_limit else {
+        let pauses = u32::try_from(requests * ROUNDS * PAUSED_SERIES).unwrap_or(u32::MAX);
+        let pauses = arguments.pause.saturating_mul(pauses);
+        let all = pauses.saturating_add(DEFAULT_TIME + idle(arguments)?);
+        return Ok(Duration::from_mins(
+            all.min(MAX_TIME).as_secs().div_ceil(60),
+        ));
+    };
+    if (Duration::from_secs(1)..=MAX_TIME).contains(&*given) {
+        return Ok(*given);
+    }
+    Err(CliError::Option {
+        option: "--time-limit",
+        given: given.to_string(),
+        why: "the limit must be from 1s to 48h".to_owned(),
+        next: "give a duration such as 30m".to_owned(),
+    })
 }
 
 fn exchanges(texts: &[String], recording: Option<&Recording>) -> Result<Vec<Exchange>, CliError> {
@@ -121,15 +276,17 @@ fn host(text: &str) -> Result<(Scheme, HeaderValue), CliError> {
     };
     let is_host = authority.parse::<Authority>().is_ok() && !authority.contains('@');
     let value = authority.parse().ok().filter(|_| is_host);
-    value
-        .map(|host| (scheme, host))
-        .ok_or_else(|| CliError::Option {
-            option: "--host",
-            given: text.to_owned(),
-            why: "it is not a host".to_owned(),
-            next: "write a host without a path, such as shop.example or https://shop.example:8443"
-                .to_owned(),
-        })
+    Ok((scheme, value.ok_or_else(|| invalid_host(text))?))
+}
+
+fn invalid_host(text: &str) -> CliError {
+    CliError::Option {
+        option: "--host",
+        given: text.to_owned(),
+        why: "it is not a host".to_owned(),
+        next: "write a host without a path, such as shop.example or https://shop.example:8443"
+            .to_owned(),
+    }
 }
 
 fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {

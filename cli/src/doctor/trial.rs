@@ -5,21 +5,28 @@
 //! by the idle period, as it does in a replay.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
-use super::call::Outcome;
+use tokio::time::{sleep, timeout};
+
 use super::finding::{Finding, Kind};
-use super::instances::{Pace, RestartPoint, Series, Subject, is_log};
+use super::instances::{GRACE, Subject, Variant};
+use super::outcome::Outcome;
+use super::private_files::is_log;
 use super::settings::Settings;
 use crate::error::CliError;
 use crate::exchange::Exchange;
 use crate::project::ProjectCopy;
 
+/// How long a request to an unordered path is waited for. It may be a long poll.
+const UNORDERED_WAIT: Duration = Duration::from_secs(1);
+
 /// How a trial with a restart point ended.
 pub(super) enum Restarted {
     /// The outcomes of the sequel.
     Served(Vec<Outcome>),
-    /// A service would take no snapshot, and skip the point.
-    UncleanStop,
+    /// How the stop failed. A service would take no snapshot, and skip the point.
+    FailedStop(String),
     /// Why the app did not start on the files that it had left.
     FailedStart(String),
 }
@@ -34,7 +41,7 @@ pub(super) struct Idled {
 /// The requests after the interruption. The reads come first, since a write may restore what was lost.
 pub(super) fn sequel(settings: &Settings) -> Vec<Exchange> {
     let all = settings.exchanges.iter();
-    let reads = all.clone().filter(|exchange| exchange.is_read());
+    let reads = all.clone().filter(|exchange| settings.is_read(exchange));
     reads.chain(all).cloned().collect()
 }
 
@@ -42,7 +49,7 @@ pub(super) async fn uninterrupted(
     settings: &Settings,
     copy: &ProjectCopy,
 ) -> Result<Vec<Outcome>, CliError> {
-    finish(settings, begin(settings, copy).await?).await
+    finish(begin(settings, copy).await?).await
 }
 
 /// `expected` are the outcomes of a trial without an interruption.
@@ -52,23 +59,51 @@ pub(super) async fn with_idle_period(
     expected: &[Outcome],
 ) -> Result<Idled, CliError> {
     let mut subject = begin(settings, copy).await?;
-    let mut written = subject.idle().await?;
+    let mut written = subject.idle().await;
     written.retain(|path| !is_log(copy, path));
-    let (outcomes, sequel) = (finish(settings, subject).await?, sequel(settings));
+    let (outcomes, sequel) = (finish(subject).await?, sequel(settings));
     let comparison = &settings.comparison;
     let changes = comparison.findings(Kind::Timer, &sequel, [expected, &outcomes]);
     Ok(Idled { changes, written })
 }
 
-/// Trials with another `variant` differ only in the time and the random numbers of the new start.
+/// Sends the requests to unordered paths, which only one replica gets and no replay repeats.
+pub(super) async fn with_unordered_requests(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    expected: &[Outcome],
+) -> Result<Vec<Finding>, CliError> {
+    let (subject, mut found) = (begin(settings, copy).await?, Vec::<Finding>::new());
+    // What the last ordered request still draws is not theirs.
+    subject.watch().await;
+    let unordered = settings.exchanges.iter();
+    for exchange in unordered.filter(|it| settings.is_unordered(it)) {
+        let before = subject.drawn();
+        let response = timeout(UNORDERED_WAIT, subject.pass(exchange).await?).await;
+        sleep(GRACE).await;
+        drop(response);
+        let finding = Finding::unordered_draw(exchange);
+        if subject.drawn() != before && !found.iter().any(|it| it.is_alike(&finding)) {
+            found.push(finding);
+        }
+    }
+    let (outcomes, sequel) = (finish(subject).await?, sequel(settings));
+    if found.is_empty() {
+        let comparison = &settings.comparison;
+        found = comparison.findings(Kind::UnorderedPath, &sequel, [expected, &outcomes]);
+        found.retain(Finding::is_difference);
+    }
+    Ok(found)
+}
+
 pub(super) async fn with_restart_point(
     settings: &Settings,
     copy: &ProjectCopy,
-    variant: u64,
+    variant: Variant,
 ) -> Result<Restarted, CliError> {
     Ok(
-        match pass_point(settings, copy, begin(settings, copy).await?, variant).await? {
-            Ok(subject) => Restarted::Served(finish(settings, subject).await?),
+        match pass_point(copy, begin(settings, copy).await?, variant).await? {
+            Ok(subject) => Restarted::Served(finish(subject).await?),
             Err(failure) => failure,
         },
     )
@@ -79,55 +114,53 @@ pub(super) async fn with_kill(
     settings: &Settings,
     copy: &ProjectCopy,
 ) -> Result<Option<Vec<Outcome>>, CliError> {
-    let mut subject = begin(settings, copy).await?;
-    let point = subject.reach_restart_point()?;
+    let subject = begin(settings, copy).await?;
+    let ordinal = subject.ordinal();
     subject.kill().await;
-    match resume(settings, copy, point).await? {
-        Ok(subject) => Ok(Some(finish(settings, subject).await?)),
+    match resume(settings, copy, ordinal, Variant::Usual).await? {
+        Ok(subject) => Ok(Some(finish(subject).await?)),
         Err(_) => Ok(None),
     }
 }
 
-/// The outcomes of a first round that has a restart point after `count` requests. They end there if
-/// the app does not pass it.
+/// A first round that has a restart point after `count` requests. The rest of it is the sequel.
 pub(super) async fn with_point_after(
     settings: &Settings,
     copy: &ProjectCopy,
     count: usize,
-) -> Result<Vec<Outcome>, CliError> {
+) -> Result<Restarted, CliError> {
     let (before, after) = settings.exchanges.split_at(count);
     let mut subject = Subject::start_for_trial(settings, copy).await?;
-    let mut outcomes = send_all(settings, &mut subject, before).await?;
-    if let Ok(mut subject) = pass_point(settings, copy, subject, 0).await? {
-        outcomes.extend(send_all(settings, &mut subject, after).await?);
-        subject.stop().await;
-    }
-    Ok(outcomes)
+    send_all(&mut subject, before).await?;
+    let mut subject = match pass_point(copy, subject, Variant::Usual).await? {
+        Ok(subject) => subject,
+        Err(failure) => return Ok(failure),
+    };
+    let outcomes = send_all(&mut subject, after).await?;
+    subject.stop().await;
+    Ok(Restarted::Served(outcomes))
 }
 
 async fn pass_point<'a>(
-    settings: &'a Settings,
     copy: &'a ProjectCopy,
-    mut subject: Subject<'a>,
-    variant: u64,
+    subject: Subject<'a>,
+    variant: Variant,
 ) -> Result<Result<Subject<'a>, Restarted>, CliError> {
-    let point = RestartPoint {
-        variant,
-        ..subject.reach_restart_point()?
-    };
-    if !subject.terminate().await {
-        return Ok(Err(Restarted::UncleanStop));
+    let (settings, ordinal) = (subject.settings(), subject.ordinal());
+    if let Some(how) = subject.terminate().await {
+        return Ok(Err(Restarted::FailedStop(how)));
     }
-    resume(settings, copy, point).await
+    resume(settings, copy, ordinal, variant).await
 }
 
 async fn resume<'a>(
     settings: &'a Settings,
     copy: &'a ProjectCopy,
-    point: RestartPoint,
+    ordinal: u64,
+    variant: Variant,
 ) -> Result<Result<Subject<'a>, Restarted>, CliError> {
     copy.discard_layers()?;
-    match Subject::start_at(settings, copy, point).await {
+    match Subject::start_at(settings, copy, ordinal, variant).await {
         Ok(subject) => Ok(Ok(subject)),
         Err(CliError::App(error)) => Ok(Err(Restarted::FailedStart(error.to_string()))),
         Err(error) => Err(error),
@@ -136,28 +169,25 @@ async fn resume<'a>(
 
 async fn begin<'a>(settings: &'a Settings, copy: &'a ProjectCopy) -> Result<Subject<'a>, CliError> {
     let mut subject = Subject::start_for_trial(settings, copy).await?;
-    let mut series = Series::default();
-    subject
-        .extend(&mut series, 1, Pace::BackToBack, false)
-        .await?;
+    send_all(&mut subject, &settings.exchanges).await?;
     Ok(subject)
 }
 
-async fn finish(settings: &Settings, mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+async fn finish(mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+    let settings = subject.settings();
     subject.skip(settings.idle);
-    let outcomes = send_all(settings, &mut subject, &sequel(settings)).await?;
+    let outcomes = send_all(&mut subject, &sequel(settings)).await?;
     subject.stop().await;
     Ok(outcomes)
 }
 
 async fn send_all(
-    settings: &Settings,
     subject: &mut Subject<'_>,
     exchanges: &[Exchange],
 ) -> Result<Vec<Outcome>, CliError> {
     let mut outcomes = Vec::new();
     for exchange in exchanges {
-        outcomes.push(subject.send(exchange, &settings.host).await?);
+        outcomes.push(subject.send(exchange).await?);
         if outcomes.last().is_some_and(Outcome::is_final) {
             break;
         }

@@ -60,17 +60,17 @@ impl Warning {
         Self::new("outbound-call", message, IF_ALLOWED)
     }
 
-    pub(super) fn unclean_stop() -> Self {
-        let message = "the app failed, or did not exit within 10s, after SIGTERM".to_owned();
+    pub(super) fn unclean_stop(how: &str) -> Self {
+        let message = format!("after SIGTERM, the app {how}");
         let advice = "make it save its state and exit with status 0 on SIGTERM, or no snapshot is \
-            taken; `byz run` has --stop-grace for a slow app, and --crash-safe for one whose files \
-            are always complete";
+            taken; `byz run` has --stop-grace for a slow app. If its files are always complete, add \
+            --state directory --crash-safe, here and in `byz run`";
         Self::new("unclean-stop", message, advice)
     }
 
     pub(super) fn start_up_randomness(request: &str) -> Self {
-        let message = "the response depends on the time or the random numbers of the app's start, \
-                       which each restart point replaces";
+        let message = "the response depends on the time of the app's start, or on random numbers \
+                       that it has drawn earlier, which each restart point replaces";
         let advice = "that is harmless for a new identifier. If it is a token or a cookie, each \
                       restart point may log all clients out: make the app keep its secret in a file";
         Self {
@@ -160,6 +160,26 @@ impl Warning {
         Self::new("unhealthy", message, advice).of(exchange)
     }
 
+    pub(super) fn unordered_path(exchange: &Exchange) -> Self {
+        let message = "this request had no effect, but another one to its path may".to_owned();
+        let advice = "if the handler of an unordered path ever draws random numbers or changes \
+                      the app, no replica can restart; check each of its cases with --request";
+        Self::new("unordered-path", message, advice).of(exchange)
+    }
+
+    pub(super) fn unsteady_read(exchange: &Exchange) -> Self {
+        let message = "the response is not always the same".to_owned();
+        let advice = "its read path lets a replay continue, but a client gets 502 when too few \
+                      replicas agree, and must then try again";
+        Self::new("unsteady-read", message, advice).of(exchange)
+    }
+
+    pub(super) fn recorded_status(exchange: &Exchange, recorded: u16, status: u16) -> Self {
+        let message = format!("the recorded client got {recorded}, but a replay gives {status}");
+        let advice = "record again: this recording lacks the times of its requests";
+        Self::new("recorded-status", message, advice).of(exchange)
+    }
+
     pub(super) fn refused(exchange: &Exchange, why: &str) -> Self {
         let message = format!("clients will get 502. {why}");
         let advice = "change the response; if its body is too large, raise --max-body-bytes, here \
@@ -175,7 +195,8 @@ impl Warning {
         );
         let advice = "long polling cannot work, because the write that a poll waits for runs only \
                       after it: respond at once and let clients poll, or list the path in \
-                      spec.http.unorderedPaths of a manifest, which serves it without a proof";
+                      spec.http.unorderedPaths of a manifest, which serves it without a proof; check \
+                      that with --unordered-path";
         Self::new("slow-request", message, advice).of(exchange)
     }
 

@@ -3,6 +3,7 @@
 #[cfg(target_arch = "x86_64")]
 mod generators;
 mod idle;
+mod like_a_service;
 mod outbound;
 mod processes;
 mod recommendation;

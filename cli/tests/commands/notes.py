@@ -12,6 +12,7 @@ from pathlib import Path
 NOTES = Path("notes")
 TOKEN = secrets.token_hex(16)
 memory = {"draft": "none", "order": "none"}
+last_response = {"time": 0.0}
 lines: list[str] = []
 
 
@@ -20,12 +21,12 @@ def append(path: Path, line: str) -> None:
         file.write(line + "\n")
 
 
-def settle(due: float) -> None:
-    """Like a scheduler, it checks the clock when its timer fires."""
-    if time.time() < due:
-        return
-    memory["order"] = "settled"
-    append(Path("settled"), "order")
+class Server(HTTPServer):
+    def service_actions(self) -> None:
+        """Like a scheduler, it checks the clock whenever its timer fires."""
+        if memory["order"] == "open" and time.time() > last_response["time"] + 1.5:
+            memory["order"] = "settled"
+            append(Path("settled"), "order")
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -44,7 +45,6 @@ class Handler(BaseHTTPRequestHandler):
             memory["draft"] = "saved"
         elif self.path == "/order" and memory["order"] == "none":
             memory["order"] = "open"
-            threading.Timer(1.5, settle, [time.time() + 2.5]).start()
         self.respond(200, TOKEN if self.path == "/login" else "ok")
 
     def create_index(self) -> int:
@@ -70,6 +70,7 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, memory.get(self.path[1:], "ok"))
 
     def respond(self, status: int, text: str) -> None:
+        last_response["time"] = time.time()
         if "LOG" in os.environ:
             append(Path("app.log"), os.environ["BYZANTINE_REPLICA"])
         self.send_response(status)
@@ -80,4 +81,4 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
 
-HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
+Server(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()

@@ -6,7 +6,7 @@ use super::{APP, kinds, report};
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_timer_is_a_problem_but_the_time_that_passes_is_none() {
     let requests = ["POST /order", "GET /order", "GET /clock"];
-    let (code, report) = report("--idle=2500ms --state=memory", &requests, &APP);
+    let (code, report) = report("--idle=3s --state=memory", &requests, &APP);
     assert_eq!(
         kinds(&report["findings"]),
         ["timer GET /order"],

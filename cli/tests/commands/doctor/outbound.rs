@@ -44,7 +44,7 @@ fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
     assert_eq!((code, &report["destinations"]), (0, &json!([address])));
     assert_eq!(kinds(&report["warnings"]), ["outbound-call -"]);
     assert_eq!(
-        connections, 12,
+        connections, 18,
         "four instances connect, and the replay does not"
     );
     let command = report["command"].as_str().unwrap();
@@ -70,7 +70,7 @@ fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
     let (code, report, _, connections) = examine("--outbound-replays=allow", "needed");
-    assert_eq!((code, connections), (0, 15), "{report:#}");
+    assert_eq!((code, connections), (0, 24), "{report:#}");
     assert!(!report["manifest"].as_str().unwrap().contains("outbound"));
 
     let (code, report, _, _) = examine("--database-port=PORT", "needed");

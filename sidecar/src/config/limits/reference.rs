@@ -395,6 +395,7 @@ fn directories() -> String {
 | Item | Limit |
 |---|---|
 | a [recording](../guides/doctor.md#record-your-own-client) | 100 requests, with 16 MiB of targets, header fields and bodies; it then ends, and a request that does not fit gets 413 |
+| an examination | 15 minutes plus its idle period and pauses, or `--time-limit`, up to 48 hours; it then ends with a problem |
 | the file of `--recording` | 64 MiB |
 | connections of the recorded client | 32; further ones wait |
 | `--idle` | 24 hours |

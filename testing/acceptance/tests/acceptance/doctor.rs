@@ -263,6 +263,8 @@ fn a_request_that_waits_is_named_as_long_polling() {
     let (_, printed) = Project::new().doctor(&options, &["python3", text(&app)]);
     let report: Value = serde_json::from_str(&printed).unwrap();
     assert_eq!(kinds(&report["warnings"]), ["slow-request GET /2000"]);
+    let rounds = json!(["204", "not repeated", "not repeated"]);
+    assert_eq!(report["statuses"][0]["rounds"], rounds);
     assert!(printed.contains("long polling") && printed.contains("unorderedPaths"));
 }
 

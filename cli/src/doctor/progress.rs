@@ -1,0 +1,49 @@
+//! The time of an examination: its limit, and the step that it is at.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::orphans::Orphans;
+use crate::output;
+
+pub(super) struct Progress<'a> {
+    orphans: &'a Orphans,
+    started: Instant,
+    limit: Duration,
+    step: RefCell<String>,
+}
+
+impl<'a> Progress<'a> {
+    pub(super) fn start(orphans: &'a Orphans, limit: Duration) -> Self {
+        Self {
+            orphans,
+            started: Instant::now(),
+            limit,
+            step: RefCell::default(),
+        }
+    }
+
+    /// Announces a step. What the last one left running must not disturb it.
+    pub(super) fn next(&self, step: &str) {
+        self.orphans.end();
+        let share = share(self.elapsed(), self.limit);
+        output::note(format_args!("[{share}] {step} ..."));
+        self.step.replace(step.to_owned());
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    pub(super) fn into_step(self) -> String {
+        self.step.into_inner()
+    }
+}
+
+/// `41s of at most 15m`.
+pub(super) fn share(elapsed: Duration, limit: Duration) -> String {
+    let whole = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
+    format!("{} of at most {}", whole(elapsed), whole(limit))
+}

@@ -1,0 +1,125 @@
+//! The requests that every instance gets, and what it did with them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::instances::{Activity, Subject};
+use super::outcome::Outcome;
+use super::settings::Settings;
+use super::traffic;
+use crate::error::CliError;
+
+/// Every request is sent so often to each instance: what is random may be equal once.
+pub(super) const ROUNDS: usize = 3;
+
+/// A request that always takes this long is reported.
+pub(super) const SLOW: Duration = Duration::from_secs(2);
+
+/// How a series of requests is spaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// As in a replay, or under load.
+    BackToBack,
+    /// With a pause after each response, during which the app is watched.
+    Paused,
+    /// Back to back, until a request has been slow twice, and without the added traffic.
+    Survey,
+}
+
+/// What one instance did with [`ROUNDS`] rounds of all requests.
+#[derive(Debug, Default)]
+pub(super) struct Series {
+    /// In the order sent; shorter if the instance got stuck or ended.
+    pub(super) outcomes: Vec<Outcome>,
+    /// How long each outcome took.
+    durations: Vec<Duration>,
+    /// The outcomes of the [traffic] that follows the rounds.
+    pub(super) added: Vec<Outcome>,
+    /// With the index of the request that it followed.
+    pub(super) late: BTreeSet<(usize, Activity)>,
+    /// Whether the health check never passed at the start.
+    pub(super) is_unready: bool,
+    /// How the instance then failed to stop as at a restart point.
+    pub(super) failed_stop: Option<String>,
+}
+
+impl Series {
+    /// Sends all rounds and the added traffic. With `probed`, the app's health is checked between
+    /// the requests.
+    pub(super) async fn run(
+        subject: &mut Subject<'_>,
+        pace: Pace,
+        probed: bool,
+    ) -> Result<Self, CliError> {
+        let mut series = Self::default();
+        series.extend(subject, ROUNDS, pace, probed).await?;
+        Ok(series)
+    }
+
+    /// Adds so many `rounds` of all requests, and after the last of all the added traffic.
+    pub(super) async fn extend(
+        &mut self,
+        subject: &mut Subject<'_>,
+        rounds: usize,
+        pace: Pace,
+        probed: bool,
+    ) -> Result<(), CliError> {
+        let settings = subject.settings();
+        let (exchanges, count) = (settings.exchanges.iter(), settings.exchanges.len());
+        self.is_unready |= !subject.has_been_healthy();
+        for (index, exchange) in exchanges.enumerate().cycle().take(rounds * count) {
+            let sent = Instant::now();
+            let outcome = subject.send(exchange).await?;
+            let is_watched = pace == Pace::Paused && !outcome.is_omitted();
+            self.durations.push(sent.elapsed());
+            self.outcomes.push(outcome);
+            let slow = self.durations_of(index, count).filter(|it| *it >= SLOW);
+            let has_shown_enough = slow.count() > 1 && pace == Pace::Survey;
+            if !self.is_complete() || has_shown_enough {
+                return Ok(());
+            }
+            if is_watched {
+                let late = subject.watch().await.into_iter();
+                self.late.extend(late.map(|activity| (index, activity)));
+            }
+            if probed {
+                subject.probe().await;
+            }
+        }
+        if pace != Pace::Survey && self.outcomes.len() == ROUNDS * count {
+            self.added = traffic::send(subject).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        let last = self.added.last().or(self.outcomes.last());
+        !last.is_some_and(Outcome::is_final)
+    }
+
+    /// The outcomes of one of `count` requests, round by round.
+    pub(super) fn of(&self, index: usize, count: usize) -> impl Iterator<Item = &Outcome> {
+        self.outcomes.iter().skip(index).step_by(count)
+    }
+
+    /// How long its complete responses took.
+    fn durations_of(&self, index: usize, count: usize) -> impl Iterator<Item = Duration> {
+        let rounds = self.durations.iter().skip(index).step_by(count);
+        let answered = rounds.zip(self.of(index, count));
+        answered.filter_map(|(duration, outcome)| outcome.response().map(|_| *duration))
+    }
+}
+
+/// The requests, by index, that were slow every time, with their shortest duration. What is slow only
+/// sometimes is more likely a cold start, or a delay on a busy machine.
+pub(super) fn slow_requests(settings: &Settings, all: &[&Series]) -> Vec<(usize, Duration)> {
+    let count = settings.exchanges.len();
+    let slow = (0..count).filter_map(|index| {
+        let durations = all.iter().flat_map(|it| it.durations_of(index, count));
+        let least = durations.min().filter(|least| *least >= SLOW)?;
+        Some((index, least))
+    });
+    slow.collect()
+}

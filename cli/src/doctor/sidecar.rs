@@ -1,0 +1,70 @@
+//! What stands in for the sidecar of one instance.
+
+use std::path::{Path, PathBuf};
+
+use byzantine_config::{App, AppState, Determinism as Files, StateKind};
+use byzantine_determinism::{OutboundPolicy, Secret};
+use byzantine_proof::Digest;
+use byzantine_resource::Determinism;
+use byzantine_sidecar::Behavior;
+use byzantine_sidecar::executor::SoloApp;
+
+use super::settings::Settings;
+use crate::app::launch::{Preload, renew_instance};
+use crate::app::options::StateOption;
+use crate::error::CliError;
+use crate::{exchange, files};
+
+pub(super) fn page_in(directory: &Path) -> PathBuf {
+    directory.join("page")
+}
+
+/// What the randomness of a request is made with. Recordings depend on the one without `salt`.
+pub(super) fn seed(ordinal: u64, salt: u64) -> Digest {
+    exchange::seed(ordinal + (salt << 48))
+}
+
+/// Lays out in `directory` what an app starts with that will listen on `port`.
+pub(super) fn open(
+    settings: &Settings,
+    determinism: Determinism,
+    (directory, port): (&Path, u16),
+    policy: &OutboundPolicy,
+) -> Result<(SoloApp, Option<Preload>), CliError> {
+    let preload = (determinism == Determinism::Provided).then(|| Preload {
+        library: directory.join("libbyzantine.so"),
+        page: page_in(directory),
+        behavior: Behavior::LATEST,
+    });
+    // It guards nothing here, but must be the same for all instances.
+    let secret = directory.join("secret");
+    files::write_atomically(&secret, Secret::new([0; 32]).to_hex().as_bytes())?;
+    renew_instance(&directory.join("instance"))?;
+    let app = App {
+        address: format!("127.0.0.1:{port}"),
+        instance_file: None,
+        health_path: settings.health.as_ref().map(|it| it.target.clone()),
+        timeout: settings.timeout,
+        concurrent_reads: false,
+        read_only_paths: Vec::new(),
+        tentative_execution: false,
+        secret,
+        determinism: preload.as_ref().map(|it| Files {
+            library: it.library.clone(),
+            page: it.page.clone(),
+            start: settings.time(0),
+        }),
+        state: AppState {
+            kind: match settings.state {
+                StateOption::None => StateKind::None,
+                StateOption::Memory => StateKind::Memory,
+                StateOption::Directory => StateKind::Directory,
+                StateOption::Durable => StateKind::Durable,
+            },
+            ..AppState::default()
+        },
+        version: None,
+    };
+    let solo = SoloApp::open(app, settings.responder.clone(), policy, directory)?;
+    Ok((solo, preload))
+}

@@ -1,0 +1,89 @@
+"""An app that well-behaved requests show nothing wrong with. Its argument names a further flaw."""
+
+import os
+import signal
+import sys
+import threading
+import time
+from collections import Counter
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+FLAW = sys.argv[1]
+REPLICA = os.environ["BYZANTINE_REPLICA"]
+NOTES = Path("notes")
+calls: Counter[str] = Counter()
+times = {"login": 0.0, "last": 0.0}
+identifiers: list[str] = []
+loaded = threading.Event()
+
+
+def identifier() -> str:
+    """Like Node's randomUUID, it draws many at once."""
+    if not identifiers:
+        identifiers.extend(os.urandom(8).hex() for _ in range(128))
+    return identifiers.pop()
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        calls[self.path] += 1
+        if FLAW == "malformed" and body == b'{"':
+            self.respond(400, f"parser {REPLICA}")
+        elif self.path == "/notes":
+            note = identifier()
+            with NOTES.open("a") as file:
+                file.write(note + "\n")
+            self.respond(201, f"{note} {calls[self.path] if FLAW == 'counting' else ''}")
+        elif self.path == "/search":
+            self.respond(200, REPLICA if calls[self.path] == 2 else "found")
+        elif self.path == "/logout":
+            times["login"] = 0.0
+            self.respond(200, "bye")
+        elif self.path == "/login":
+            times["login"] = time.time()
+            self.respond(200, "welcome")
+        else:
+            self.respond(403 if time.time() > times["login"] + 30 else 200, "")
+
+    def do_GET(self) -> None:
+        calls[self.path] += 1
+        if self.path == "/notes":
+            self.respond(200, NOTES.read_text())
+        elif self.path == "/account":
+            self.respond(200, "hello" if times["login"] else "please log in")
+        elif self.path == "/random":
+            self.respond(200, identifier())
+        elif self.path == "/visits":
+            self.respond(200, str(calls["/visit"]))
+        elif self.path == "/monotonic":
+            self.respond(200, str(time.monotonic()))
+        elif self.path == "/hang":
+            threading.Event().wait()
+        elif self.path == "/byz-doctor-missing":
+            self.respond(404, REPLICA if FLAW == "missing" else "")
+        else:
+            now = float(self.headers["Byzantine-Time"] or "nan")
+            is_repeated, times["last"] = now == times["last"], now
+            self.respond(200, REPLICA if FLAW == "batch" and is_repeated else "ok")
+
+    def do_HEAD(self) -> None:
+        if FLAW == "head":
+            os._exit(1)
+        self.respond(200, "")
+
+    def respond(self, status: int, text: str) -> None:
+        if FLAW == "warm-up" and not loaded.is_set():
+            # It is loaded some time after it was first asked, however slow the machine is.
+            threading.Timer(0.5, loaded.set).start()
+            status, text = 503, "starting"
+        self.send_response(status)
+        self.send_header("content-length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+
+if FLAW == "stop":
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(3))
+ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
