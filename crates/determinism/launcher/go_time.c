@@ -19,8 +19,8 @@ static const struct {
     {"time.Now", MAKES_TIME},
     {"time.Until", MEASURES_REST},
     {"internal/poll.setDeadlineImpl", CONVERTS_DEADLINE},
-    {"context.WithTimeout", CONVERTS_DEADLINE},
-    {"context.WithTimeoutCause", CONVERTS_DEADLINE},
+    {"context.WithTimeout", CONVERTS_TIMEOUT},
+    {"context.WithTimeoutCause", CONVERTS_TIMEOUT},
     {"runtime.gcMarkTermination", COLLECTS_GARBAGE},
 };
 

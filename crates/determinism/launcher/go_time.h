@@ -20,7 +20,8 @@ enum role {
     READS_CLOCK,       // time.now, which calls the vDSO
     MAKES_TIME,        // time.Now
     MEASURES_REST,     // time.Until
-    CONVERTS_DEADLINE, // into the length of a timer
+    CONVERTS_DEADLINE, // into the length of a timer, with a `time.Until` that may be inlined
+    CONVERTS_TIMEOUT,  // into a deadline, and that likewise
     COLLECTS_GARBAGE,  // on any goroutine
     NO_ROLE,
 };

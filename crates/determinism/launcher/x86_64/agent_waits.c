@@ -195,7 +195,7 @@ static struct reading classify(const struct goroutine *self, const uintptr_t *fr
     for (int i = 0; i < DEPTH && (uintptr_t)frame >= lowest && (uintptr_t)(frame + 2) <= self->stack_end; i++) {
         enum role role = role_at(frame[1]);
         if (role == COLLECTS_GARBAGE) reading.kind = BY_RUNTIME;
-        if (role == CONVERTS_DEADLINE && is_rest) reading.kind = FOR_DEADLINE;
+        if (role == CONVERTS_DEADLINE || (role == CONVERTS_TIMEOUT && is_rest)) reading.kind = FOR_DEADLINE;
         is_rest |= role == MEASURES_REST;
         reading.place = reading.place * 31 + frame[1];
         lowest = (uintptr_t)(frame + 2);
