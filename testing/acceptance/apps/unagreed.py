@@ -1,4 +1,4 @@
-"""Responds to a POST with random bytes from a program that is started without the preloaded library."""
+"""Responds to a POST with random bytes from a program that lacks the preloaded library."""
 
 import os
 import subprocess
