@@ -378,10 +378,7 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
     warnings.extend(response_warnings(settings, pair));
     let slow = examination.slow_requests(settings).into_iter();
     warnings.extend(slow.map(|(index, least)| Warning::slow(&exchanges[index], least)));
-    let excused = settings.comparison.excused.iter();
-    let mut excused: Vec<_> = excused
-        .filter(|it| reads::known_pattern(it).is_none())
-        .collect();
+    let mut excused: Vec<_> = settings.comparison.excused.iter().collect();
     excused.dedup_by_key(|it| it.to_string());
     warnings.extend(excused.into_iter().map(Warning::unsteady_read));
     warnings

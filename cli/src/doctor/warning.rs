@@ -168,9 +168,9 @@ impl Warning {
     }
 
     pub(super) fn unsteady_read(exchange: &Exchange) -> Self {
-        let message = "the response is not always the same".to_owned();
-        let advice = "its read path lets a replay continue, but a client gets 502 when too few \
-                      replicas agree, and must then try again";
+        let message = "the response varies, so only its status was compared".to_owned();
+        let advice = "its read path lets a replay continue, but a replica that is outvoted is \
+                      rebuilt, and a client gets 502 when too few agree and must then try again";
         Self::new("unsteady-read", message, advice).of(exchange)
     }
 
