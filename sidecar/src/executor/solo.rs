@@ -92,6 +92,9 @@ impl SoloApp {
 
     /// Lays out what the app starts with. Large responses pass through `directory`. If `outbound`
     /// blocks replays, every call is one.
+    ///
+    /// # Errors
+    /// If the secret cannot be read, or those files cannot be written.
     pub fn open(
         app: App,
         responder: Responder,
@@ -143,6 +146,9 @@ impl SoloApp {
     }
 
     /// Orders a client's request as call number `ordinal`, at the agreed `time`.
+    ///
+    /// # Errors
+    /// If there is no complete response.
     pub async fn call(
         &mut self,
         request: http::Request<Bytes>,
@@ -179,6 +185,9 @@ impl SoloApp {
 
     /// Begins a request to an unordered path. The future yields the head of its response, and calls
     /// may be made meanwhile.
+    ///
+    /// # Errors
+    /// If a gateway would refuse it, or the app does not listen.
     pub async fn pass(
         &self,
         request: http::Request<Bytes>,
