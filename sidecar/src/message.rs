@@ -1,6 +1,8 @@
 //! Converts HTTP messages to the form that replicas agree on and certify. Performs no I/O.
 
 pub mod diff;
+#[doc(hidden)]
+pub mod git_packets;
 pub mod idempotency;
 pub(crate) mod legacy;
 pub mod point_request;

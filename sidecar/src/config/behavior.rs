@@ -26,8 +26,8 @@ pub enum Behavior {
     /// Members can request a restart point, and agree to skip one. The HTTP rules are those of
     /// version 4.
     V5,
-    /// In a new service, Go compares agreed times, and more of what the app sees is agreed. All
-    /// else is as in version 5.
+    /// In a new service, Go compares agreed times, and more of what the app sees is agreed. The
+    /// response to a git fetch has one framing.
     V6,
 }
 

@@ -23,6 +23,7 @@ use byzantine_proof::{
 use http::{HeaderMap, StatusCode, header};
 
 use crate::config::Behavior;
+use crate::message::git_packets::GitPackets;
 use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::message::request::{RequestRules, is_safe};
 
@@ -288,7 +289,10 @@ impl Responder {
                 return Err(undecodable(&codings.unwrap_or_default(), limit));
             }
             (Some(codings), None) => Body::Inline(decoded(&codings, &body, limit)?),
-            (None, None) => Body::Inline(body),
+            (None, None) => match GitPackets::of(&response.headers, self.rules.behavior()) {
+                Some(packets) => Body::Inline(packets.finish(&body).into()),
+                None => Body::Inline(body),
+            },
         };
         let state = fields.take_state();
         fields.forbid_caching_by_default();

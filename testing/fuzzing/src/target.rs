@@ -7,6 +7,7 @@ mod configuration;
 mod copied;
 mod description;
 mod evidence;
+mod git_packets;
 mod http;
 mod index;
 mod journal;
@@ -35,7 +36,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 29] = [
+pub const DECODERS: [(&str, Check); 30] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -43,6 +44,7 @@ pub const DECODERS: [(&str, Check); 29] = [
     ("copied", copied::check),
     ("evidence", evidence::check),
     ("description", description::check),
+    ("git-packets", git_packets::check),
     ("http", http::check),
     ("index", index::check),
     ("journal", journal::check),

@@ -12,6 +12,7 @@ use hyper::body::{Body as _, Incoming};
 
 use super::failure::CallFailure;
 use crate::config::limits::{CHUNK_BYTES, buffered_bytes};
+use crate::message::git_packets::GitPackets;
 use crate::message::response::{AppBody, AppResponse, Received, Responder, Spooled};
 use crate::runtime::progress::Progress;
 use crate::runtime::tasks::beside;
@@ -56,7 +57,8 @@ pub(in crate::executor) async fn receive(
 ) -> Result<Received, CallFailure> {
     let limit = responder.rules().max_body_bytes();
     let (head, body) = response.into_parts();
-    let collected = collect(body, limit, call).await?;
+    let packets = GitPackets::of(&head.headers, responder.rules().behavior());
+    let collected = collect(body, packets, limit, call).await?;
     // A small body can decode to a large one.
     let streams = buffered_bytes(limit) < limit;
     let codings = streams.then(|| responder.codings(&head.headers)).flatten();
@@ -86,6 +88,7 @@ pub(in crate::executor) async fn receive(
 
 async fn collect(
     mut body: Incoming,
+    mut packets: Option<GitPackets>,
     limit: usize,
     call: &CallProgress,
 ) -> Result<Collected, CallFailure> {
@@ -94,10 +97,7 @@ async fn collect(
         return Ok(Collected::TooLarge);
     }
     let (mut content, mut spool, mut length) = (BytesMut::new(), None, 0);
-    while let Some(frame) = body.frame().await {
-        let Ok(data) = frame.map_err(CallFailure::of)?.into_data() else {
-            continue;
-        };
+    while let Some(data) = next_piece(&mut body, &mut packets).await? {
         length += data.len();
         if length > limit {
             return Ok(Collected::TooLarge);
@@ -121,6 +121,22 @@ async fn collect(
         .await
         .map_err(CallFailure::Unstored)?;
     Ok(Collected::File(Box::new(file)))
+}
+
+/// The next bytes of the content, which may be none; `None` at its end.
+async fn next_piece(
+    body: &mut Incoming,
+    packets: &mut Option<GitPackets>,
+) -> Result<Option<Bytes>, CallFailure> {
+    let Some(frame) = body.frame().await else {
+        return Ok(packets.take().map(|it| it.finish(&[]).into()));
+    };
+    let data = frame.map_err(CallFailure::of)?.into_data();
+    let data = data.unwrap_or_default();
+    Ok(Some(match packets {
+        Some(packets) => packets.push(&data).into(),
+        None => data,
+    }))
 }
 
 /// Undoes content codings. An error is one of this replica's disk, and so is never certified.

@@ -78,6 +78,34 @@ async fn a_clone_that_differs_stops_a_restart_until_its_path_is_declared() {
     service.stop().await;
 }
 
+/// The packets of a large clone differ in almost every run of git.
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_and_replays_agree_on_a_clone() {
+    let [project, work] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (work, uncompressed) = (work.path(), work.path().join("uncompressed"));
+    let command = [
+        "python3",
+        &app("git_http.py"),
+        uncompressed.to_str().unwrap(),
+    ];
+    let launch = Launch::command(&command).in_project(project.path());
+    let mut service = launch.with_options(&["--state", "directory"]).start().await;
+    let proxy = Proxy::start(&service).await;
+    git(work, "init -q -b main");
+    fs::write(&uncompressed, "").unwrap();
+    assert_eq!(push_and_clone(&proxy, work, "short"), "short\n");
+    fs::write(work.join("file"), "a line\n".repeat(300_000)).unwrap();
+    git(work, "add file");
+    assert_eq!(push_and_clone(&proxy, work, "long"), "long\nshort\n");
+    let live = status(&service);
+    service.kill_everything();
+    service.start().await;
+    for told in [live, status(&service)] {
+        assert!(!told.is_empty() && !told.contains("differed"), "{told}");
+    }
+    service.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn unordered_paths_get_a_warning_only_with_provided_determinism() {
     const WARNING: &str = "can break the replay through spec.http.unorderedPaths";
