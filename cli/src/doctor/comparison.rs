@@ -107,7 +107,10 @@ mod tests {
             found.iter().map(Finding::place).collect::<Vec<_>>()
         };
         let (strict, other_ids) = (Comparison::default(), r#"[{"id":3},{"id":4}]"#);
-        assert_eq!(places(&strict, outcome(200, other_ids)), ["/0/id of GET /"]);
+        assert_eq!(
+            places(&strict, outcome(200, other_ids)),
+            ["content at `/0/id` of GET /"]
+        );
         assert_eq!(places(&strict, outcome(503, "[]")), ["status of GET /"]);
         assert_eq!(places(&strict, Outcome::EventStream), ["status of GET /"]);
         let excused = exchange.to_vec();
