@@ -63,6 +63,8 @@ const STEPS: &[Step] = &[
     step("programs-doctor", 120, "cargo xtask programs --doctor spring-boot aspnet nginx-dav rails \
         pocketbase apache-dav dokuwiki registry wiremock tiddlywiki node-red kinto meilisearch \
         devpi devpi-default"),
+    step("programs-logins", 120, "cargo xtask programs --doctor wagtail synapse mediawiki tomcat \
+        pouchdb etcd"),
     step("launcher-go", 60,
         "BYZANTINE_GO=go1.19.13,go1.20.14,go1.21.13,go1.22.12,go1.23.12,go1.24.9,go1.25.5,\
         go1.26.8,go1.27.0 cargo test --locked --workspace --test launcher -- --ignored --skip fuzzing"),

@@ -127,6 +127,31 @@ pub const SERVERS: &[Server] = &[
             "devpi-server --serverdir store --port {port}",
         )
     },
+    Server::new("wagtail", "python manage.py runserver {port}")
+        .with_files("/", &[], &[])
+        .with_options(&[
+            "--crash-safe",
+            "--outbound-replays",
+            "block",
+            "--history",
+            "bounded",
+        ]),
+    Server::new("synapse", "sh start.sh {port}")
+        .with_files("/health", &["/homeserver.log"], &["homeserver.db"])
+        .with_options(BLOCK),
+    Server::new("mediawiki", "sh start.sh {port}")
+        .with_files("/api.php?action=query&format=json", &[], &[])
+        .with_options(&[
+            "--crash-safe",
+            "--agreed-timing",
+            "--outbound-replays",
+            "block",
+            "--history",
+            "bounded",
+        ]),
+    Server::new("tomcat", "sh start.sh {port}").with_options(BLOCK),
+    Server::new("pouchdb", "pouchdb-server --port {port}").with_options(BLOCK),
+    Server::new("etcd", "sh start.sh {port}").with_options(BLOCK),
 ];
 
 impl Server {

@@ -1,0 +1,2 @@
+#!/bin/sh
+head -c 32 /dev/urandom | base64 > secret
