@@ -116,9 +116,9 @@ pub(crate) struct DoctorArguments {
     /// checked as memory; directory is chosen if the app's files survive a restart point]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
-    /// With --state directory: count every stop as clean, as in `byz run`, and check that the app
-    /// survives a kill
-    #[arg(long, requires = "state")]
+    /// Count every stop as clean, as in `byz run`, and check that the app survives a kill; implies
+    /// --state directory
+    #[arg(long)]
     crash_safe: bool,
     /// The source of the app's time and random numbers, as in `byz run` [default: provided with
     /// --state memory or directory, otherwise own]

@@ -15,11 +15,6 @@ pub(super) fn pattern(exchange: &Exchange) -> Option<String> {
     ReadPaths::suggestion(&exchange.method, &exchange.target, exchange.content())
 }
 
-/// The same if its protocol says that it only reads. The packets of git vary with its speed.
-pub(super) fn known_pattern(exchange: &Exchange) -> Option<String> {
-    pattern(exchange).filter(|it| it.ends_with("/git-upload-pack"))
-}
-
 /// The requests that could be declared, and that always got 200 but not always the same response.
 /// Where the two instances never agree, clients would get no response at all.
 pub(super) fn unsteady<'a>(settings: &'a Settings, examination: &Examination) -> Vec<&'a Exchange> {

@@ -10,11 +10,11 @@ use byzantine_sidecar::message::response::Responder;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
 
+use super::DoctorArguments;
 use super::comparison::Comparison;
 use super::host::FIRST_VERSION;
 use super::recording::Recording;
 use super::series::ROUNDS;
-use super::{DoctorArguments, reads};
 use crate::app::command::Template;
 use crate::app::options::StateOption;
 use crate::error::CliError;
@@ -152,17 +152,10 @@ impl Settings {
         let determinism = arguments.determinism;
         let determinism = determinism.map_or(state.default_determinism(), Into::into);
         arguments.timing.check(determinism)?;
-        let known = exchanges
-            .iter()
-            .filter(|it| reads::known_pattern(it).is_some());
-        let excused: Vec<_> = known.cloned().collect();
-        let mut read_paths = arguments.reads.read_paths.clone();
-        let implied = excused.first().and_then(reads::known_pattern);
-        read_paths.extend(implied.filter(|it| !arguments.reads.read_paths.contains(it)));
         Ok(Self {
             outbound,
             state,
-            is_state_given: arguments.state.is_some(),
+            is_state_given: arguments.state.is_some() || arguments.crash_safe,
             is_crash_safe: arguments.crash_safe,
             determinism,
             timing: arguments.timing,
@@ -173,7 +166,7 @@ impl Settings {
             start: recording.map_or(exchange::time(0), |it| it.start),
             times: recording.map(Recording::times).unwrap_or_default(),
             slow: Vec::new(),
-            read_paths,
+            read_paths: arguments.reads.read_paths.clone(),
             unordered_paths,
             responder: responder(arguments, given)?,
             healthy_within: HEALTHY_WITHIN,
@@ -184,7 +177,7 @@ impl Settings {
             pause: *arguments.pause,
             idle: idle(arguments)?,
             timeout: timeout(arguments.timeout)?,
-            comparison: Comparison { excused },
+            comparison: Comparison::default(),
         })
     }
 }
@@ -194,13 +187,15 @@ fn get(path: &str) -> Result<Exchange, CliError> {
 }
 
 fn state(arguments: &DoctorArguments) -> Result<StateOption, CliError> {
-    if arguments.crash_safe && arguments.state != Some(StateOption::Directory) {
+    let implied = arguments.crash_safe.then_some(StateOption::Directory);
+    let state = arguments.state.or(implied).unwrap_or(StateOption::Memory);
+    if arguments.crash_safe && state != StateOption::Directory {
         return Err(CliError::Usage {
             problem: "--crash-safe: only an app whose state is a directory has this setting".into(),
             next: "use --state directory, or remove the option",
         });
     }
-    Ok(arguments.state.unwrap_or(StateOption::Memory))
+    Ok(state)
 }
 
 /// Those that were given or recorded. Each gets a request among the `exchanges`.

@@ -173,7 +173,7 @@ fn a_failed_stop_is_named_with_its_status_unless_the_app_is_crash_safe() {
     let failing = report("stop", "--state=directory", &NOTES);
     assert_says(&failing, "/warnings/0/message", "exited with code 3");
     assert_eq!(failing["history"], "keep");
-    let declared = report("stop", "--state=directory --crash-safe", &NOTES);
+    let declared = report("stop", "--crash-safe", &NOTES);
     assert_says(&declared, "/command", "--crash-safe");
     assert_eq!(declared["history"], "bounded");
 }
