@@ -224,7 +224,7 @@ impl Diagnosis {
                 finding.advice = format!("{SLOW_START}. If not: {}", finding.advice);
             }
         }
-        let unsteady = reads::unsteady(settings, examination);
+        let unsteady = examination.unsteady_reads(settings);
         for finding in self.findings.iter_mut().filter(|it| it.is_difference()) {
             let observed = observed.filter(|_| finding.kind == Kind::Difference);
             let observed = observed.map(|it| format!("{it} (see the warnings)"));

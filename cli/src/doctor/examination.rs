@@ -18,8 +18,8 @@ use super::outside::Outside;
 use super::pair::Pair;
 use super::progress::Progress;
 use super::restart_point::{self, Effects};
-use super::series::{Pace, ROUNDS, Series, slow_requests};
-use super::settings::Settings;
+use super::series::{Pace, Series, slow_requests};
+use super::settings::{ROUNDS, Settings};
 use super::trial::{self, Idled};
 use super::warm_up::{self, WarmUp};
 use super::{outbound, reads, traffic};
@@ -109,6 +109,11 @@ impl Examination {
             Determinism::Own => &self.own,
             Determinism::Provided => &self.provided,
         }
+    }
+
+    pub(super) fn unsteady_reads<'a>(&self, settings: &'a Settings) -> Vec<&'a Exchange> {
+        let replicas = &self.replicas(settings).series;
+        reads::unsteady(settings, replicas, self.replay.as_ref())
     }
 
     /// The requests that were slow in all instances so far.
@@ -210,7 +215,7 @@ impl Examination {
             Err(_) if !outbound::blocked(copy).is_empty() => self.has_blocked_start = true,
             replayed => self.replay = Some(replayed?),
         }
-        let unsteady = reads::unsteady(settings, self).into_iter();
+        let unsteady = self.unsteady_reads(settings).into_iter();
         let declared: Vec<_> = unsteady
             .filter(|it| settings.declares(it))
             .cloned()

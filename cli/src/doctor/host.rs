@@ -5,11 +5,9 @@ use http::{HeaderValue, StatusCode};
 use super::instances::Subject;
 use super::outcome::{Outcome, Response};
 use super::rejection::{Rejection, name};
+use super::settings::FIRST_VERSION;
 use crate::error::CliError;
 use crate::exchange::{Exchange, GATEWAY};
-
-/// What a service of behavior version 1 sends.
-pub(super) const FIRST_VERSION: &str = "app.default";
 
 /// What frameworks say, in lower case, when they reject a host.
 const PHRASES: [&str; 8] = [

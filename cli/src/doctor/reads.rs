@@ -2,7 +2,6 @@
 
 use byzantine_config::ReadPaths;
 
-use super::examination::Examination;
 use super::finding::Kind;
 use super::outcome::Outcome;
 use super::series::Series;
@@ -17,8 +16,11 @@ pub(super) fn pattern(exchange: &Exchange) -> Option<String> {
 
 /// The requests that could be declared, and that always got 200 but not always the same response.
 /// Where the two instances never agree, clients would get no response at all.
-pub(super) fn unsteady<'a>(settings: &'a Settings, examination: &Examination) -> Vec<&'a Exchange> {
-    let [first, second] = &examination.replicas(settings).series;
+pub(super) fn unsteady<'a>(
+    settings: &'a Settings,
+    [first, second]: &[Series; 2],
+    replay: Option<&Series>,
+) -> Vec<&'a Exchange> {
     let is_unsteady = |(index, exchange): &(usize, &Exchange)| {
         let agreements = |other: &Series| -> Option<Vec<bool>> {
             let [ours, theirs] = [first, other].map(|it| outcomes(settings, *index, it));
@@ -30,10 +32,7 @@ pub(super) fn unsteady<'a>(settings: &'a Settings, examination: &Examination) ->
             };
             pairs.map(agree).collect()
         };
-        let replayed = examination
-            .replay
-            .as_ref()
-            .map_or(Some(Vec::new()), agreements);
+        let replayed = replay.map_or(Some(Vec::new()), agreements);
         agreements(second)
             .zip(replayed)
             .is_some_and(|(live, replayed)| {

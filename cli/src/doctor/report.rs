@@ -9,8 +9,7 @@ use super::diagnosis::Diagnosis;
 use super::finding::{Finding, Kind};
 use super::progress;
 use super::recommendation::Recommendation;
-use super::series::ROUNDS;
-use super::settings::Settings;
+use super::settings::{ROUNDS, Settings};
 use crate::app::options::StateOption;
 
 /// The most items in one line of the text, and the most lines in one list. The JSON has all.

@@ -7,12 +7,9 @@ use tokio::time::Instant;
 
 use super::instances::{Activity, Subject};
 use super::outcome::Outcome;
-use super::settings::Settings;
+use super::settings::{ROUNDS, Settings};
 use super::traffic;
 use crate::error::CliError;
-
-/// Every request is sent so often to each instance: what is random may be equal once.
-pub(super) const ROUNDS: usize = 3;
 
 /// A request that always takes this long is reported.
 pub(super) const SLOW: Duration = Duration::from_secs(2);

@@ -12,9 +12,7 @@ use http::{HeaderMap, HeaderValue, header};
 
 use super::DoctorArguments;
 use super::comparison::Comparison;
-use super::host::FIRST_VERSION;
 use super::recording::Recording;
-use super::series::ROUNDS;
 use crate::app::command::Template;
 use crate::app::options::StateOption;
 use crate::error::CliError;
@@ -22,6 +20,12 @@ use crate::exchange::{self, Exchange, GATEWAY};
 use crate::executable;
 use crate::request::parse_headers;
 use crate::timing::TimingOption;
+
+/// Every request is sent so often to each instance: what is random may be equal once.
+pub(super) const ROUNDS: usize = 3;
+
+/// What a service of behavior version 1 sends.
+pub(super) const FIRST_VERSION: &str = "app.default";
 
 /// Long enough for a job that runs every ten seconds. Its first run may count as missed, because the
 /// requests before it move the agreed clock faster than real time.
