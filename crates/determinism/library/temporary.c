@@ -33,6 +33,21 @@ static uint32_t count_use(struct page *page, uint32_t template) {
     return page->templates[template % TEMPLATES]++;
 }
 
+static long inspect(const char *path, struct stat *about, int flags) {
+    return kernel(SYS_newfstatat, AT_FDCWD, (long)path, (long)about, flags, 0, 0);
+}
+
+/// Whether a path is in a directory such as /tmp, although the app has another as its own. Replicas on
+/// one machine would use the same names there, and remove or overwrite each other's files.
+static int is_shared(const char *path) {
+    const char *own_path = getenv("TMPDIR");
+    char parent[parent_size(path)];
+    struct stat directory, own;
+    parent_of(path, parent);
+    if (!own_path || inspect(own_path, &own, 0) || inspect(parent, &directory, 0)) return 0;
+    return directory.st_mode & S_ISVTX && (directory.st_dev != own.st_dev || directory.st_ino != own.st_ino);
+}
+
 /// The directory is left out of the hash, since its path may differ between replicas.
 static struct use use_of(char *path, int suffix) {
     struct page *page = shared_v6();
@@ -40,6 +55,7 @@ static struct use use_of(char *path, int suffix) {
     if (suffix < 0 || length < (size_t)suffix + LETTERS) return (struct use){0};
     char *letters = path + length - suffix - LETTERS, *slash = strrchr(path, '/');
     if (memcmp(letters, "XXXXXX", LETTERS)) return (struct use){0};
+    if (is_shared(path)) return note_drift(page, DRIFT_NAME), (struct use){0};
     uint32_t template = hash_relative("", slash ? slash + 1 : path);
     return (struct use){page, letters, template, count_use(page, template)};
 }
@@ -105,25 +121,10 @@ WRAP(char *, mkdtemp, char *path) {
 
 // ---- Names alone ----
 
-static long inspect(const char *path, struct stat *about, int flags) {
-    return kernel(SYS_newfstatat, AT_FDCWD, (long)path, (long)about, flags, 0, 0);
-}
-
 static long claim_name(const char *path, int flags) {
     struct stat about;
     long result = inspect(path, &about, flags);
     return result == -ENOENT ? 0 : result ? result : -EEXIST;
-}
-
-/// Whether a path is in a directory such as /tmp, although the app has another as its own. Replicas on
-/// one machine would all find the same name free there, and then write to one file.
-static int is_shared(const char *path) {
-    const char *own_path = getenv("TMPDIR");
-    char parent[parent_size(path)];
-    struct stat directory, own;
-    parent_of(path, parent);
-    if (!own_path || inspect(own_path, &own, 0) || inspect(parent, &directory, 0)) return 0;
-    return directory.st_mode & S_ISVTX && (directory.st_dev != own.st_dev || directory.st_ino != own.st_ino);
 }
 
 /// Replaces the letters at the end of a name from the C library, which has checked the arguments and
@@ -131,11 +132,11 @@ static int is_shared(const char *path) {
 static char *agreed_name(char *path) {
     struct page *page = path && *path ? shared_v6() : NULL;
     if (!page) return path;
-    if (is_shared(path)) return note_drift(page, DRIFT_NAME), path;
     char given[LETTERS], *letters = path + strlen(path) - LETTERS;
     memcpy(given, letters, LETTERS);
     memset(letters, 'X', LETTERS);
-    if (choose(use_of(path, 0), path, claim_name, AT_SYMLINK_NOFOLLOW)) memcpy(letters, given, LETTERS);
+    struct use use = use_of(path, 0);
+    if (!use.page || choose(use, path, claim_name, AT_SYMLINK_NOFOLLOW)) memcpy(letters, given, LETTERS);
     return path;
 }
 

@@ -108,9 +108,10 @@ fn replicas_get_different_free_names_in_a_shared_directory(libc: Libc) {
             fs::set_permissions(replica.path(name), Permissions::from_mode(0o1777)).expect("ours");
         }
         let mut app = Process::start(replica.command(libc.app()).env("TMPDIR", "own"));
-        ["own", "shared"]
-            .map(|name| replica.request(&mut app, &format!("temporary mktemp {name}/XXXXXX")))
+        ["mktemp own", "mktemp shared", "mkstemp shared"]
+            .map(|how| replica.request(&mut app, &format!("temporary {how}/XXXXXX")))
     });
     assert_eq!(one[0], other[0]);
     assert_ne!(one[1], other[1]);
+    assert_ne!(one[2], other[2]);
 }
