@@ -169,8 +169,8 @@ impl Replayer {
     /// The mismatch of an earlier replay, if a durable app has stored that call.
     pub(super) async fn stored_mismatch(&self, applied: u64) -> Option<String> {
         let (call, finding) = self.markers.mismatch()?;
-        let applies = self.planner.is_strict() && applied >= call;
-        if applies && self.is_declared_since(call, &finding).await != Some(true) {
+        let is_stored = self.planner.is_strict() && applied >= call;
+        if is_stored && self.is_declared_since(call, &finding).await != Some(true) {
             return Some(finding);
         }
         self.markers.clear_mismatch();
