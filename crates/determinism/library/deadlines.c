@@ -68,6 +68,12 @@ typedef int timed_lock(void *lock, const struct timespec *deadline);
         return LOOK_UP(#timed, like_timed)(lock, &at);                                        \
     }
 
+WRAP(int, pthread_clockjoin_np, pthread_t other, void **result, clockid_t clock, const struct timespec *deadline) {
+    __auto_type original = ORIGINAL(pthread_clockjoin_np);
+    struct timespec at;
+    return original ? original(other, result, clock, for_kernel(clock, deadline, &at)) : ENOSYS;
+}
+
 WRAP_LOCK(pthread_mutex_clocklock, pthread_mutex_timedlock)
 WRAP_LOCK(pthread_rwlock_clockrdlock, pthread_rwlock_timedrdlock)
 WRAP_LOCK(pthread_rwlock_clockwrlock, pthread_rwlock_timedwrlock)

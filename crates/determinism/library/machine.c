@@ -6,7 +6,6 @@
 #include <sys/utsname.h>
 
 #include "names.h"
-#include "monotonic.h"
 #include "outbound.h"
 #include "page.h"
 #include "system.h"
@@ -34,7 +33,7 @@ WRAP(int, bind, int file, const void *address, uint32_t length) {
 
 WRAP(int, listen, int file, int backlog) {
     int result = ORIGINAL(listen)(file, backlog);
-    if (!result) note_listener(file), monotonic_listening();
+    if (!result) note_listener(file);
     return result;
 }
 

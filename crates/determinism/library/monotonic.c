@@ -14,8 +14,10 @@ static const int64_t ORIGIN = 1500000000000;
 /// After a response the clock stands for this long, for work that follows it. Then it runs, so that
 /// the timers of an idle app expire.
 static const int64_t AFTER_RESPONSE = 3 * (int64_t)NS_PER_S;
-/// It also runs if the app has not begun to listen this long after its start.
+/// It also runs if no request has come this long after the app's start.
 static const int64_t LONGEST_START = 30 * (int64_t)NS_PER_S;
+/// A supervisor works for less than this when its timeout has expired.
+static const int64_t SUPERVISING = 100 * (int64_t)NS_PER_MS;
 
 /// Python's event loop needs a clock that is past a deadline, and reads it until then. Other waits end
 /// exactly, so that their sum does not show how often a background timer has divided one.
@@ -27,16 +29,20 @@ enum { FREE_READINGS = 100000, SPIN_STEP = NS_PER_US };
 enum { ANNOUNCED, ANSWERED, TAG_BITS = 24 };
 
 static struct page *page;
-static int has_read_request;
-/// Where this process first found the clock. Node.js aborts if it shows less.
-static int64_t lowest;
+static int has_read_request, is_node;
+
+/// Node.js aborts if a thread's clock shows less than when that thread began.
+static __thread __attribute__((tls_model("initial-exec"))) struct {
+    int64_t lowest;
+    uint64_t running_in; // the period of its first reading, if the clock ran then
+} first;
 
 static __thread __attribute__((tls_model("initial-exec"))) struct thread {
     uint64_t period;
     int64_t base, moved, spun; // its clock shows the sum; `moved` is negative while it lags
     int64_t readings;          // since its last wait
     int is_reader, is_early, is_at_deadline;
-    int64_t wait_began;                 // by the kernel's clock
+    int64_t wait_began, timed_out;      // its last wait, by the kernel's clock; 0 if that did not expire
     int64_t interrupted, interruptions; // a timeout, and for how long events have cut it short
     int64_t timer_due, timer_end;       // of its latest timer, by the kernel's clock and by its own
 } thread;
@@ -77,8 +83,14 @@ static int enter_period(int64_t real) {
     // An app that starts with the real time.
     if (!ms) ms = (real_ns(CLOCK_REALTIME) - (real - began)) / NS_PER_MS;
     int64_t base = (ms > ORIGIN ? ms - ORIGIN : 1) * NS_PER_MS;
-    if (!lowest) lowest = base;
-    thread = (struct thread){.period = period, .base = base > lowest ? base : lowest, .is_early = base < lowest};
+    int64_t own = thread.base + thread.moved + thread.spun;
+    int is_early = base < first.lowest;
+    if (is_early) base = first.lowest;
+    thread = (struct thread){.period = period, .base = base, .is_early = is_early, .timed_out = thread.timed_out};
+    // A supervisor that wakes just after a step, as gunicorn's does, would kill its workers for their
+    // silence. So it lags until an event wakes it.
+    int supervises = !has_read_request && thread.timed_out && real - thread.timed_out < SUPERVISING;
+    if (supervises && own < base) thread.moved = own - base;
     return 1;
 }
 
@@ -106,7 +118,11 @@ static int64_t shown(int64_t real) {
     if (thread.is_early) note_drift(page, DRIFT_EARLY);
     int64_t running = running_for(real);
     if (running && running > thread.moved + thread.spun) thread.moved = running - thread.spun;
-    return thread.base + thread.moved + thread.spun;
+    int64_t now = thread.base + thread.moved + thread.spun;
+    if (!first.lowest && running && is_node) first.running_in = thread.period;
+    if (first.running_in == thread.period) first.lowest = now;
+    else if (!first.lowest) first.lowest = thread.base;
+    return now;
 }
 
 /// A thread whose clock would run ahead of the real one is delayed.
@@ -125,6 +141,7 @@ static void count_reading(int64_t real) {
 
 void agree_on_monotonic(struct page *shared) {
     page = shared;
+    is_node = find_anywhere("node_module_register") != NULL;
     enter_period(real_ns(CLOCK_MONOTONIC));
 }
 
@@ -153,10 +170,6 @@ void monotonic_request_read(void) {
     thread.period = 0;
     enter_period(real_ns(CLOCK_MONOTONIC));
     thread.is_reader = 1;
-}
-
-void monotonic_listening(void) {
-    if (page && is_start(current_period())) noticed(ANSWERED, current_period(), real_ns(CLOCK_MONOTONIC));
 }
 
 // ---- Waits ----
@@ -190,20 +203,13 @@ static int is_overdue(int64_t ns, int64_t real) {
 
 void monotonic_wait_ends(enum wait_kind kind, int64_t ns, int expired) {
     if (!page || !ns) return;
-    int64_t real = real_ns(CLOCK_MONOTONIC), own = thread.base + thread.moved + thread.spun + ns;
-    if (enter_period(real)) {
-        // A supervisor that wakes just after a step, as gunicorn's does, would kill its workers for
-        // their silence. So it lags until an event wakes it.
-        if (expired && !has_read_request && own < thread.base) thread.moved = own - thread.base;
-        return;
-    }
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    thread.timed_out = expired ? real : 0;
     thread.readings = 0;
     if (!expired && thread.moved < 0) thread.moved = 0;
-    if (ns < 0 || !(expired || (kind == WAIT_EVENTS && is_overdue(ns, real)))) return;
-    thread.interrupted = 0;
-    thread.moved += ns;
-    thread.is_at_deadline = 1;
-    if (kind == WAIT_EVENTS && thread.is_reader) note_drift(page, DRIFT_TIMER);
+    int counts = ns > 0 && (expired || (kind == WAIT_EVENTS && is_overdue(ns, real)));
+    if (counts) thread.moved += ns, thread.interrupted = 0, thread.is_at_deadline = 1;
+    if (!enter_period(real) && counts && kind == WAIT_EVENTS && thread.is_reader) note_drift(page, DRIFT_TIMER);
 }
 
 void monotonic_timer_set(int64_t ns) {

@@ -30,9 +30,6 @@ void uncount_reading(void);
 
 void monotonic_request_read(void);
 
-/// Records that the app accepts connections, which ends its start.
-void monotonic_listening(void);
-
 void monotonic_wait_begins(void);
 
 /// `ns` is the wait's timeout, negative for none.

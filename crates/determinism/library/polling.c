@@ -26,6 +26,10 @@ enum {
     DOUBT = 4,
 };
 
+/// Behavior V6: after so long without a request, an idle event loop sees the clock run. Its heartbeat
+/// would otherwise stop, as uvicorn's does, and its supervisor would kill it.
+static const int64_t IDLE = 10 * (int64_t)NS_PER_S;
+
 // A loop that spins: readings with nothing in between.
 enum {
     SPINS = 1000000,
@@ -54,6 +58,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
     struct round round;
     int64_t began;                   // at the first reading, by the monotonic clock
     int64_t slept, rounds, stepped;  // in ns, but for the count
+    int64_t idle_since;              // its first round outside a request, by the monotonic clock
     int64_t others_cpu;              // of the other threads, at the end of the last round
     int64_t spins, spun;             // a count, and ms
     int64_t first_cpu, window_cpu;   // of this thread, when its first and its latest count began
@@ -98,6 +103,13 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
 
 void note_other_clock(void) { thread.round.other_readings++; }
 
+static void count_idleness(void) {
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    if (!thread.idle_since) thread.idle_since = real;
+    int64_t idle = (real - thread.idle_since) / STEP * STEP;
+    if (idle >= IDLE && idle > thread.stepped) thread.stepped = idle;
+}
+
 /// The timers of an event loop share one thread, so its rounds may not be the handler's. They count
 /// for less, and never for more than one step.
 static int64_t slept_in_event_loop(const struct round *round) {
@@ -105,6 +117,7 @@ static int64_t slept_in_event_loop(const struct round *round) {
     // A slow machine would otherwise move the clock of a handler that waits for its workers.
     struct page *page = shared_v6();
     if (page && (page->starting || page->answered != page->running) && is_other_thread_running()) return 0;
+    if (page && (page->starting || page->answered == page->running)) count_idleness();
     int64_t slept = round->wakeups > MAX_WAKEUPS ? round->last_wakeup : round->expired[WAIT_EVENTS];
     int64_t others = real_ns(CLOCK_PROCESS_CPUTIME_ID) - real_ns(CLOCK_THREAD_CPUTIME_ID);
     int others_work = thread.rounds && others - thread.others_cpu > slept / 20;
@@ -120,7 +133,7 @@ static void count_sleep(const struct round *round) {
     if (!slept) return;
     thread.slept += slept;
     int64_t steps = (thread.slept - MARGIN) / STEP * STEP;
-    if (++thread.rounds >= MIN_ROUNDS && steps >= FIRST_STEP) thread.stepped = steps;
+    if (++thread.rounds >= MIN_ROUNDS && steps >= FIRST_STEP && steps > thread.stepped) thread.stepped = steps;
 }
 
 /// Delays a thread whose clock would otherwise run ahead of the real one.

@@ -134,6 +134,21 @@ mod runtimes {
         assert_eq!(took, [500_000_000; 2]);
     }
 
+    /// Node.js checks its clock against the value with which a thread began.
+    #[test]
+    #[ignore = "needs Node.js; `cargo xtask ci` runs it"]
+    fn node_survives_a_request_that_is_older_than_a_worker() {
+        let mut replica = Replica::new(Behavior::V6);
+        let mut node = replica.command("node");
+        node.arg(source("worker.mjs"));
+        let mut app = timed(node);
+        assert_eq!(replica.request(&mut app, "wait"), "waiting");
+        replica.page().finish().unwrap();
+        assert_eq!(app.ask("start"), "started");
+        replica.announce_same_time();
+        assert_eq!(app.ask("ask"), "answered");
+    }
+
     #[test]
     #[ignore = "needs Valgrind; `cargo xtask ci` runs it"]
     fn a_program_sees_the_same_clocks_under_valgrind() {

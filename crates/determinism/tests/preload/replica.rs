@@ -87,6 +87,12 @@ impl Replica {
         time
     }
 
+    /// Announces a request at the time of the last one, as in a batch.
+    pub(crate) fn announce_same_time(&mut self) {
+        let (time, key) = (time_of(self.requests), secret().start_key());
+        self.page.begin(time, &key).expect("a writable page");
+    }
+
     /// Sends a command as an ordered request.
     pub(crate) fn request(&mut self, app: &mut Process, command: &str) -> String {
         self.announce();

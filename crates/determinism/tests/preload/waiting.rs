@@ -41,6 +41,16 @@ const CASES: [(Behavior, &str, u64); 29] = [
     (Behavior::V1, "wait spin 200", 200),
 ];
 
+#[test]
+fn the_clock_of_an_idle_event_loop_runs() {
+    let mut replica = Replica::new(Behavior::V6);
+    let mut app = replica.start(Libc::Host.app());
+    replica.request(&mut app, "moment");
+    replica.page().finish().unwrap();
+    let took = numbers(&app.ask("work heartbeat 5000"));
+    assert!(took[0] >= 10_000, "{took:?}");
+}
+
 fn only_a_wait_moves_the_clock(libc: Libc) {
     in_parallel(&CASES, |&(behavior, command, expected)| {
         let mut replica = Replica::new(behavior);

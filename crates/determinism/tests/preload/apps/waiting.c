@@ -113,6 +113,10 @@ void work(const char *how, long ms) {
         // An event loop whose timer reads the clock while another thread does the request's work.
         CHECK(!pthread_create(&background, NULL, compute_for_ever, NULL));
         for (int i = 0; i < ms / 100; i++) pause_by("epoll", 100), now(CLOCK_REALTIME);
+    } else if (is(how, "heartbeat")) {
+        // An event loop that wakes so often per reading that only its last, short wait counts.
+        while (now(CLOCK_REALTIME) < began + ms)
+            for (int tick = 0; tick < 10; tick++) pause_by("epoll", tick < 9 ? 100 : 1);
     } else if (is(how, "retry")) {
         for (int i = 0; i < ms / 100; i++) pause_by("usleep", 100), now(CLOCK_REALTIME);
     } else {
