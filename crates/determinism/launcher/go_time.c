@@ -10,7 +10,7 @@ static const struct {
 } ROLES[] = {
     {"time.Sleep", SLEEPS},
     {"time.NewTimer", STARTS_TIMER},
-    {"time.AfterFunc", STARTS_TIMER},
+    {"time.AfterFunc", SETS_CALLBACK},
     {"time.(*Timer).Reset", RESETS_TIMER},
     {"internal/poll.runtime_pollSetDeadline", SETS_DEADLINE},
     {"net/textproto.canonicalMIMEHeaderKey", PARSES_HEADER},
@@ -22,6 +22,9 @@ static const struct {
     {"context.WithTimeout", CONVERTS_TIMEOUT},
     {"context.WithTimeoutCause", CONVERTS_TIMEOUT},
     {"runtime.gcMarkTermination", COLLECTS_GARBAGE},
+    {"net/http.(*conn).readRequest", READS_HEAD},
+    {"net/http.(*conn).readRequest.func1", READS_HEAD},
+    {"time.goFunc", RUNS_CALLBACK},
 };
 
 /// The instructions of Go's prologues, by their first bytes.

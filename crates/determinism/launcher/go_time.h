@@ -11,7 +11,8 @@ struct range {
 enum role {
     // The agent is told when these are called.
     SLEEPS,        // time.Sleep
-    STARTS_TIMER,  // time.NewTimer and time.AfterFunc, with the length as the first argument
+    STARTS_TIMER,  // time.NewTimer, with the length as the first argument
+    SETS_CALLBACK, // time.AfterFunc, likewise, and with the callback as the second
     RESETS_TIMER,  // with the length as the second
     SETS_DEADLINE, // of a file or socket; likewise
     PARSES_HEADER, // with its name as the first argument; it shows whose clock is the handler's
@@ -23,6 +24,9 @@ enum role {
     CONVERTS_DEADLINE, // into the length of a timer, with a `time.Until` that may be inlined
     CONVERTS_TIMEOUT,  // into a deadline, and that likewise
     COLLECTS_GARBAGE,  // on any goroutine
+    READS_HEAD,        // of a request, in net/http
+    // The agent looks for this as the creator of a goroutine.
+    RUNS_CALLBACK,
     NO_ROLE,
 };
 

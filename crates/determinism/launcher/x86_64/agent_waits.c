@@ -15,6 +15,10 @@ static const int64_t STEP = NS_PER_S, FIRST_STEP = 2 * (int64_t)NS_PER_S, MARGIN
 /// almost reached would otherwise spin.
 enum { MIN_ROUNDS = 2, MANY_ROUNDS = 1000 };
 
+// A loop that computes its waits from the clock, as a rate limiter does: while the clock stands, each is
+// longer than the last. A few such waits are a backoff, which must not move the clock.
+enum { MIN_RISES = 16 };
+
 // A loop that spins: readings with no wait in between.
 enum { SPINS = 1000000, SPINS_PER_MS = 5000 };
 
@@ -28,19 +32,26 @@ struct progress {
     int64_t began, looked;           // its first action, and its latest reading or tick
     int64_t armed, armed_at;         // the length and start of its latest timer; `armed_at` is 0 for none
     int64_t slept, rounds, ticks, stepped;
+    int64_t expired, rises;          // the length of its latest expired timer, and how many in a row were longer
     int64_t spins, spun;             // a count, and ms
     int64_t streak, gap, streak_began, overdue;
     uintptr_t place;                 // of the streak
     uint8_t has_waited, has_read;    // since its latest reading, and since it armed the timer
+    uint8_t is_paced;                // by the clock, which then follows its waits exactly
 };
 
+/// What the clock showed in ms, and when by the monotonic clock. `at` is 0 for never.
+struct sighting {
+    int64_t shown, at;
+};
+
+/// A goroutine, or the code of a callback, for which only `progress` is used.
 struct waiter {
     _Atomic uintptr_t descriptor;
     uint64_t id;
-    /// Its latest reading, in whichever moment. `at` is 0 for none.
-    struct {
-        int64_t shown, at;
-    } last;
+    uintptr_t callback; // the code for which a timer started it, or 0
+    /// Its latest reading in whichever moment, and the latest that net/http made for a head.
+    struct sighting last, for_head;
     /// For a thread that is sending a tick: the advance of the receiver in ms, plus 1.
     int64_t for_receiver;
     struct progress progress;
@@ -60,7 +71,7 @@ void prepare_waits(void) {
 }
 
 /// Returns NULL if the goroutine has no place, and is not to get one or there is no room.
-static struct waiter *find_place(const struct goroutine *self, int claims) {
+static struct waiter *find_place(const void *self, int claims) {
     uint64_t hash = (uintptr_t)self * 0x9e3779b97f4a7c15 >> (64 - WAITER_BITS);
     for (int i = 0; i < PROBES; i++) {
         struct waiter *place = &waiters[(hash + i) % WAITERS];
@@ -74,13 +85,44 @@ static struct waiter *find_place(const struct goroutine *self, int claims) {
     return NULL;
 }
 
+/// The descriptor has the address of the `go` statement, and two words later that of the goroutine's code.
+/// Their place differs between releases.
+static uintptr_t callback_of(const struct goroutine *self) {
+    enum { FIRST_WORD = 32, LAST_WORD = 40 };
+    const uintptr_t *words = (const uintptr_t *)self;
+    for (int i = FIRST_WORD; i <= LAST_WORD; i++)
+        if (role_at(words[i]) == RUNS_CALLBACK) return words[i + 2];
+    return 0;
+}
+
+/// Each run of a callback is a new goroutine. It goes on from where the one that set the timer was.
+static void inherit(struct waiter *heir, uint64_t request) {
+    const struct waiter *left = heir->callback ? find_place((void *)heir->callback, 0) : NULL;
+    if (!left || left->progress.request != request) return;
+    memcpy(&heir->progress, &left->progress, sizeof heir->progress);
+    if (heir->progress.rounds < MIN_ROUNDS) heir->progress.rounds = MIN_ROUNDS;
+}
+
+/// Of several timers for the same code, the one that expires next is kept, so that some wait always counts.
+static void bequeath(const struct progress *own, uintptr_t callback, int64_t real) {
+    struct waiter *left = callback ? find_place((void *)callback, 1) : NULL;
+    if (!left) return;
+    int64_t passed = real - left->progress.armed_at, length = left->progress.armed;
+    if (left->progress.request == own->request && passed < length && length - passed < own->armed) return;
+    memcpy(&left->progress, own, sizeof *own);
+}
+
 /// The state of a goroutine in the moment `request`, or NULL if there is no room.
 static struct waiter *waiter_of(const struct goroutine *self, uint64_t request, int64_t real) {
     static struct waiter spare;
     struct waiter *waiter = find_place(self, 1);
     if (!waiter && !is_foreground(self)) return NULL;
     if (!waiter) waiter = &spare;
-    if (waiter->id != id_of(self)) waiter->id = id_of(self), waiter->last.at = waiter->progress.request = 0;
+    if (waiter->id != id_of(self)) {
+        waiter->id = id_of(self), waiter->callback = callback_of(self);
+        waiter->last.at = waiter->for_head.at = waiter->progress.request = 0;
+        inherit(waiter, request);
+    }
     if (waiter->progress.request != request) {
         memset(&waiter->progress, 0, sizeof waiter->progress);
         waiter->progress.request = request;
@@ -100,9 +142,12 @@ static void count_wait(struct progress *own, int64_t ns) {
 
 /// A timer or deadline counts once its time has passed, unless the goroutine has set another since.
 static int count_timer(struct progress *own, int64_t real) {
-    int has_expired = own->armed_at && real - own->armed_at >= own->armed;
-    if (has_expired) count_wait(own, own->armed);
-    return has_expired;
+    if (!own->armed_at || real - own->armed_at < own->armed) return 0;
+    if (own->armed < own->expired) own->rises = 0;
+    if (own->armed > own->expired && (++own->rises >= MIN_RISES || own->stepped)) own->is_paced = 1;
+    own->expired = own->armed;
+    count_wait(own, own->armed);
+    return 1;
 }
 
 /// Of the timers for one `select`, the shortest ends the wait.
@@ -114,6 +159,7 @@ static void arm(struct progress *own, int64_t ns, int64_t real) {
 }
 
 static int64_t steps_for(const struct progress *own, int64_t rounds) {
+    if (own->is_paced && rounds >= (own->stepped ? MIN_ROUNDS : MIN_RISES)) return own->slept;
     int64_t steps = (own->slept - MARGIN) / STEP * STEP;
     return rounds >= MIN_ROUNDS && steps >= FIRST_STEP ? steps : 0;
 }
@@ -169,6 +215,9 @@ __attribute__((used)) void go_wait(enum role role, const struct goroutine *self,
     if (!waiter || (role == SETS_DEADLINE && *length <= 0)) return;
     if (waiter->progress.rounds >= MANY_ROUNDS && *length < NS_PER_MS) *length = NS_PER_MS;
     arm(&waiter->progress, *length, real);
+    // A closure starts with the address of its code.
+    if (role == SETS_CALLBACK && arguments[1]) bequeath(&waiter->progress, *(uintptr_t *)arguments[1], real);
+    if (role == RESETS_TIMER) bequeath(&waiter->progress, waiter->callback, real);
 }
 
 // ---- Readings ----
@@ -183,19 +232,23 @@ enum role role_at(uintptr_t address) {
 struct reading {
     enum { BY_PROGRAM, FOR_DEADLINE, BY_RUNTIME } kind;
     uintptr_t place; // in the code, as a hash of the callers
+    int is_for_head; // net/http makes it for a head, or sets a deadline there
 };
 
 /// Follows the frame pointers. The longest chain is `runtimeNow`, `Now`, `Until`, `WithDeadlineCause`,
-/// `WithDeadline` and `WithTimeout`.
+/// `WithDeadline` and `WithTimeout`. A deadline may also pass through wrappers of the connection.
 static struct reading classify(const struct goroutine *self, const uintptr_t *frame) {
-    enum { DEPTH = 6 };
-    struct reading reading = {BY_PROGRAM, 0};
+    enum { DEPTH = 6, DEADLINE_DEPTH = 24 };
+    struct reading reading = {.kind = BY_PROGRAM};
     uintptr_t lowest = self->stack_start;
-    int is_rest = 0;
-    for (int i = 0; i < DEPTH && (uintptr_t)frame >= lowest && (uintptr_t)(frame + 2) <= self->stack_end; i++) {
+    int is_rest = 0, depth = DEPTH, caller = 1;
+    for (int i = 0; i < depth && (uintptr_t)frame >= lowest && (uintptr_t)(frame + 2) <= self->stack_end; i++) {
         enum role role = role_at(frame[1]);
         if (role == COLLECTS_GARBAGE) reading.kind = BY_RUNTIME;
         if (role == CONVERTS_DEADLINE || (role == CONVERTS_TIMEOUT && is_rest)) reading.kind = FOR_DEADLINE;
+        if (role == CONVERTS_DEADLINE) depth = DEADLINE_DEPTH;
+        if (role == MAKES_TIME) caller = i + 1;
+        reading.is_for_head |= role == READS_HEAD && (i <= caller || depth == DEADLINE_DEPTH);
         is_rest |= role == MEASURES_REST;
         reading.place = reading.place * 31 + frame[1];
         lowest = (uintptr_t)(frame + 2);
@@ -234,19 +287,15 @@ static void count_reading(const struct goroutine *self, struct progress *own, ui
 
 /// The clock may jump between the computation of a deadline and its use, as in net/http at the head of a
 /// request. No more time has then passed than really did. In doubt, a deadline expires late.
-static int64_t for_deadline(const struct waiter *waiter, int64_t shown, int64_t real) {
-    if (!waiter->last.at) return shown;
-    int64_t continued = waiter->last.shown + (real - waiter->last.at) / NS_PER_MS;
+static int64_t for_deadline(const struct sighting *origin, int64_t shown, int64_t real) {
+    if (!origin->at) return shown;
+    int64_t continued = origin->shown + (real - origin->at) / NS_PER_MS;
     return continued < shown ? continued : shown;
-}
-
-static void remember(struct waiter *waiter, int64_t shown, int64_t real) {
-    waiter->last.shown = shown, waiter->last.at = real;
 }
 
 void note_real_time(const struct goroutine *self, int64_t ms, int64_t real) {
     struct waiter *waiter = waiter_of(self, request_of(agent.page), real);
-    if (waiter) waiter->for_receiver = 0, remember(waiter, ms, real);
+    if (waiter) waiter->for_receiver = 0, waiter->for_head = waiter->last = (struct sighting){ms, real};
 }
 
 int64_t goroutine_time(const struct goroutine *self, const uintptr_t *frame, uint64_t request,
@@ -254,11 +303,13 @@ int64_t goroutine_time(const struct goroutine *self, const uintptr_t *frame, uin
     struct waiter *waiter = waiter_of(self, request, real);
     if (!waiter) return shared;
     struct progress *own = &waiter->progress;
-    struct reading reading = waiter->for_receiver ? (struct reading){BY_RUNTIME, 0} : classify(self, frame);
+    struct reading reading = waiter->for_receiver ? (struct reading){.kind = BY_RUNTIME} : classify(self, frame);
     if (reading.kind == BY_PROGRAM) count_reading(self, own, reading.place, now->stands, real);
     int64_t shown = now->time + (waiter->for_receiver ? waiter->for_receiver - 1 : advance_ms(own, own->stepped));
     waiter->for_receiver = 0;
     if (shown < shared) shown = shared;
-    if (reading.kind == BY_PROGRAM) remember(waiter, shown, real);
-    return reading.kind == FOR_DEADLINE ? for_deadline(waiter, shown, real) : shown;
+    // While net/http reads a head, a wrapper of the connection may read the clock after the jump.
+    struct sighting *origin = reading.is_for_head ? &waiter->for_head : &waiter->last;
+    if (reading.kind == BY_PROGRAM) *origin = waiter->last = (struct sighting){shown, real};
+    return reading.kind == FOR_DEADLINE ? for_deadline(origin, shown, real) : shown;
 }

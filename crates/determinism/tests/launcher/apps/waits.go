@@ -27,6 +27,10 @@ var commands = map[string]func() any{
 	"expire":  expire,
 	"serve":   serve,
 	"watch":   watch,
+	"pace":    pace,
+
+	"rearm with new timers": func() any { return rearm(false) },
+	"rearm with one timer":  func() any { return rearm(true) },
 
 	"token":                 func() any { return token(rand.Reader) },
 	"token in a connection": handOver,
@@ -115,11 +119,48 @@ func watch() any {
 		if passed := time.Since(start); passed > 0 {
 			fmt.Println(int(passed.Seconds()))
 		} else {
-			time.AfterFunc(pause, look)
+			time.Sleep(pause)
+			go look()
 		}
 	}
-	time.AfterFunc(pause, look)
+	go look()
 	return "watching"
+}
+
+// Takes 100 tokens from a bucket that holds one and gains one each ms. Returns the sum of its waits in ms.
+func pace() any {
+	var waited time.Duration
+	next := time.Now()
+	for i := 0; i < 100; i++ {
+		now := time.Now()
+		if rest := next.Sub(now); rest > 0 {
+			<-time.After(rest)
+			waited += rest
+		} else {
+			next = now
+		}
+		next = next.Add(time.Millisecond)
+	}
+	return waited.Milliseconds()
+}
+
+// A callback sets its timer again until 100 ms have passed. Returns how far its clock and the handler's have moved.
+func rearm(resets bool) any {
+	start, done, timers := time.Now(), make(chan int64), make(chan *time.Timer, 1)
+	var look func()
+	look = func() {
+		timer, passed := <-timers, time.Since(start)
+		if rest := 5*pause - passed; rest <= 0 {
+			done <- passed.Milliseconds()
+		} else if resets {
+			timer.Reset(rest)
+		} else {
+			timer = time.AfterFunc(rest, look)
+		}
+		timers <- timer
+	}
+	timers <- time.AfterFunc(pause, look)
+	return fmt.Sprint(<-done, time.Since(start).Milliseconds())
 }
 
 // As behind a listener that buffers, the goroutine that parses the head is not the one that read it.
@@ -133,12 +174,13 @@ func handOver() any {
 	return <-drawn
 }
 
-// Says when the server begins to read from a connection.
+// Says when the server begins to read from a connection, and notes the time of its last activity.
 type announcing struct{ net.Listener }
 
 type announced struct {
 	net.Conn
 	isRead bool
+	active time.Time
 }
 
 func (listener announcing) Accept() (net.Conn, error) {
@@ -151,6 +193,7 @@ func (connection *announced) Read(buffer []byte) (int, error) {
 		connection.isRead = true
 		fmt.Println("reading")
 	}
+	defer func() { connection.active = time.Now() }()
 	return connection.Conn.Read(buffer)
 }
 
@@ -158,6 +201,7 @@ func (connection *announced) Read(buffer []byte) (int, error) {
 func serve() any {
 	listener, _ := net.Listen("tcp", "127.0.0.1:0")
 	server := http.Server{ReadTimeout: 90 * time.Second, WriteTimeout: 90 * time.Second, IdleTimeout: pause}
+	server.ReadHeaderTimeout = 80 * time.Second
 	server.Handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		fmt.Println("handling")
 		body, err := io.ReadAll(request.Body)

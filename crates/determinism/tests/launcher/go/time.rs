@@ -26,6 +26,7 @@ pub(super) fn check_all(program: &Path) {
         check_server,
         check_handler,
         check_loops,
+        check_callbacks,
     ];
     in_parallel(&checks, |check| check(program));
 }
@@ -146,6 +147,31 @@ fn check_loops(program: &Path) {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn a_loop_that_waits_for_the_clock_ends_at_an_agreed_time() {
     in_parallel(&APPS, |program| check_loops(program));
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn the_waits_of_a_rate_limiter_stop_growing() {
+    for program in APPS.iter() {
+        let (mut replica, mut app) = start(program, Behavior::V6);
+        let waited = numbers(&replica.request(&mut app, "pace"));
+        assert!((99..300).contains(&waited[0]), "{waited:?}");
+        assert!(replica.page().drift().unwrap().is_some());
+    }
+}
+
+fn check_callbacks(program: &Path) {
+    in_parallel(&["new timers", "one timer"], |how| {
+        let (mut replica, mut app) = start(program, Behavior::V6);
+        let passed = replica.request(&mut app, &format!("rearm with {how}"));
+        assert_eq!(passed, "2000 0", "{how}");
+    });
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn a_callback_that_sets_its_timer_again_reaches_its_deadline() {
+    in_parallel(&APPS, |program| check_callbacks(program));
 }
 
 #[test]
