@@ -24,18 +24,13 @@ fn start(behavior: Behavior, libc: Libc) -> (Replica, Process) {
     (replica, app)
 }
 
-fn drift(replica: &Replica) -> String {
-    let drift = replica.page().drift().unwrap();
-    drift.map(|it| it.to_string()).unwrap_or_default()
-}
-
 fn every_clock_has_an_agreed_value(libc: Libc) {
     for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
         let [fast, slow] = ["clocks 0", "clocks 100"].map(|command| {
             let (mut replica, mut app) = start(behavior, libc);
             let at_start = app.ask(command);
             let [first, second] = [(); 2].map(|()| replica.request(&mut app, command));
-            assert_eq!(drift(&replica), "");
+            assert_eq!(replica.drift(), "");
             [at_start, first, second].map(|it| numbers(&it))
         });
         assert_eq!(fast == slow, agree, "{behavior:?}: {fast:?} {slow:?}");
@@ -75,9 +70,9 @@ fn a_wait_that_the_library_does_not_see_ends_and_is_named() {
     let mut app = timed(replica.command(Libc::Host.app()));
     let took = numbers(&replica.request(&mut app, "measure unseen 200"));
     assert!(took[0] >= 200, "{took:?}");
-    assert!(drift(&replica).contains("half of its timeout"));
+    assert!(replica.drift().contains("half of its timeout"));
     replica.announce();
-    assert_eq!(drift(&replica), "");
+    assert_eq!(replica.drift(), "");
 }
 
 #[test]
@@ -88,7 +83,7 @@ fn the_clock_runs_after_a_response_and_is_set_for_the_next_request() {
     eventually("a running clock", || {
         numbers(&app.ask("clocks 0"))[0] > first + 1000
     });
-    assert_eq!(drift(&replica), "");
+    assert_eq!(replica.drift(), "");
     let second = numbers(&replica.request(&mut app, "clocks 0"))[0];
     assert_eq!(second - first, 100_001);
 }

@@ -52,7 +52,7 @@ def compute() -> None:
 
 
 def durations() -> list[int]:
-    """The monotonic clock and the processor time, after work beside a busy thread, and two sleeps."""
+    """The monotonic clock and the processor time, after contended work and two sleeps."""
 
     def loop() -> None:
         for _ in range(3_000_000):
