@@ -78,7 +78,13 @@ pub(super) async fn examine(
             loss.remark("both were started at a restart point");
         }
     }
-    for count in after_logins(&settings.exchanges, &effects.redrawn) {
+    let logins = after_logins(&settings.exchanges, &effects.redrawn);
+    let unseen = before_last_success(settings, first_round, expected);
+    for count in logins
+        .iter()
+        .copied()
+        .chain(unseen.filter(|it| !logins.contains(it)))
+    {
         if !effects.losses.is_empty() {
             break;
         }
@@ -86,7 +92,10 @@ pub(super) async fn examine(
             Restarted::Served(rest) => rest,
             failure => return Ok(failed(settings, failure)),
         };
-        let lost = lost_login(settings, count, [&first_round[count..], &rest]);
+        let mut lost = first_loss(settings, count, [&first_round[count..], &rest]);
+        if let Some(lost) = lost.as_mut().filter(|_| logins.contains(&count)) {
+            lost.blame_lost_login();
+        }
         effects.losses.extend(lost);
     }
     Ok(effects)
@@ -133,9 +142,26 @@ fn after_logins(exchanges: &[Exchange], redrawn: &[String]) -> Vec<usize> {
     counts.into_iter().take(MAX_LOGINS).collect()
 }
 
+/// The number of requests before the last one, if possible a read, that succeeds only in the first
+/// round. Once a session has expired, the `sequel` has refusals, which show no lost data.
+fn before_last_success(
+    settings: &Settings,
+    first_round: &[Outcome],
+    sequel: &[Outcome],
+) -> Option<usize> {
+    let count = settings.exchanges.len();
+    let next_round = &sequel[sequel.len().checked_sub(count)?..];
+    let all = first_round.iter().zip(next_round).enumerate().skip(1);
+    let unseen = all.filter(|(_, (first, next))| {
+        first.status().is_some_and(|it| it < 400) && first.status() != next.status()
+    });
+    let indexes = unseen.map(|(index, _)| index);
+    indexes.max_by_key(|index| settings.is_read(&settings.exchanges[*index]))
+}
+
 /// Compares the rest of the first round without and with a point after `count` requests. A response
-/// that only has other values ends that, because later requests may carry the recorded ones.
-fn lost_login(
+/// that only has other identifiers ends that, because later requests may carry the recorded ones.
+fn first_loss(
     settings: &Settings,
     count: usize,
     [usual, rest]: [&[Outcome]; 2],
@@ -143,7 +169,7 @@ fn lost_login(
     let mut all = settings.exchanges[count..]
         .iter()
         .zip(usual.iter().zip(rest));
-    let (mut change, [before, after]) = all.find_map(|(exchange, (before, after))| {
+    let (change, [before, after]) = all.find_map(|(exchange, (before, after))| {
         let changes = settings.comparison.compare(KIND, exchange, [before, after]);
         let mut changes = changes.into_iter();
         let change = changes.find(|it| it.is_difference() || before.label() != after.label())?;
@@ -151,10 +177,17 @@ fn lost_login(
     })?;
     let location = |it: &Outcome| Some(it.response()?.headers.get(LOCATION)?.len());
     let is_lost = before.label() != after.label()
-        || words(before).len() != words(after).len()
+        || has_lost_words(&words(before), &words(after))
         || location(before) != location(after);
-    change.blame_lost_login();
     is_lost.then_some(change)
+}
+
+/// Whether a word is missing, or a number has changed that is too short to be random or a time.
+fn has_lost_words(before: &[String], after: &[String]) -> bool {
+    let is_count = |word: &str| word.len() <= 5 && word.parse::<i32>().is_ok();
+    let mut pairs = before.iter().zip(after);
+    before.len() != after.len()
+        || pairs.any(|(old, new)| old != new && is_count(old) && is_count(new))
 }
 
 /// Compares the first of the `trials` with what is `expected`. A change counts as a loss unless one of
@@ -217,6 +250,13 @@ fn words(outcome: &Outcome) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_word_or_another_count_is_a_loss_but_another_token_is_not() {
+        let split = |text: &str| text.split(' ').map(String::from).collect::<Vec<_>>();
+        let is_lost = |after| has_lost_words(&split("a1 balance 50"), &split(after));
+        assert!(is_lost("a1 balance") && is_lost("a1 balance 0") && !is_lost("b2 balance 50"));
+    }
 
     #[test]
     fn a_new_identifier_does_not_hide_a_lost_value_beside_it() {

@@ -41,6 +41,10 @@ class Handler(BaseHTTPRequestHandler):
         elif self.path == "/logout":
             times["login"] = 0.0
             self.respond(200, "bye")
+        elif self.path == "/session":
+            if not Path("session").exists():
+                Path("session").write_text("open")
+            self.respond(200, "welcome")
         elif self.path == "/login":
             times["login"] = time.time()
             self.respond(200, "welcome")
@@ -53,6 +57,9 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, NOTES.read_text())
         elif self.path == "/account":
             self.respond(200, "hello" if times["login"] else "please log in")
+        elif self.path == "/balance":
+            is_valid = time.time() < Path("session").stat().st_mtime + 30
+            self.respond(*((200, str(calls["/write"])) if is_valid else (401, "")))
         elif self.path == "/random":
             self.respond(200, identifier())
         elif self.path == "/visits":

@@ -134,6 +134,32 @@ fn a_session_in_memory_is_found_although_the_client_logs_out() {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
+fn data_in_memory_is_found_although_the_session_has_expired() {
+    let start = 1_800_000_000_000_u64;
+    let requests = [
+        ("POST", "/session", 200, 0),
+        ("POST", "/write", 403, 1),
+        ("GET", "/balance", 200, 2),
+        ("GET", "/balance", 401, 60_000),
+    ];
+    let requests = requests.map(|(method, target, status, after)| {
+        json!({
+            "method": method, "target": target, "headers": [], "body": "", "status": status,
+            "time": start + after,
+        })
+    });
+    let recording = json!({
+        "format": "byzantine-recording/2", "host": "localhost", "start": start, "requests": requests,
+    });
+    let project = project();
+    project.write("recording", &recording.to_string());
+    let options = "--recording ../recording --state=directory";
+    let report = report_in(&project, "none", options, &[]);
+    assert_found(&report, &["restart-point GET /balance"]);
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_unordered_request_must_draw_nothing_and_change_nothing() {
     let examine = |path| {
         report(
