@@ -161,7 +161,8 @@ async fn logs_that_differ_are_kept_and_hinder_no_certification() {
     let certified = async || service.status(VICTIM).await?.directory?.certified_ordinal;
     until("certification", certified, |it| *it == Some(20)).await;
     settle(&mut service).await;
-    service.stop().await;
+    // After the restart point of an orderly stop, the app may start once more.
+    service.kill_everything();
     service.start().await;
     assert_eq!(state_with_victim(&service, "after").await["count"], 22);
     let log = service.replica_directory(VICTIM).join("app/app.log");
