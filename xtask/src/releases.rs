@@ -9,7 +9,10 @@ use crate::Done;
 use crate::command::{BUILD_ALL, command, output, run as run_command, target};
 
 /// The commit of the last release.
-pub(crate) const LAST: &str = "234d1082";
+pub(crate) const LAST: &str = "24ab53a1";
+
+/// Release 0.2.0.
+const V0_2: &str = "234d1082";
 
 /// The last release with the number 0.1.0.
 const LAST_OF_0_1: &str = "f637b30f";
@@ -17,7 +20,7 @@ const LAST_OF_0_1: &str = "f637b30f";
 /// The oldest release that can be upgraded one replica at a time.
 const OLDEST: &str = "c1146d4";
 
-const RELEASES: [&str; 3] = [OLDEST, LAST_OF_0_1, LAST];
+const RELEASES: [&str; 4] = [OLDEST, LAST_OF_0_1, V0_2, LAST];
 
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 

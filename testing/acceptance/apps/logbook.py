@@ -2,6 +2,7 @@
 """An unmodified app whose state is files: POST adds an entry, and GET lists all entries.
 
 An entry holds the time and a random number, so it changes if a replay provides other ones.
+A POST to /guarded is refused unless the variable LOGBOOK_TOKEN is set, so its replay can differ.
 """
 
 import json
@@ -18,6 +19,9 @@ class Logbook(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         text = self.rfile.read(int(self.headers["content-length"])).decode()
+        if self.path == "/guarded" and "LOGBOOK_TOKEN" not in os.environ:
+            self.respond(403, "the token has expired")
+            return
         entry = f"{time.time_ns()} {os.urandom(8).hex()} {text}"
         ENTRIES.mkdir(exist_ok=True)
         (ENTRIES / f"{len(os.listdir(ENTRIES)):04}").write_text(entry)

@@ -29,8 +29,10 @@ fn released_behavior() -> u32 {
         1
     } else if is_0_1() {
         2
-    } else {
+    } else if variable("BYZANTINE_RELEASE") == "234d1082" {
         3
+    } else {
+        7
     }
 }
 
