@@ -4,6 +4,7 @@
 //! run elsewhere: the operator can ask only its own sidecars, and may have fewer than f+1.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZero;
 
 use crate::report::{Divergence, PeerReport, Report};
 
@@ -53,7 +54,9 @@ impl<'a> Facts<'a> {
 
     /// The behavior version of the service. Sidecars that report none run version 1.
     pub fn behavior(&self) -> Option<u32> {
-        let reported = self.named(|report| BTreeSet::from([report.behavior.max(1)]));
+        // A sidecar without versions reports 0.
+        let version = |report: &Report| NonZero::new(report.behavior).map_or(1, NonZero::get);
+        let reported = self.named(|report| BTreeSet::from([version(report)]));
         reported.first().copied()
     }
 

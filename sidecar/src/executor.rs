@@ -30,11 +30,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
 use tokio::sync::watch;
 
-use crate::config::{App, Behavior, ReplayCheck};
+use crate::config::{App, ReplayCheck};
 use crate::message::response::{AppResponse, Responder};
 use crate::message::rules::RulesHistory;
 use crate::runtime::interposer::Interposer;
@@ -170,7 +171,7 @@ impl Executor {
             kind,
             parts.left_out,
         );
-        replayer.plan(|it| it.set_strict(behavior != Behavior::V1));
+        replayer.plan(|it| it.set_strict(behavior.has(Feature::StrictReplay)));
         let client = AppClient::new(
             parts.app.address.clone(),
             parts.host,

@@ -217,7 +217,7 @@ impl Peers {
 
     /// Rule 54: whether the link to a replica is up, and it runs a release that cannot reconfigure.
     pub(crate) fn is_released(&self, replica: ReplicaId) -> bool {
-        self.lane(replica).and_then(Lane::release) == Some(Release::Unnamed)
+        self.lane(replica).and_then(Lane::release) == Some(Release::UNNAMED)
     }
 
     /// The releases of the other members, and of the guests that are admitted now.

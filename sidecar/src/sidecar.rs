@@ -31,6 +31,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
@@ -260,7 +261,7 @@ impl Foundation {
         identity::check_addresses(&config, chain.current())?;
         identity::keys_for(&config, &chain)?;
         let rules = RulesHistory::new(HttpRules::of(&config, chain.at(0))?);
-        if chain.current().http().behavior < 2 && !config.http.hosts.is_empty() {
+        if !chain.current().http().has(Feature::ClientHost) && !config.http.hosts.is_empty() {
             tracing::warn!("http.hosts is ignored: this service has behavior version 1");
         }
         for warning in config.warnings() {
@@ -524,7 +525,7 @@ impl Stores {
             ledger = open()?;
         }
         // A service of behavior version 1 must be able to go back to a release of ledger format 7.
-        if behavior != Behavior::V1 {
+        if behavior.has(Feature::GroupedIndex) {
             ledger.defer_index()?;
         }
         let (ledger, path) = (Arc::new(ledger), config.data.join("blobs"));
@@ -532,7 +533,7 @@ impl Stores {
         let in_ledger = |digest: &Digest| ledger.names_blob(digest).unwrap_or(true);
         let versions = Arc::new(Versions::new(config));
         let blobs = BlobStore::open(path.clone(), in_ledger);
-        let blobs = blobs.map(|it| it.packing(behavior >= Behavior::V3));
+        let blobs = blobs.map(|it| it.packing(behavior.has(Feature::PackedBodies)));
         Ok(Self {
             growth: Arc::new(Growth::open(&config.data)),
             app_volume: Arc::new(AppVolume::of(config)),

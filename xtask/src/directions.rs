@@ -8,36 +8,37 @@ use crate::command::{command, output};
 
 /// Each crate of the workspace, and those of the workspace that it links, itself or through others.
 const MAY_LINK: &str = "
-    byzantine-proof:
+    byzantine-behavior:
+    byzantine-proof: behavior
     byzantine-files:
     byzantine-journal:
-    byzantine-determinism:
-    byzantine-config: proof
-    byzantine-resource: config proof
+    byzantine-determinism: behavior
+    byzantine-config: behavior proof
+    byzantine-resource: behavior config proof
     byzantine-status:
     byzantine-version:
-    byzantine-switch: config proof resource status
-    byzantine-consensus: proof
-    byzantine-evidence: consensus proof
-    byzantine-recovery: consensus proof
-    byzantine-sidecar: config consensus determinism evidence files journal proof recovery status version
-    byzantine-adversary: sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-migration: sidecar config consensus determinism evidence files journal proof recovery status version
-    byz: adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status switch version
-    byzantine-harness: adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-acceptance: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-benchmarks: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-demos: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-switch: behavior config proof resource status
+    byzantine-consensus: behavior proof
+    byzantine-evidence: behavior consensus proof
+    byzantine-recovery: behavior consensus proof
+    byzantine-sidecar: behavior config consensus determinism evidence files journal proof recovery status version
+    byzantine-adversary: behavior sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-migration: behavior sidecar config consensus determinism evidence files journal proof recovery status version
+    byz: behavior adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status switch version
+    byzantine-harness: behavior adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-acceptance: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-benchmarks: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-demos: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
-    byzantine-models: consensus proof recovery
-    byzantine-test-support: proof
-    byzantine-operator: config consensus determinism evidence resource proof status switch version
-    byzantine-simulator: consensus evidence journal proof recovery
-    byzantine-e2e: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-models: behavior consensus proof recovery
+    byzantine-test-support: behavior proof
+    byzantine-operator: behavior config consensus determinism evidence resource proof status switch version
+    byzantine-simulator: behavior consensus evidence journal proof recovery
+    byzantine-e2e: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version
-    bank: proof
-    index: consensus evidence proof
+    byzantine-fuzzing: behavior index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version
+    bank: behavior proof
+    index: behavior consensus evidence proof
     wallet:
     xtask:";
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use byzantine_behavior::Feature;
 use byzantine_proof::{BatchLeaf, TICK_MEMORY_MS};
 
 use crate::limits::KEY_GRACE;
@@ -96,7 +97,7 @@ impl State {
         let horizon = time.after(cx.config.key_retention + KEY_GRACE);
         let call = found.call.filter(|it| it.until >= time);
         // Earlier versions say that a request never ran even if its key has a call.
-        let can_be_late = call.is_none() || cx.members.behavior < 4;
+        let can_be_late = call.is_none() || !Feature::TrueRefusals.is_in(cx.members.behavior);
         match (request.end, call) {
             (Some(end), _) if end.after(KEY_GRACE) < time || end > horizon => None,
             _ if found.answer(request.identity, time).is_some() => None,

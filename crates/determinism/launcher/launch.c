@@ -13,7 +13,7 @@ static struct page *page_of_app(void) {
     char *role = variable("BYZANTINE_START");
     if (!path || (role && *role == OUTSIDER)) return NULL;
     struct page *page = map_page(path);
-    return page->behavior >= BEHAVIOR_V2 && joins_app(page, path, role) ? page : NULL;
+    return HAS(page->behavior, LAUNCHER) && joins_app(page, path, role) ? page : NULL;
 }
 
 /// Tells the library where the launcher is, for the programs that a script executes.
@@ -21,7 +21,7 @@ static void announce_launcher(void) {
     static const char name[] = "BYZANTINE_LAUNCHER=";
     static char entry[sizeof name + PATH_MAX];
     const char *page = variable("BYZANTINE_PAGE");
-    if (!page || variable("BYZANTINE_LAUNCHER") || map_page(page)->behavior < BEHAVIOR_V2) return;
+    if (!page || variable("BYZANTINE_LAUNCHER") || !HAS(map_page(page)->behavior, LAUNCHER)) return;
     memcpy(entry, name, sizeof name);
     if (SYSTEM(readlinkat, AT_FDCWD, "/proc/self/exe", entry + sizeof name - 1, PATH_MAX) <= 0) return;
     char **end = environment;

@@ -5,7 +5,7 @@ int run(char **arguments) {
     // These two are for the library and for `byz`.
     if (arguments[0] && arguments[1]) {
         if (!strcmp(arguments[0], "--check"))
-            return check(arguments[1], arguments[2] ? parse_decimal(arguments[2]) : BEHAVIOR_V2);
+            return check(arguments[1], arguments[2] ? parse_decimal(arguments[2]) : LAUNCHER);
         if (!strcmp(arguments[0], "--exec") && arguments[2]) execute(arguments[1], arguments + 2, LENIENT);
     }
     char **options = arguments;

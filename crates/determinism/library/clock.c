@@ -21,7 +21,7 @@ static int64_t overtime(struct moment *now) {
 /// after the time that a request may take, or when it polls. Behavior V1 takes a million looks for
 /// polling; V2 asks polling.c, and counts only the program's own readings.
 static int64_t shown(struct moment *now, int is_reading) {
-    struct page *page = shared_v2();
+    struct page *page = shared_with(CLOCK_WAITS);
     int64_t over = overtime(now);
     if (page) {
         int64_t ahead = is_reading ? note_reading(page) : advance(page);

@@ -21,7 +21,7 @@ static int is_random(int file) {
 }
 
 static int is_in_range(int file) {
-    return file >= 0 && (file < LOW_DESCRIPTORS || (file < MAX_DESCRIPTORS && shared_v6()));
+    return file >= 0 && (file < LOW_DESCRIPTORS || (file < MAX_DESCRIPTORS && shared_with(ALL_DEVICES)));
 }
 
 int is_random_device(int file) { return is_in_range(file) && devices[file] && is_random(file); }
@@ -36,7 +36,7 @@ static int is_jailed, kept = -1;
 /// Behavior V6: a chroot rarely has the device. Programs such as SQLite then make their seed from the
 /// time and the process ID, so the device is kept open for them.
 WRAP(int, chroot, const char *path) {
-    if (!shared_v6()) return ORIGINAL(chroot)(path);
+    if (!shared_with(ALL_DEVICES)) return ORIGINAL(chroot)(path);
     if (!is_random(kept)) {
         kept = kernel(SYS_openat, AT_FDCWD, (long)"/dev/urandom", O_RDONLY | O_CLOEXEC, 0, 0, 0);
         long high = kernel(SYS_fcntl, kept, F_DUPFD_CLOEXEC, KEPT_FROM, 0, 0, 0);
@@ -63,14 +63,14 @@ static int open_kept(const char *path, int flags) {
 int note_device(int file, const char *path, int flags) {
     if (file < 0) file = open_kept(path, flags);
     if (!is_in_range(file)) return file;
-    int is_likely = !strncmp(path, "/dev", 4) || (strstr(path, "random") && shared_v6());
+    int is_likely = !strncmp(path, "/dev", 4) || (strstr(path, "random") && shared_with(ALL_DEVICES));
     devices[file] = is_likely && is_random(file);
     return file;
 }
 
 /// It never clears an entry: the child of a `vfork` moves descriptors in its parent's memory.
 void note_unnamed_device(int file) {
-    if (shared_v6() && is_in_range(file) && is_random(file)) devices[file] = 1;
+    if (shared_with(ALL_DEVICES) && is_in_range(file) && is_random(file)) devices[file] = 1;
 }
 
 void note_inherited_devices(void) {
@@ -122,7 +122,7 @@ WRAP(int, fileno, FILE *stream) {
 
 FILE *agreed_stream(FILE *stream, const char *mode) {
     if (!stream || !shared() || !is_random(fileno(stream))) return stream;
-    if (!shared_v6()) return fclose(stream), fopencookie(NULL, mode, (cookie_io_functions_t){.read = fill});
+    if (!shared_with(ALL_DEVICES)) return fclose(stream), fopencookie(NULL, mode, (cookie_io_functions_t){.read = fill});
     note_unnamed_device(fileno(stream));
     FILE *replacement = fopencookie(stream, mode, (cookie_io_functions_t){.read = fill, .close = release});
     if (replacement) remember(stream, replacement);

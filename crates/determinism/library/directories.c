@@ -13,7 +13,7 @@ static int changed(int result, int directory, const char *path) {
 }
 
 int created_entry(int result, int directory, const char *path) {
-    if (result || !shared_v2()) return result;
+    if (result || !shared_with(AGREED_FILES)) return result;
     char parent[parent_size(path)];
     parent_of(path, parent);
     number_new_file((struct place){directory, path, AT_SYMLINK_NOFOLLOW},

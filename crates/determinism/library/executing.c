@@ -15,7 +15,7 @@ extern char **environ;
 
 /// Returns if the program does not need the launcher, or if there is none.
 static void try_launcher(const char *path, char *const *arguments, char *const *variables) {
-    char *launcher = shared_v2() ? getenv("BYZANTINE_LAUNCHER") : NULL;
+    char *launcher = shared_with(LAUNCHER) ? getenv("BYZANTINE_LAUNCHER") : NULL;
     if (!launcher || !path || !arguments || !strcmp(path, launcher)) return;
     size_t count = 0;
     while (arguments[count]) count++;
@@ -45,7 +45,7 @@ WRAP(int, execvp, const char *name, char *const *arguments) {
     check_reach(environ);
     char path[PATH_MAX];
     const char *search = getenv("PATH");
-    if (shared_v2() && name && !find_executable(name, search ? search : "/bin:/usr/bin", path))
+    if (shared_with(LAUNCHER) && name && !find_executable(name, search ? search : "/bin:/usr/bin", path))
         try_launcher(path, arguments, environ);
     return ORIGINAL(execvp)(name, arguments);
 }

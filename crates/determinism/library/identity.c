@@ -25,7 +25,7 @@ static uint64_t number_from(uint64_t hash) { return (hash >> (64 - NS_BITS - SEC
 
 /// The page, if the app was started under behavior V2. Numbers must not change while it runs.
 static struct page *numbering(void) {
-    struct page *page = shared_v2();
+    struct page *page = shared_with(AGREED_FILES);
     return page && page->files.origin[0] ? page : NULL;
 }
 

@@ -115,7 +115,7 @@ static void on_class_file(interface tool, interface java, void *redefined, void 
 PUBLIC int Agent_OnLoad(interface machine) {
     enum { JVMTI_1_0 = 0x30010000, FIRST_EVENT = 50, CLASS_FILE_LOAD_HOOK = 54, ENABLE = 1 };
     void *callbacks[] = {[CLASS_FILE_LOAD_HOOK - FIRST_EVENT] = on_class_file};
-    struct page *page = shared_v3();
+    struct page *page = shared_with(RUNTIME_GENERATORS);
     interface tool;
     if (!page || CALL(int, machine, VM_GET_ENV, &tool, JVMTI_1_0)) return 0;
     draw(page, &process, sizeof process);

@@ -22,14 +22,14 @@ void adjust_entries(int directory, char *entries, long length) {
 
 WRAP(struct dirent *, readdir, DIR *directory) {
     struct dirent *entry = ORIGINAL(readdir)(directory);
-    if (entry && shared_v2()) adjust_entry(dirfd(directory), entry);
+    if (entry && shared_with(AGREED_FILES)) adjust_entry(dirfd(directory), entry);
     return entry;
 }
 WRAP(struct dirent *, readdir64, DIR *directory) { return wrap_readdir(directory); }
 
 WRAP(int, readdir_r, DIR *directory, struct dirent *entry, struct dirent **result) {
     int error = ORIGINAL(readdir_r)(directory, entry, result);
-    if (!error && *result && shared_v2()) adjust_entry(dirfd(directory), *result);
+    if (!error && *result && shared_with(AGREED_FILES)) adjust_entry(dirfd(directory), *result);
     return error;
 }
 WRAP(int, readdir64_r, DIR *directory, struct dirent *entry, struct dirent **result) {
@@ -39,13 +39,13 @@ WRAP(int, readdir64_r, DIR *directory, struct dirent *entry, struct dirent **res
 WRAP(ssize_t, getdents64, int directory, void *entries, size_t size) {
     if (size > INT32_MAX) size = INT32_MAX;
     long length = kernel(SYS_getdents64, directory, (long)entries, size, 0, 0, 0);
-    if (shared_v2()) adjust_entries(directory, entries, length);
+    if (shared_with(AGREED_FILES)) adjust_entries(directory, entries, length);
     return with_errno(length);
 }
 
 WRAP(int, scandir, const char *path, struct dirent ***entries, void *filter, void *compare) {
     int count = ORIGINAL(scandir)(path, entries, filter, compare);
-    if (count <= 0 || !shared_v2()) return count;
+    if (count <= 0 || !shared_with(AGREED_FILES)) return count;
     long directory = kernel(SYS_openat, AT_FDCWD, (long)path, O_PATH | O_CLOEXEC, 0, 0, 0);
     if (directory < 0) return count;
     for (int i = 0; i < count; i++) adjust_entry(directory, (*entries)[i]);

@@ -22,7 +22,7 @@ static const struct replacement {
 
 static const struct replacement *replacement_of(const char *name) {
     for (size_t i = 0; i < sizeof replacements / sizeof *replacements; i++)
-        if (!strcmp(name, replacements[i].name)) return shared_v3() ? &replacements[i] : NULL;
+        if (!strcmp(name, replacements[i].name)) return shared_with(RUNTIME_GENERATORS) ? &replacements[i] : NULL;
     return NULL;
 }
 

@@ -17,8 +17,8 @@ static struct ports ports;
 
 __attribute__((constructor)) static void find_machine(void) {
     struct utsname machine;
-    if (shared_v3() || getenv("BYZANTINE_READER")) ports = parse_ports(getenv("BYZANTINE_PORT"));
-    if (!shared_v3()) return;
+    if (shared_with(AGREED_MACHINE) || getenv("BYZANTINE_READER")) ports = parse_ports(getenv("BYZANTINE_PORT"));
+    if (!shared_with(AGREED_MACHINE)) return;
     if (!kernel(SYS_uname, (long)&machine, 0, 0, 0, 0, 0)) show_host(environ, machine.nodename);
 }
 
@@ -59,12 +59,12 @@ NAMES(getpeername, 1)
 
 WRAP(int, uname, struct utsname *machine) {
     int result = ORIGINAL(uname)(machine);
-    if (!result && shared_v3()) strncpy(machine->nodename, AGREED_HOST, sizeof machine->nodename);
+    if (!result && shared_with(AGREED_MACHINE)) strncpy(machine->nodename, AGREED_HOST, sizeof machine->nodename);
     return result;
 }
 
 WRAP(int, gethostname, char *name, size_t size) {
-    if (!shared_v3()) return ORIGINAL(gethostname)(name, size);
+    if (!shared_with(AGREED_MACHINE)) return ORIGINAL(gethostname)(name, size);
     memcpy(name, AGREED_HOST, size < sizeof AGREED_HOST ? size : sizeof AGREED_HOST);
     return size < sizeof AGREED_HOST ? with_errno(-ENAMETOOLONG) : 0;
 }

@@ -63,7 +63,7 @@ long wrap_syscall(long number, long a, long b, long c, long d, long e, long f) {
     case SYS_statfs:
     case SYS_statx:
     case SYS_utimensat:
-        if (shared_v2()) return observed(number, a, b, c, d, e, f);
+        if (shared_with(AGREED_FILES)) return observed(number, a, b, c, d, e, f);
     }
     return ORIGINAL(syscall)(number, a, b, c, d, e, f);
 }

@@ -27,7 +27,7 @@ static int is_missing(int directory, const char *path) {
 /// Every call must be followed by `after`, which releases the lock.
 static struct opening before(int directory, const char *path, int flags) {
     struct opening opening = {directory, path, flags, 0, 0};
-    if (!(flags & O_CREAT) || !shared_v2() || !is_missing(directory, path)) return opening;
+    if (!(flags & O_CREAT) || !shared_with(AGREED_FILES) || !is_missing(directory, path)) return opening;
     opening.lock = lock_creation();
     opening.creates = is_missing(directory, path);
     return opening;
@@ -42,7 +42,7 @@ static void number(struct opening opening, int file) {
 }
 
 static int after(struct opening opening, int file, FILE *stream) {
-    int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_followed = file >= 0 && shared_v2();
+    int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_followed = file >= 0 && shared_with(AGREED_FILES);
     if (is_followed && (opening.creates || is_unnamed)) number(opening, file);
     unlock_creation(opening.lock);
     if (!is_followed) return file;
@@ -81,12 +81,12 @@ WRAP(int, creat64, const char *path, int mode) { return wrap_creat(path, mode); 
 // What compilers make of `open` without a mode, with _FORTIFY_SOURCE. V1 does not see these.
 WRAP(int, __openat_2, int at, const char *path, int flags) {
     __auto_type original = ORIGINAL(__openat_2);
-    return original && !shared_v2() ? original(at, path, flags) : wrap_openat(at, path, flags, 0);
+    return original && !shared_with(AGREED_FILES) ? original(at, path, flags) : wrap_openat(at, path, flags, 0);
 }
 WRAP(int, __openat64_2, int at, const char *path, int flags) { return wrap___openat_2(at, path, flags); }
 WRAP(int, __open_2, const char *path, int flags) {
     __auto_type original = ORIGINAL(__open_2);
-    return original && !shared_v2() ? original(path, flags) : wrap_open(path, flags, 0);
+    return original && !shared_with(AGREED_FILES) ? original(path, flags) : wrap_open(path, flags, 0);
 }
 WRAP(int, __open64_2, const char *path, int flags) { return wrap___open_2(path, flags); }
 
@@ -153,7 +153,7 @@ WRAP(FILE *, freopen64, const char *path, const char *mode, FILE *old) {
 WRAP(FILE *, fdopen, int file, const char *mode) {
     FILE *stream = ORIGINAL(fdopen)(file, mode);
     if (stream) settle(file), watch(file, stream);
-    return shared_v6() ? agreed_stream(stream, mode) : stream;
+    return shared_with(ALL_DEVICES) ? agreed_stream(stream, mode) : stream;
 }
 
 WRAP(FILE *, tmpfile, void) {

@@ -33,8 +33,8 @@ static void begin(struct page *new) {
     new->start = new->initial;
     if (!new->start.time) kernel(SYS_getrandom, (long)new->start.key, 32, 0, 0, 0, 0);
     start_numbering(new);
-    for (int i = 0; i < LENGTH_STREAMS && new->behavior >= BEHAVIOR_V3; i++) new->start_lengths.blocks[i] = 0;
-    if (new->behavior >= BEHAVIOR_V6) new->noticed[0] = new->noticed[1] = 0;
+    for (int i = 0; i < LENGTH_STREAMS && HAS(new->behavior, RANDOM_PER_LENGTH); i++) new->start_lengths.blocks[i] = 0;
+    if (HAS(new->behavior, AGREED_MONOTONIC)) new->noticed[0] = new->noticed[1] = 0;
     new->starting = 1;
     new->running = new->sent;
 }
@@ -55,7 +55,7 @@ struct moment *present(struct page *from) {
 }
 
 void start_numbering(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2) return;
+    if (!HAS(page->behavior, AGREED_FILES)) return;
     char *origin = page->files.origin;
     if (kernel(SYS_getcwd, (long)origin, sizeof page->files.origin, 0, 0, 0, 0) < 0 || *origin != '/')
         memcpy(origin, "/", 2);
@@ -63,9 +63,9 @@ void start_numbering(struct page *page) {
 }
 
 void continue_numbering(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2) return;
+    if (!HAS(page->behavior, AGREED_FILES)) return;
     for (int i = 0; i < CREATION_COUNTERS; i++)
         if (page->files.created[i]) page->files.created[i] = 0;
-    for (int i = 0; i < TEMPLATES && page->behavior >= BEHAVIOR_V6; i++)
+    for (int i = 0; i < TEMPLATES && HAS(page->behavior, TEMPORARY_NAMES); i++)
         if (page->templates[i]) page->templates[i] = 0;
 }

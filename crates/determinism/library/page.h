@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "behavior.h"
+
 /// The time and the randomness that one request finds, and how much of them was used.
 struct moment {
     int64_t time;              // that the wall clock shows, in milliseconds; 0: the real time
@@ -72,8 +74,7 @@ struct page {
     _Atomic uint64_t templates[TEMPLATES]; // the state of temporary.c
 };
 
-/// Services of versions 4 and 5 have the library of version 3.
-enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2, BEHAVIOR_V3 = 3, BEHAVIOR_V6 = 6, BEHAVIOR_V7 = 7 };
+enum { PAGE_VERSION = 1 };
 _Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 5488, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 _Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
@@ -99,27 +100,15 @@ void draw(struct page *page, void *buffer, size_t length);
 /// A secret function of the key in force and the arguments. It takes nothing from the streams.
 uint64_t derive(struct page *page, uint64_t subject, uint32_t count);
 
-/// The page if the service has behavior V2, else NULL.
-static inline struct page *shared_v2(void) {
+/// The page if the service has a feature of `behavior.h`, else NULL.
+static inline struct page *shared_with(uint64_t feature) {
     struct page *page = shared();
-    return page && page->behavior >= BEHAVIOR_V2 ? page : NULL;
-}
-
-/// The same for behavior V3.
-static inline struct page *shared_v3(void) {
-    struct page *page = shared();
-    return page && page->behavior >= BEHAVIOR_V3 ? page : NULL;
-}
-
-/// The same for behavior V6.
-static inline struct page *shared_v6(void) {
-    struct page *page = shared();
-    return page && page->behavior >= BEHAVIOR_V6 ? page : NULL;
+    return page && HAS(page->behavior, feature) ? page : NULL;
 }
 
 /// Tells the sidecar a likely cause, in case the response to the running request differs.
 static inline void note_drift(struct page *page, enum drift cause) {
-    if (page->behavior < BEHAVIOR_V6 || page->starting || page->answered == page->running) return;
+    if (!HAS(page->behavior, DRIFT_CAUSES) || page->starting || page->answered == page->running) return;
     uint64_t request = page->running;
     if (page->drift >> DRIFT_BITS != request) page->drift = request << DRIFT_BITS;
     __atomic_fetch_or((uint64_t *)&page->drift, 1U << cause, __ATOMIC_RELAXED);

@@ -73,7 +73,7 @@ void note_waiting(void) {
     monotonic_wait_begins();
 }
 
-void note_deadline(int64_t ns) { until_deadline = shared_v6() ? ns + 1 : 0; }
+void note_deadline(int64_t ns) { until_deadline = shared_with(STEADY_CLOCK) ? ns + 1 : 0; }
 
 /// The runtime has read a monotonic clock for its deadline.
 void note_contention(void) {
@@ -115,7 +115,7 @@ static void count_idleness(void) {
 static int64_t slept_in_event_loop(const struct round *round) {
     if (!round->wakeups) return 0;
     // A slow machine would otherwise move the clock of a handler that waits for its workers.
-    struct page *page = shared_v6();
+    struct page *page = shared_with(STEADY_CLOCK);
     if (page && (page->starting || page->answered != page->running) && is_other_thread_running()) return 0;
     if (page && (page->starting || page->answered == page->running)) count_idleness();
     int64_t slept = round->wakeups > MAX_WAKEUPS ? round->last_wakeup : round->expired[WAIT_EVENTS];
@@ -158,7 +158,7 @@ static void excuse_computing(int64_t before) {
 
 static void count_spins(int count) {
     thread.spins += count;
-    if (!shared_v6()) excuse_computing(thread.spins - count);
+    if (!shared_with(STEADY_CLOCK)) excuse_computing(thread.spins - count);
     if (thread.spins < SPINS + (thread.spun + 1) * SPINS_PER_MS) return;
     thread.spun++;
     keep_pace();

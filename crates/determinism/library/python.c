@@ -48,8 +48,8 @@ static unsigned long runtime_size;
 int is_python_lock(const void *condition) { return (uintptr_t)condition - (uintptr_t)runtime < runtime_size; }
 
 void place_python_objects(void) {
-    if (shared_v6()) runtime = find_variable("_PyRuntime", &runtime_size);
-    struct page *page = shared_v2();
+    if (shared_with(AGREED_MONOTONIC)) runtime = find_variable("_PyRuntime", &runtime_size);
+    struct page *page = shared_with(PYTHON_ADDRESSES);
     void (*use)(struct arena_allocator *) = find_anywhere("PyObject_SetArenaAllocator");
     if (!page || !use) return;
     uint64_t offset;

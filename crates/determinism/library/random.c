@@ -30,9 +30,9 @@ static int is_secondary(void) {
 /// In Go it never holds, because a goroutine moves between threads.
 /// Behavior V3: during a request, threads that run on a timer use it too.
 int uses_side_stream(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2 || is_go) return 0;
+    if (!HAS(page->behavior, SECONDARY_THREADS) || is_go) return 0;
     if (page->starting || is_node) return is_secondary();
-    return page->behavior >= BEHAVIOR_V3 && runs_on_timer(page);
+    return HAS(page->behavior, TIMER_THREADS) && runs_on_timer(page);
 }
 
 uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
@@ -56,7 +56,7 @@ static void take_by_length(struct page *page, void *buffer, size_t length) {
 /// Node.js and CPython have no generator for each thread, and Go has the launcher's streams.
 void draw(struct page *page, void *buffer, size_t length) {
     int is_side = uses_side_stream(page);
-    if (is_side || page->behavior < BEHAVIOR_V3 || is_node || is_python || is_go)
+    if (is_side || !HAS(page->behavior, RANDOM_PER_LENGTH) || is_node || is_python || is_go)
         take_bytes(present(page), is_side, buffer, length);
     else
         take_by_length(page, buffer, length);
@@ -69,7 +69,7 @@ PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
     struct page *page = shared();
     if (page && buffer) {
         // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
-        int is_hash_seed = flags & INSECURE && page->behavior >= BEHAVIOR_V3 && is_secondary();
+        int is_hash_seed = flags & INSECURE && HAS(page->behavior, RUNTIME_GENERATORS) && is_secondary();
         if (is_hash_seed) take_bytes(present(page), 1, buffer, length);
         else draw(page, buffer, length);
         return length;
@@ -104,7 +104,7 @@ PUBLIC int RAND_priv_bytes(unsigned char *buffer, int length) { return RAND_byte
 
 /// Behavior V3: `std::random_device` of libstdc++, which would ask the processor.
 WRAP(unsigned, _ZNSt13random_device9_M_getvalEv, void *device) {
-    return shared_v3() ? arc4random() : ORIGINAL(_ZNSt13random_device9_M_getvalEv)(device);
+    return shared_with(RUNTIME_GENERATORS) ? arc4random() : ORIGINAL(_ZNSt13random_device9_M_getvalEv)(device);
 }
 
 /// From this Java makes the order of `Map.of` and `Set.of`; from the clock if it is 0.

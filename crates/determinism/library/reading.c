@@ -24,13 +24,13 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     // Another process of the app, such as a proxy, may have read the request first.
     if (page) cut_connections();
     if (!page || (page->running == page->sent && !page->starting)) return length;
-    int is_v2 = shared_v2() != NULL, resumes = is_v2 && file < MAX_DESCRIPTORS;
+    int sees_all = shared_with(ALL_READS) != NULL, resumes = sees_all && file < MAX_DESCRIPTORS;
     int matched = resumes ? partial[file] : 0;
     const char *end = NULL;
     for (size_t i = 0, left = length; i < count && left; i++) {
         size_t stored = parts[i].iov_len < left ? parts[i].iov_len : left;
         if (!stored) continue;
-        if (!parts[i].iov_base || (!is_v2 && end && parts[i].iov_base != end)) break;
+        if (!parts[i].iov_base || (!sees_all && end && parts[i].iov_base != end)) break;
         matched = search(matched, parts[i].iov_base, stored);
         end = (char *)parts[i].iov_base + stored;
         left -= stored;
@@ -62,7 +62,7 @@ WRAP(ssize_t, read, int file, void *buffer, size_t length) {
 
 WRAP(ssize_t, readv, int file, const struct iovec *parts, int count) {
     ssize_t length = ORIGINAL(readv)(file, parts, count);
-    struct page *page = length > 0 && is_random_device(file) ? shared_v2() : NULL;
+    struct page *page = length > 0 && is_random_device(file) ? shared_with(ALL_READS) : NULL;
     if (!page) return arrived(file, parts, count, length, 0);
     for (size_t i = 0, left = length; left; i++) {
         size_t stored = parts[i].iov_len < left ? parts[i].iov_len : left;
@@ -88,7 +88,7 @@ WRAP(ssize_t, recvmsg, int file, struct msghdr *message, int flags) {
 
 WRAP(int, recvmmsg, int file, struct mmsghdr *messages, unsigned most, int flags, void *timeout) {
     int count = ORIGINAL(recvmmsg)(file, messages, most, flags, timeout);
-    for (int i = 0; i < count && shared_v2(); i++) {
+    for (int i = 0; i < count && shared_with(ALL_READS); i++) {
         const struct msghdr *message = &messages[i].msg_hdr;
         arrived(file, message->msg_iov, message->msg_iovlen, messages[i].msg_len, flags);
     }
@@ -107,6 +107,6 @@ WRAP(ssize_t, __recv_chk, int file, void *buffer, size_t length, size_t size, in
 WRAP(ssize_t, __recvfrom_chk, int file, void *buffer, size_t length, size_t size, int flags,
      void *from, void *from_size) {
     if (length > size) __builtin_trap();
-    __auto_type receive = shared_v2() ? wrap_recvfrom : ORIGINAL(recvfrom);
+    __auto_type receive = shared_with(ALL_READS) ? wrap_recvfrom : ORIGINAL(recvfrom);
     return receive(file, buffer, length, flags, from, from_size);
 }

@@ -54,12 +54,12 @@ static int64_t remaining(clockid_t clock, const struct timespec *at) {
 static struct deadline on_either_clock(const struct timespec *deadline) {
     struct timespec at = real_deadline(deadline);
     clockid_t clock = at.tv_sec < NS_PER_S ? CLOCK_MONOTONIC : CLOCK_REALTIME;
-    return (struct deadline){at, shared_v2() ? remaining(clock, &at) : -1};
+    return (struct deadline){at, shared_with(CLOCK_WAITS) ? remaining(clock, &at) : -1};
 }
 
 /// For those that do. Behavior V1 leaves their deadlines alone.
 static struct deadline on_clock(clockid_t clock, const struct timespec *deadline) {
-    if (!shared_v2()) return (struct deadline){*deadline, -1};
+    if (!shared_with(CLOCK_WAITS)) return (struct deadline){*deadline, -1};
     int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_BOOTTIME;
     struct timespec at = clock == CLOCK_REALTIME ? real_deadline(deadline)
                          : is_monotonic          ? real_monotonic_deadline(clock, deadline)

@@ -22,12 +22,12 @@ enum { BLOCK = 4096, BLOCKS = 1 << 28, FILES = 1 << 26 };
 
 int adjust_statfs(int result, void *figures) {
     struct statfs *about = figures;
-    if (!result && shared_v2() && about->f_blocks) SET_FIGURES(about);
+    if (!result && shared_with(AGREED_FILES) && about->f_blocks) SET_FIGURES(about);
     return result;
 }
 
 static int adjust_statvfs(int result, struct statvfs *about) {
-    if (result || !shared_v2() || !about->f_blocks) return result;
+    if (result || !shared_with(AGREED_FILES) || !about->f_blocks) return result;
     SET_FIGURES(about);
     about->f_favail = about->f_ffree;
     return result;

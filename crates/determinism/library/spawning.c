@@ -26,7 +26,7 @@ static int can_access(const char *path, int how) {
 }
 
 void check_reach(char *const *variables) {
-    struct page *page = library ? shared_v6() : NULL;
+    struct page *page = library ? shared_with(DRIFT_CAUSES) : NULL;
     if (!page) return;
     int is_loaded = strstr(value_of(variables, "LD_PRELOAD="), library) && can_access(library, R_OK);
     if (!is_loaded || !can_access(value_of(variables, "BYZANTINE_PAGE="), R_OK | W_OK))

@@ -39,7 +39,7 @@ static int64_t ns_of(struct timespec time) { return to_ns(time.tv_sec, time.tv_n
 // ---- Stamping ----
 
 int file_time(struct timespec *out) {
-    struct moment *now = shared_v2() ? agreed() : NULL;
+    struct moment *now = shared_with(AGREED_FILES) ? agreed() : NULL;
     if (now) *out = (struct timespec){now->time / 1000, now->time % 1000 * NS_PER_MS};
     return now != NULL;
 }
@@ -54,7 +54,7 @@ void stamp_path(int directory, const char *path, int flags) {
 void stamp_file(int file) { stamp_path(file, NULL, 0); }
 
 void stamp_parent(int directory, const char *path) {
-    if (!shared_v2()) return;
+    if (!shared_with(AGREED_FILES)) return;
     char parent[parent_size(path)];
     parent_of(path, parent);
     stamp_path(directory, parent, 0);
@@ -67,7 +67,7 @@ void unwatch(int file) {
 }
 
 void watch(int file, FILE *stream) {
-    if (file < 0 || file >= MAX_DESCRIPTORS || !shared_v2()) return;
+    if (file < 0 || file >= MAX_DESCRIPTORS || !shared_with(AGREED_FILES)) return;
     unwatch(file);
     struct stat about;
     if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) || !S_ISREG(about.st_mode)) return;

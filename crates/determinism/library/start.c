@@ -41,8 +41,8 @@ __attribute__((constructor)) static void start(void) {
     static const struct rand_method ours = {NULL, RAND_bytes, NULL, NULL, RAND_bytes, is_seeded};
     resolve_all();
     if (!shared()) return;
-    if (shared_v2() && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE))) {
-        if (shared_v6()) agree_on_monotonic(page);
+    if (shared_with(AGREED_TIMING) && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE))) {
+        if (shared_with(AGREED_MONOTONIC)) agree_on_monotonic(page);
         else agree_on_durations();
     }
     watch_inherited();

@@ -22,7 +22,7 @@ struct extended {
 _Static_assert(offsetof(struct extended, modified) == 112, "see statx(2)");
 
 void adjust_stat(struct place place, struct stat *about) {
-    if (!shared_v2()) return;
+    if (!shared_with(AGREED_FILES)) return;
     if (settle_inode(about->st_dev, about->st_ino)) file_time(&about->st_mtim);
     uint64_t number = agreed_inode(place, about->st_atim);
     if (number) about->st_ino = number, about->st_dev = makedev(AGREED_MAJOR, AGREED_MINOR);
@@ -32,7 +32,7 @@ void adjust_stat(struct place place, struct stat *about) {
 void adjust_statx(struct place place, void *result) {
     enum { HAS_MODIFIED = 0x40, HAS_BORN = 0x800 };
     struct extended *about = result;
-    if (!shared_v2()) return;
+    if (!shared_with(AGREED_FILES)) return;
     dev_t device = makedev(about->device_major, about->device_minor);
     ino_t inode = about->inode;
     struct timespec time = {about->accessed.seconds, about->accessed.ns};

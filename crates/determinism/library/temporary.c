@@ -50,7 +50,7 @@ static int is_shared(const char *path) {
 
 /// The directory is left out of the hash, since its path may differ between replicas.
 static struct use use_of(char *path, int suffix) {
-    struct page *page = shared_v6();
+    struct page *page = shared_with(TEMPORARY_NAMES);
     size_t length = page ? strlen(path) : 0;
     if (suffix < 0 || length < (size_t)suffix + LETTERS) return (struct use){0};
     char *letters = path + length - suffix - LETTERS, *slash = strrchr(path, '/');
@@ -130,7 +130,7 @@ static long claim_name(const char *path, int flags) {
 /// Replaces the letters at the end of a name from the C library, which has checked the arguments and
 /// picked the directory.
 static char *agreed_name(char *path) {
-    struct page *page = path && *path ? shared_v6() : NULL;
+    struct page *page = path && *path ? shared_with(TEMPORARY_NAMES) : NULL;
     if (!page) return path;
     char given[LETTERS], *letters = path + strlen(path) - LETTERS;
     memcpy(given, letters, LETTERS);

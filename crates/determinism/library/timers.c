@@ -28,7 +28,7 @@ static long voluntary_switches(void) {
 void note_reader(void) { thread.has_read_request = 1; }
 
 void note_wakeup(int expired) {
-    struct page *page = expired && !thread.has_read_request ? shared_v3() : NULL;
+    struct page *page = expired && !thread.has_read_request ? shared_with(TIMER_THREADS) : NULL;
     if (page) {
         long switches = voluntary_switches();
         if (!thread.has_expired || switches - thread.switches > 1) thread.woken_in = request_of(page);

@@ -26,7 +26,7 @@ WRAP(int, ftruncate64, int file, off_t length) { return wrap_ftruncate(file, len
 
 WRAP(int, fflush, FILE *stream) {
     int result = ORIGINAL(fflush)(stream), error = errno;
-    if (shared_v2()) stream ? settle(fileno(stream)) : settle_all();
+    if (shared_with(AGREED_FILES)) stream ? settle(fileno(stream)) : settle_all();
     errno = error;
     return result;
 }
@@ -67,38 +67,38 @@ static int set_microseconds(struct place place, const struct timeval *times) {
 }
 
 WRAP(int, utimensat, int at, const char *path, const struct timespec *times, int flags) {
-    if (!shared_v2() || !path) return ORIGINAL(utimensat)(at, path, times, flags);
+    if (!shared_with(AGREED_FILES) || !path) return ORIGINAL(utimensat)(at, path, times, flags);
     return with_errno(set_times((struct place){at, path, flags}, times));
 }
 
 WRAP(int, futimens, int file, const struct timespec *times) {
-    if (!shared_v2() || file < 0) return ORIGINAL(futimens)(file, times);
+    if (!shared_with(AGREED_FILES) || file < 0) return ORIGINAL(futimens)(file, times);
     return with_errno(set_times((struct place){file, NULL, 0}, times));
 }
 
 WRAP(int, utime, const char *path, const struct utimbuf *times) {
-    if (!shared_v2()) return ORIGINAL(utime)(path, times);
+    if (!shared_with(AGREED_FILES)) return ORIGINAL(utime)(path, times);
     struct place place = {AT_FDCWD, path, 0};
     if (!times) return set_microseconds(place, NULL);
     return set_microseconds(place, (struct timeval[]){{times->actime, 0}, {times->modtime, 0}});
 }
 
 WRAP(int, utimes, const char *path, const struct timeval *times) {
-    if (!shared_v2()) return ORIGINAL(utimes)(path, times);
+    if (!shared_with(AGREED_FILES)) return ORIGINAL(utimes)(path, times);
     return set_microseconds((struct place){AT_FDCWD, path, 0}, times);
 }
 
 WRAP(int, lutimes, const char *path, const struct timeval *times) {
-    if (!shared_v2()) return ORIGINAL(lutimes)(path, times);
+    if (!shared_with(AGREED_FILES)) return ORIGINAL(lutimes)(path, times);
     return set_microseconds((struct place){AT_FDCWD, path, AT_SYMLINK_NOFOLLOW}, times);
 }
 
 WRAP(int, futimes, int file, const struct timeval *times) {
-    if (!shared_v2() || file < 0) return ORIGINAL(futimes)(file, times);
+    if (!shared_with(AGREED_FILES) || file < 0) return ORIGINAL(futimes)(file, times);
     return set_microseconds((struct place){file, NULL, 0}, times);
 }
 
 WRAP(int, futimesat, int at, const char *path, const struct timeval *times) {
-    if (!shared_v2()) return ORIGINAL(futimesat)(at, path, times);
+    if (!shared_with(AGREED_FILES)) return ORIGINAL(futimesat)(at, path, times);
     return set_microseconds((struct place){at, path, 0}, times);
 }

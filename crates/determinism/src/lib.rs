@@ -14,11 +14,12 @@ mod page;
 mod secret;
 mod timing;
 
+pub use byzantine_behavior::LibraryVersion as Behavior;
 #[doc(hidden)]
 pub use drift::Drift;
 pub use launcher::{LauncherSupport, install_launcher, launcher_support, launcher_support_with};
 pub use library::{environment, install, is_static};
 pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
-pub use page::{Behavior, Page, Start, expect_start, warning_record};
+pub use page::{Page, Start, expect_start, warning_record};
 pub use secret::{Key, Secret, SecretError};
 pub use timing::{AGREED_TIMING, idle_socket};

@@ -7,12 +7,14 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
+
 use crate::library::replace;
-use crate::{Drift, Key};
+use crate::{Behavior, Drift, Key};
 
 const VERSION: u64 = 1;
 
-/// Under behavior V2, the least time for which the clock stands still from an app's start. A start
+/// With `ClockWaits`, the least time for which the clock stands still from an app's start. A start
 /// can take longer than a request may, and a time that the app stores then must not depend on that.
 const START_STANDS: Duration = Duration::from_mins(10);
 
@@ -39,6 +41,13 @@ const ANSWERED: u64 = LENGTH_V3;
 const DRIFT: u64 = ANSWERED + 8;
 const LENGTH_V6: u64 = DRIFT + 24 + 512;
 
+/// The features that made the page longer, each with the new length.
+const EXTENSIONS: [(Feature, u64); 3] = [
+    (Feature::AgreedFiles, LENGTH_V2),
+    (Feature::RandomPerLength, LENGTH_V3),
+    (Feature::DriftCauses, LENGTH_V6),
+];
+
 /// The app may run as another user than the sidecar. The directory limits who has access.
 pub(crate) const SHARED_MODE: u32 = 0o666;
 
@@ -59,47 +68,6 @@ pub enum Start {
     /// The real time and new randomness. A program that keeps its data would otherwise make the
     /// same identifiers again.
     Fresh,
-}
-
-/// What the library does for a program. A replay must find what the first run found, so a service
-/// keeps its version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Behavior {
-    /// The agreed wall clock and randomness.
-    V1,
-    /// In addition, a wait on the wall clock ends, written files get the agreed time, and inode
-    /// numbers and free space are the same on every replica.
-    V2,
-    /// In addition, random numbers follow the request in the JVM and .NET, a thread's timer does not
-    /// shift them, and the host name and the port are the same on every replica.
-    V3,
-    /// In addition, Go compares agreed times, the processor's speed does not move a clock, and
-    /// temporary files have agreed names. Services of versions 4 and 5 have `V3`.
-    V6,
-    /// In addition, the launcher serves Go and static programs on arm64, and Go 1.26 in FIPS mode.
-    V7,
-}
-
-impl Behavior {
-    pub(crate) const fn number(self) -> u64 {
-        match self {
-            Self::V1 => 1,
-            Self::V2 => 2,
-            Self::V3 => 3,
-            Self::V6 => 6,
-            Self::V7 => 7,
-        }
-    }
-
-    const fn page_length(self) -> u64 {
-        match self {
-            Self::V1 => LENGTH as u64,
-            Self::V2 => LENGTH_V2,
-            Self::V3 => LENGTH_V3,
-            Self::V6 | Self::V7 => LENGTH_V6,
-        }
-    }
 }
 
 /// Tells one program what each request finds.
@@ -136,9 +104,10 @@ impl Page {
             Some(file) => file,
             None => create(path)?,
         };
-        file.set_len(behavior.page_length())?;
-        if behavior >= Behavior::V2 {
-            file.write_all_at(&behavior.number().to_ne_bytes(), BEHAVIOR)?;
+        let extension = EXTENSIONS.iter().rfind(|(it, _)| behavior.has(*it));
+        file.set_len(extension.map_or(LENGTH as u64, |(_, length)| *length))?;
+        if extension.is_some() {
+            file.write_all_at(&u64::from(behavior.number()).to_ne_bytes(), BEHAVIOR)?;
         }
         if !owner_record(path).try_exists()? {
             expect_start(path)?;
@@ -159,9 +128,10 @@ impl Page {
     /// # Errors
     /// What the system says.
     pub fn set_start(&self, start: &Start) -> io::Result<()> {
-        let stands = match self.behavior {
-            Behavior::V1 => self.stands,
-            _ => self.stands.max(START_STANDS),
+        let stands = if self.behavior.has(Feature::ClockWaits) {
+            self.stands.max(START_STANDS)
+        } else {
+            self.stands
         };
         let said = match start {
             Start::Agreed { time, key } => moment(*time, key, stands),
@@ -195,7 +165,7 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         let moment = moment(time, key, self.stands);
         self.file.write_all_at(&moment, place)?;
-        if self.behavior >= Behavior::V3 {
+        if self.behavior.has(Feature::RandomPerLength) {
             self.file.write_all_at(&[0; COUNTERS], self.counters())?;
         }
         self.file.write_all_at(&self.sent.to_ne_bytes(), SENT)
@@ -208,7 +178,7 @@ impl Page {
     /// What the system says.
     #[doc(hidden)]
     pub fn finish(&self) -> io::Result<()> {
-        if self.behavior < Behavior::V6 {
+        if !self.behavior.has(Feature::AgreedMonotonic) {
             return Ok(());
         }
         self.file.write_all_at(&self.sent.to_ne_bytes(), ANSWERED)
@@ -220,7 +190,7 @@ impl Page {
     /// What the system says.
     #[doc(hidden)]
     pub fn drift(&self) -> io::Result<Option<Drift>> {
-        if self.behavior < Behavior::V6 {
+        if !self.behavior.has(Feature::DriftCauses) {
             return Ok(None);
         }
         Ok(Drift::decode(number(&self.file, DRIFT)?, self.sent))
@@ -241,12 +211,13 @@ impl Page {
     /// What the system says.
     pub fn random_blocks(&self) -> io::Result<u64> {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
-        let side_stream = match self.behavior {
-            Behavior::V1 => 0,
-            _ => number(&self.file, place + SAID as u64 + 8)?,
+        let side_stream = if self.behavior.has(Feature::SecondaryThreads) {
+            number(&self.file, place + SAID as u64 + 8)?
+        } else {
+            0
         };
         let mut counters = [0; COUNTERS];
-        if self.behavior >= Behavior::V3 {
+        if self.behavior.has(Feature::RandomPerLength) {
             self.file.read_exact_at(&mut counters, self.counters())?;
         }
         let by_length = counters
@@ -315,8 +286,8 @@ fn existing(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
-    let lengths = [LENGTH as u64, LENGTH_V2, LENGTH_V3, LENGTH_V6];
-    let is_whole = lengths.contains(&file.metadata()?.len());
+    let length = file.metadata()?.len();
+    let is_whole = length == LENGTH as u64 || EXTENSIONS.iter().any(|it| it.1 == length);
     let is_page = is_whole && number(&file, 0)? == VERSION;
     Ok(is_page.then_some(file))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_config::{self as config, Config, ConfigFile, Spelling};
 
 use crate::additions::{Additions, History};
@@ -76,7 +77,7 @@ impl Spec {
         let state = &self.app.state;
         let is_open = state.restart_every.or(additions.restart_at_most).is_none();
         let calls = config::StateDirectory::DEFAULT_RESTART_AT_MOST;
-        (state.kind == StateType::Directory && is_open && behavior >= 3)
+        (state.kind == StateType::Directory && is_open && Feature::IdlePoints.is_in(behavior))
             .then(|| (config::StateDirectory::AT_MOST_RECORD, format!("{calls}\n")))
     }
 

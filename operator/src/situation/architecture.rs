@@ -7,13 +7,12 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_behavior::Feature;
+
 use super::Situation;
 use crate::names::{self, ARCHITECTURE_LABEL};
 use crate::object::Kind;
 use crate::render;
-
-/// Services that are created with an earlier behavior version run on any architecture.
-const FIRST_BEHAVIOR: u32 = 7;
 
 impl Situation<'_> {
     /// The architecture of the replicas whose node selector names none.
@@ -65,7 +64,7 @@ impl Situation<'_> {
         self.pinned.record.is_none()
             && !later.any(|it| self.selected_by_set(it) == Some(None))
             && self.observed.architectures().is_some()
-            && render::first_behavior(&service.spec) >= FIRST_BEHAVIOR
+            && Feature::OneArchitecture.is_in(render::first_behavior(&service.spec))
             && !service.additions().mixed_architectures
     }
 

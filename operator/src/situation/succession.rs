@@ -4,6 +4,7 @@
 //! successor. Nothing is remembered between reconciles, so any operator continues where another
 //! one stopped.
 
+use byzantine_behavior::{Feature, adopted};
 use byzantine_proof::{
     Change, Configuration, HttpSettings, Member, Membership, ReplicaId, Schedules, Seat,
     SuccessionError,
@@ -130,15 +131,16 @@ fn http_differs(situation: &Situation<'_>) -> bool {
         return http_settings(http, current.http()) != *current.http();
     }
     let behavior = situation.observed.status().behavior;
-    situation.desired.held_back.http || behavior.is_some_and(|it| Some(it) < http.behavior)
+    situation.desired.held_back.http || behavior.is_some_and(|it| adopted(it, http.behavior) != it)
 }
 
 /// The settings that the spec asks of a service that has `current`.
 fn http_settings(http: &Http, current: &HttpSettings) -> HttpSettings {
-    let behavior = current.behavior.max(http.behavior.unwrap_or_default());
-    let http = match behavior {
-        1 => legacy::http_of_version_1(http, current),
-        _ => http.clone(),
+    let behavior = adopted(current.behavior, http.behavior);
+    let http = if Feature::WideLimits.is_in(behavior) {
+        http.clone()
+    } else {
+        legacy::http_of_version_1(http, current)
     };
     let retention = http.key_retention.duration().unwrap_or_default();
     let settings = HttpSettings {

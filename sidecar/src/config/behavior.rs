@@ -1,36 +1,29 @@
 //! The behavior version of a service: what its app receives and what its replicas certify.
-//!
-//! A replay must send the app what it received the first time, and all replicas must certify the
-//! same bytes. So the version of the HTTP rules changes only by a reconfiguration, and that of the
-//! preloaded library stays the one that the service was created with.
 
 use std::fmt;
 
+use byzantine_behavior::{Feature, Version};
 use byzantine_config::{Config, ConfigError, Http, StateKind};
 use byzantine_proof::HttpSettings;
 
-/// A behavior version. `docs/earlier-releases/behavior-versions.md` lists the differences.
+/// A behavior version. `docs/earlier-releases/behavior-versions.md` lists the features of each.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Behavior {
     /// Services that were created before versions were recorded.
     #[default]
     V1,
-    /// The app sees its client's host, HTTP limits are wider, and replays are checked.
+    /// Version 2.
     V2,
-    /// Deadlines and more attempt counters are kept from the app, so a retry may change them. In a
-    /// new service, the app also sees one host name and port, and more generators are agreed.
+    /// Version 3.
     V3,
-    /// Each call gets its own connection, and no 408 or 422 verifies for a request that ran.
+    /// Version 4.
     V4,
-    /// Members can request a restart point, and agree to skip one. The HTTP rules are those of
-    /// version 4.
+    /// Version 5.
     V5,
-    /// In a new service, Go compares agreed times, and more of what the app sees is agreed. The
-    /// response to a git fetch has one framing.
+    /// Version 6.
     V6,
-    /// In a new service, Go and static programs get the agreed time and randomness on arm64 too.
-    /// The HTTP rules are those of version 6.
+    /// Version 7.
     V7,
 }
 
@@ -39,7 +32,7 @@ impl Behavior {
     pub const LATEST: Self = Self::ALL[Self::ALL.len() - 1];
 
     /// Oldest first.
-    pub(crate) const ALL: [Self; HttpSettings::LATEST_BEHAVIOR as usize] = [
+    pub(crate) const ALL: [Self; Version::ALL.len()] = [
         Self::V1,
         Self::V2,
         Self::V3,
@@ -51,7 +44,7 @@ impl Behavior {
 
     /// The version with this number, if this release knows it.
     pub const fn from_number(number: u32) -> Option<Self> {
-        if number == 0 || number > Self::LATEST.number() {
+        if number == 0 || number as usize > Self::ALL.len() {
             return None;
         }
         Some(Self::ALL[number as usize - 1])
@@ -65,19 +58,19 @@ impl Behavior {
     /// What the library and the launcher do in a service that was created with this version.
     #[doc(hidden)]
     pub const fn determinism(self) -> byzantine_determinism::Behavior {
-        match self {
-            Self::V1 => byzantine_determinism::Behavior::V1,
-            Self::V2 => byzantine_determinism::Behavior::V2,
-            Self::V3 | Self::V4 | Self::V5 => byzantine_determinism::Behavior::V3,
-            Self::V6 => byzantine_determinism::Behavior::V6,
-            Self::V7 => byzantine_determinism::Behavior::V7,
-        }
+        Version::of(self.number()).library
+    }
+
+    /// Whether this version has a feature.
+    #[doc(hidden)]
+    pub const fn has(self, feature: Feature) -> bool {
+        feature.is_in(self.number())
     }
 
     /// The HTTP settings of configuration 0, for a service of this version.
     pub fn http_settings(self, http: &Http) -> HttpSettings {
         let retention = http.key_retention.as_millis();
-        let hosts = http.hosts.iter().filter(|_| self >= Self::V2);
+        let hosts = http.hosts.iter().filter(|_| self.has(Feature::ClientHost));
         let settings = HttpSettings {
             behavior: self.number(),
             max_body_bytes: http.max_body_bytes as u64,
@@ -92,7 +85,7 @@ impl Behavior {
 
     /// Checks that a service of this version can use the settings.
     pub(crate) fn check(self, config: &Config) -> Result<(), ConfigError> {
-        if config.app.state.kind == StateKind::Directory && self < Self::V2 {
+        if config.app.state.kind == StateKind::Directory && !self.has(Feature::DirectoryState) {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_behavior::{Feature, adopted};
 use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
 use byzantine_proof::{Configuration, Member, ReplicaId};
 use tokio::sync::OwnedSemaphorePermit;
@@ -164,13 +165,16 @@ impl Driver {
         }
         let releases = peers.releases();
         let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
-        let behavior = successor.configuration.http().behavior;
-        let lacking = match behavior {
-            ..3 => None,
-            3 => releases.outdated().find(remains),
-            // No such release can be linked under this version, so no member can pose as one.
-            _ if self.world.parts.behavior.number() >= behavior => None,
-            _ => releases.without_behavior(behavior).find(remains),
+        let (http, current) = (successor.configuration.http(), self.world.parts.behavior);
+        let behavior = http.behavior;
+        let lacking = if http.has(Feature::RememberedReleases) {
+            // No such release can be linked once it is adopted, so no member can pose as one.
+            let is_new = adopted(current.number(), Some(behavior)) != current.number();
+            let old = releases.without_behavior(behavior).find(remains);
+            old.filter(|_| is_new)
+        } else {
+            let old = releases.outdated().find(remains);
+            old.filter(|_| http.has(Feature::AssuredVoiding))
         };
         if let Some(old) = lacking {
             let who = if is_guest(old) {

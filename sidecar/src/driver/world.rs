@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
     Notice, Outcome, ReadCall, ReadEnd, Recipients, Record, Request, RequestId, Sequence, Status,
@@ -312,7 +313,7 @@ impl World for DriverIo {
     }
 
     fn takes_extended_requests(&self) -> bool {
-        self.parts.behavior >= Behavior::V2
+        self.parts.behavior.has(Feature::WideLimits)
     }
 
     fn verifies(&mut self, signature: &ClientSignature) -> bool {

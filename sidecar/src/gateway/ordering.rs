@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::Request;
 use byzantine_proof::{LeafKind, ResponseLeaf};
 use http::request::Parts;
@@ -10,7 +11,6 @@ use tokio::time::timeout;
 
 use super::front::Front;
 use super::{Gateway, gone, not_accepted, undecided};
-use crate::config::Behavior;
 use crate::config::limits::DISPATCH_WAIT;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::has_empty_query;
@@ -82,7 +82,7 @@ async fn original(front: &Front, head: &Parts, request: &Request) -> Option<Prov
         let Ok(before) = rules.canonicalise_at(head, body, front.driver.now()) else {
             continue;
         };
-        let twin = twin(&before).filter(|_| rules.behavior() < Behavior::V4);
+        let twin = twin(&before).filter(|_| !rules.has(Feature::DigestIdentity));
         for candidate in std::iter::once(before).chain(twin) {
             if let Ok(Some(proved)) = front.driver.recall(candidate, rules.signatures()).await
                 && refusal(&proved).is_none()

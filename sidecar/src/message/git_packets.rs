@@ -3,6 +3,7 @@
 //! A server cuts the pack into packets as the bytes arrive from another process, and adds progress
 //! messages and keep-alives by a timer. None of that is content, and all of it differs between replicas.
 
+use byzantine_behavior::Feature;
 use http::{HeaderMap, header};
 
 use crate::config::Behavior;
@@ -32,7 +33,7 @@ pub struct GitPackets {
 impl GitPackets {
     /// Present if a response with these fields is to be rewritten.
     pub(crate) fn of(headers: &HeaderMap, behavior: Behavior) -> Option<Self> {
-        let is_fetch = behavior >= Behavior::V6
+        let is_fetch = behavior.has(Feature::GitFetchFraming)
             && headers.get(header::CONTENT_TYPE)? == MEDIA_TYPE
             && !headers.contains_key(header::CONTENT_ENCODING);
         is_fetch.then(Self::default)

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Body, ExecutionItem, Judgement, Request};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId, SecretKey, Signature};
 use byzantine_recovery::{PointRequest, Wish};
@@ -13,9 +14,6 @@ use byzantine_recovery::{PointRequest, Wish};
 const METHOD: &str = "TRACE";
 const TARGET: &str = "/.well-known/byzantine/point/1";
 const DOMAIN: &str = "byzantine-point/v1\n";
-
-/// The first behavior version with requested restart points and agreed skips.
-const REQUESTED_POINTS: u32 = 5;
 
 /// What a member signs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -39,7 +37,7 @@ pub(crate) struct Signed {
 
 /// Whether a configuration has requested restart points and agreed skips.
 pub(crate) fn has_requested_points(configuration: &Configuration) -> bool {
-    configuration.http().behavior >= REQUESTED_POINTS
+    configuration.http().has(Feature::RequestedPoints)
 }
 
 /// Whether a request has the outer form of one for a restart point. It may still be forged.

@@ -16,6 +16,7 @@ mod schedules;
 mod signatures;
 
 use bytes::Bytes;
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Body, Request, UnixMillis};
 use byzantine_proof::{
     FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, Schedules, forwarded,
@@ -140,6 +141,10 @@ impl RequestRules {
         self.behavior
     }
 
+    pub(crate) const fn has(&self, feature: Feature) -> bool {
+        self.behavior.has(feature)
+    }
+
     pub(crate) const fn hosts(&self) -> Option<&Hosts> {
         self.hosts.as_ref()
     }
@@ -168,7 +173,7 @@ impl RequestRules {
             builder = builder.header(name, value);
         }
         let has_content = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
-        if has_content && self.behavior >= Behavior::V2 {
+        if has_content && self.has(Feature::LengthWithoutBody) {
             builder = builder.header(header::CONTENT_LENGTH, request.body.length());
         }
         for (name, value) in self.app_fields(request) {
@@ -235,7 +240,7 @@ impl RequestRules {
             body,
             key: key.as_str().to_owned(),
         };
-        if self.behavior >= Behavior::V4 && has_empty_query(&request.target) {
+        if self.has(Feature::DigestIdentity) && has_empty_query(&request.target) {
             request.target.pop();
         }
         if let Some(hosts) = &self.hosts {
@@ -262,9 +267,10 @@ impl RequestRules {
     pub fn check(&self, request: &Request) -> Result<RequestBase, Problem> {
         MigratedCall::refuse(request)?;
         check_method(&request.method)?;
-        let limits = match self.behavior {
-            Behavior::V1 => legacy::HEAD_LIMITS,
-            _ => limits::HEAD_LIMITS,
+        let limits = if self.has(Feature::WideLimits) {
+            limits::HEAD_LIMITS
+        } else {
+            legacy::HEAD_LIMITS
         };
         self.check_headers(request, limits)?;
         check_body(request, self.max_body_bytes)?;
@@ -292,12 +298,15 @@ impl RequestRules {
             return Err(Problem::new(ProblemKind::NotOrderable, detail));
         }
         schedules::check(&self.schedules, request, path)?;
-        if self.behavior >= Behavior::V4 {
+        if self.has(Feature::RefusedLookalikes) {
             self.check_lookalikes(request, |name| !self.is_for_app(name))?;
-            if has_empty_query(&request.target) && request.tick().is_none() {
-                let detail = "The target has an empty query, which no digest covers.";
-                return Err(Problem::new(ProblemKind::InvalidTarget, detail));
-            }
+        }
+        if self.has(Feature::DigestIdentity)
+            && has_empty_query(&request.target)
+            && request.tick().is_none()
+        {
+            let detail = "The target has an empty query, which no digest covers.";
+            return Err(Problem::new(ProblemKind::InvalidTarget, detail));
         }
         let headers: Vec<(&str, &[u8])> = self
             .app_fields(request)

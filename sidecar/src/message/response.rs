@@ -14,6 +14,7 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use byzantine_behavior::Feature;
 use byzantine_consensus::limits::KEY_BYTES;
 use byzantine_consensus::{Answer, Blob, Body, Request, Sequence};
 use byzantine_proof::{
@@ -22,7 +23,6 @@ use byzantine_proof::{
 };
 use http::{HeaderMap, StatusCode, header};
 
-use crate::config::Behavior;
 use crate::message::git_packets::GitPackets;
 use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::message::request::{RequestRules, is_safe};
@@ -187,7 +187,7 @@ impl Responder {
         );
         let problem = Problem::new(ProblemKind::KeyReused, detail);
         let differs = sequence > self.earlier_identities && self.rules.is_covered(request);
-        let base = if differs || self.rules.behavior() < Behavior::V4 {
+        let base = if differs || !self.rules.has(Feature::TrueRefusals) {
             self.base(request)
         } else {
             unverifiable(request)
@@ -259,16 +259,16 @@ impl Responder {
         let status = response.status;
         // Only a proxy may send a 407, and `fetch` hides one from its caller.
         let is_for_proxies = status == StatusCode::PROXY_AUTHENTICATION_REQUIRED
-            && self.rules.behavior() >= Behavior::V4;
+            && self.rules.has(Feature::RepairedResponses);
         if !(200..=999).contains(&status.as_u16()) || is_for_proxies {
             return Err(unusable(&format!("It has the status {}.", status.as_u16())));
         }
         let bodiless = request.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
-        if !bodiless && self.rules.behavior() >= Behavior::V4 {
+        if !bodiless && self.rules.has(Feature::RepairedResponses) {
             check_transfer_codings(&response.headers)?;
         }
         let mut fields = ResponseFields::select(&response.headers, &self.dropped);
-        if request.method == "HEAD" && self.rules.behavior() >= Behavior::V2 {
+        if request.method == "HEAD" && self.rules.has(Feature::LengthWithoutBody) {
             fields.keep_length(&response.headers, &self.dropped);
         }
         let limit = self.rules.max_body_bytes();
@@ -308,7 +308,7 @@ impl Responder {
     }
 
     fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
-        let valid_key = self.rules.behavior() > Behavior::V1 || request.key.len() <= KEY_BYTES;
+        let valid_key = self.rules.has(Feature::WideLimits) || request.key.len() <= KEY_BYTES;
         let signer = self.rules.signatures().signer_key_hash(request);
         let key = signer.or_else(|| request.key_hash().filter(|_| valid_key));
         let (name, content) = match draft.content {

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use byzantine_behavior::Feature;
 use byzantine_config::Config;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Chain, Configuration, FieldNames};
@@ -10,9 +11,6 @@ use super::request::{ClientSignatures, Hosts, RequestRules};
 use super::response::Responder;
 use crate::config::{Behavior, ConfigError};
 use crate::runtime::tasks::lock;
-
-/// The latest behavior version that changed which requests are the same.
-const LATEST_IDENTITIES: u32 = Behavior::V4.number();
 
 /// What one configuration makes of requests and responses.
 pub(crate) struct HttpRules {
@@ -51,7 +49,7 @@ impl HttpRules {
             .scheduling(configuration.schedules().clone())
             .signing(origins.switched(http.client_signatures));
         let mut host = format!("{}.{}", service.name(), service.namespace());
-        if http.behavior >= 2 {
+        if http.has(Feature::ClientHost) {
             let hosts = if config.http.loopback_ports.is_empty() {
                 Hosts::of(service, &http.hosts)
             } else {
@@ -85,7 +83,8 @@ impl RulesHistory {
         for (before, step) in chain.configurations().zip(chain.steps()) {
             let (next, sequence) = (step.configuration(), Sequence(step.sequence()));
             let (old, new) = (before.http(), next.http());
-            let is_revised = old.behavior != new.behavior && old.behavior < LATEST_IDENTITIES;
+            // Each version up to this feature changed which requests are the same.
+            let is_revised = old.behavior != new.behavior && !old.has(Feature::DigestIdentity);
             if is_revised || old.drop_request_headers != new.drop_request_headers {
                 earlier_identities = sequence;
             }

@@ -129,7 +129,7 @@ impl Dialler {
         let (read, write) = tokio::io::split(link);
         let open = OpenLane::new(
             &self.lane,
-            release.unwrap_or(Release::Unnamed),
+            release.unwrap_or(Release::UNNAMED),
             Writer::new(write),
         );
         tracing::info!(%peer, "link to a peer is up");

@@ -45,8 +45,9 @@ impl Identity {
         let parameters = CertificateParams::new(Vec::new()).map_err(tls)?;
         let certificate = parameters.self_signed(&LinkKey::new(key)).map_err(tls)?;
         let names = |chain: &Chain| {
-            let name = |prefix| format!("{prefix}/{}", chain.current().digest()).into_bytes();
-            Release::NAMED.map(|(release, prefix)| (release, name(prefix)))
+            let digest = chain.current().digest().to_string();
+            Release::named()
+                .map(move |(release, prefix)| (release, format!("{prefix}/{digest}").into()))
         };
         let identity = Self {
             membership,

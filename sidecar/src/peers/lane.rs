@@ -31,7 +31,6 @@ pub(super) struct Lane {
     cuts: AtomicU64,
 }
 
-#[derive(Default)]
 struct Open {
     frames: VecDeque<Queued>,
     bytes: usize,
@@ -54,8 +53,10 @@ impl Lane {
         *place = Some(Ok(writer));
         *lock(&self.last_release) = Some(release);
         *lock(&self.open) = Some(Open {
+            frames: VecDeque::new(),
+            bytes: 0,
+            longest: 0,
             release,
-            ..Open::default()
         });
     }
 
@@ -195,7 +196,7 @@ mod tests {
 
     fn lane_with(lengths: &[usize]) -> Lane {
         let lane = Lane::default();
-        lane.open(Release::Voiding, Writer::new(sink()));
+        lane.open(Release::VOIDING, Writer::new(sink()));
         for length in lengths {
             lane.push(vec![0; *length].into(), Duration::ZERO);
         }
@@ -220,7 +221,7 @@ mod tests {
     #[tokio::test]
     async fn a_short_frame_is_written_without_the_task_which_still_gets_an_error() {
         let (lane, (near, mut far)) = (Lane::default(), duplex(100));
-        lane.open(Release::Voiding, Writer::new(near));
+        lane.open(Release::VOIDING, Writer::new(near));
         lane.push(Bytes::from_static(b"x"), Duration::ZERO);
         lane.flush();
         assert_eq!(far.read_u32().await.unwrap(), 1);
@@ -234,7 +235,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn frames_arrive_whole_and_in_order_whoever_writes_them() {
         let (lane, (near, mut far)) = (std::sync::Arc::new(Lane::default()), duplex(300));
-        lane.open(Release::Voiding, Writer::new(near));
+        lane.open(Release::VOIDING, Writer::new(near));
         let task = std::sync::Arc::clone(&lane);
         tokio::spawn(async move { task.write_until_closed().await });
         let lengths = [1, 0, 290, 7, 700, JOINED_BYTES + 1, 3];
@@ -257,7 +258,7 @@ mod tests {
     fn nothing_is_kept_for_a_link_that_is_down() {
         let lane = Lane::default();
         lane.push(Bytes::from_static(b"lost"), Duration::ZERO);
-        lane.open(Release::Voiding, Writer::new(sink()));
+        lane.open(Release::VOIDING, Writer::new(sink()));
         lane.push(Bytes::from_static(b"sent"), Duration::ZERO);
         assert_eq!(lane.pop().unwrap(), &b"sent"[..]);
         assert!(lane.pop().is_none() && lane.cuts() == 0);

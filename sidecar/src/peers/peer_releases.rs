@@ -14,7 +14,7 @@ pub(crate) struct Releases(pub(super) Vec<(ReplicaId, Arc<Lane>)>);
 impl Releases {
     /// The peers that are linked, and have neither voiding nor behavior version 3.
     pub(crate) fn outdated(&self) -> impl Iterator<Item = ReplicaId> {
-        let is_outdated = |lane: &Lane| lane.release().is_some_and(|it| it < Release::Voiding);
+        let is_outdated = |lane: &Lane| lane.release().is_some_and(|it| it < Release::VOIDING);
         let lanes = self.0.iter().filter(move |(_, lane)| is_outdated(lane));
         lanes.map(|(id, _)| *id)
     }
@@ -22,17 +22,17 @@ impl Releases {
     /// Whether every peer has had a link, and had voiding on its latest one.
     pub(crate) fn all_have_voiding(&self) -> bool {
         let mut releases = self.0.iter().map(|(_, lane)| lane.last_release());
-        releases.all(|it| it >= Some(Release::Voiding))
+        releases.all(|it| it >= Some(Release::VOIDING))
     }
 
     /// The peers that had no schedules on their latest link.
     pub(crate) fn without_schedules(&self) -> impl Iterator<Item = ReplicaId> {
-        self.last_linked(|it| it < Release::Scheduling)
+        self.last_linked(|it| it < Release::SCHEDULING)
     }
 
     /// The peers that lacked a behavior version on their latest link.
     pub(crate) fn without_behavior(&self, version: u32) -> impl Iterator<Item = ReplicaId> {
-        self.last_linked(move |it| it.behavior() < version)
+        self.last_linked(move |it| it < Release::first_with(version))
     }
 
     fn last_linked(&self, has: impl Fn(Release) -> bool) -> impl Iterator<Item = ReplicaId> {
@@ -45,7 +45,6 @@ impl Releases {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Behavior;
     use crate::peers::writer::Writer;
 
     #[test]
@@ -53,7 +52,7 @@ mod tests {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
         assert!(!releases.all_have_voiding());
-        for (release, has) in [(Release::Reconfiguring, false), (Release::Voiding, true)] {
+        for (release, has) in [(Release::RECONFIGURING, false), (Release::VOIDING, true)] {
             lane.open(release, Writer::new(tokio::io::sink()));
             assert_eq!(releases.outdated().next().is_none(), has);
             lane.close();
@@ -63,22 +62,16 @@ mod tests {
     }
 
     #[test]
-    fn the_preferred_link_name_announces_the_latest_behavior_version() {
-        let (preferred, _) = Release::NAMED[0];
-        assert_eq!(preferred.behavior(), Behavior::LATEST.number());
-    }
-
-    #[test]
     fn a_release_has_the_features_of_earlier_ones() {
         let lane = Arc::new(Lane::default());
         let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
         for (release, lacking) in [
-            (Release::Voiding, (1, [1, 1, 1, 1])),
-            (Release::Scheduling, (0, [1, 1, 1, 1])),
-            (Release::Behavior4, (0, [0, 1, 1, 1])),
-            (Release::Behavior5, (0, [0, 0, 1, 1])),
-            (Release::Behavior6, (0, [0, 0, 0, 1])),
-            (Release::Behavior7, (0, [0, 0, 0, 0])),
+            (Release::VOIDING, (1, [1, 1, 1, 1])),
+            (Release::SCHEDULING, (0, [1, 1, 1, 1])),
+            (Release::first_with(4), (0, [0, 1, 1, 1])),
+            (Release::first_with(5), (0, [0, 0, 1, 1])),
+            (Release::first_with(6), (0, [0, 0, 0, 1])),
+            (Release::first_with(7), (0, [0, 0, 0, 0])),
         ] {
             lane.open(release, Writer::new(tokio::io::sink()));
             lane.close();

@@ -1,48 +1,38 @@
 //! Rule 54: what the name of a link says about the peer's release.
 
-/// What a peer supports, in the order of the releases.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Release {
-    /// It negotiates no name, and cannot reconfigure.
-    Unnamed,
-    Reconfiguring,
-    /// It also has voiding and behavior version 3.
-    Voiding,
-    /// It also has schedules.
-    Scheduling,
-    /// It also has behavior version 4.
-    Behavior4,
-    /// It also has behavior version 5, and can adopt kept files.
-    Behavior5,
-    /// It also has behavior version 6.
-    Behavior6,
-    /// It also has behavior version 7.
-    #[default]
-    Behavior7,
-}
+use byzantine_behavior::{LATEST, Version};
+
+/// The N of the link name `byzantine/N`. A release has all that those with a lower one have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Release(u32);
 
 impl Release {
-    /// The releases that have a protocol name, the preferred one first.
-    pub(super) const NAMED: [(Self, &str); 7] = [
-        (Self::Behavior7, "byzantine/8"),
-        (Self::Behavior6, "byzantine/7"),
-        (Self::Behavior5, "byzantine/6"),
-        (Self::Behavior4, "byzantine/5"),
-        (Self::Scheduling, "byzantine/4"),
-        (Self::Voiding, "byzantine/3"),
-        (Self::Reconfiguring, "byzantine/2"),
-    ];
+    /// It negotiates no name, and cannot reconfigure.
+    pub(super) const UNNAMED: Self = Self(1);
+    pub(super) const RECONFIGURING: Self = Self(2);
+    pub(super) const VOIDING: Self = Self(3);
+    pub(super) const SCHEDULING: Self = Self(4);
 
-    /// The latest behavior version that it is sure to have.
-    pub(super) const fn behavior(self) -> u32 {
-        match self {
-            Self::Unnamed => 1,
-            Self::Reconfiguring => 2,
-            Self::Voiding | Self::Scheduling => 3,
-            Self::Behavior4 => 4,
-            Self::Behavior5 => 5,
-            Self::Behavior6 => 6,
-            Self::Behavior7 => 7,
-        }
+    /// The first release that is sure to have a behavior version.
+    pub(super) const fn first_with(number: u32) -> Self {
+        Self(Version::of(number).link)
+    }
+
+    /// The releases that have a protocol name, the preferred one first.
+    pub(super) fn named() -> impl Iterator<Item = (Self, String)> {
+        let all = Self::RECONFIGURING.0..=Self::first_with(LATEST).0;
+        all.rev().map(|it| (Self(it), format!("byzantine/{it}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_names_of_released_sidecars_are_offered_latest_first() {
+        let names: Vec<_> = Release::named().map(|(_, name)| name).collect();
+        let released = [8, 7, 6, 5, 4, 3, 2].map(|it| format!("byzantine/{it}"));
+        assert!(names.ends_with(&released), "{names:?}");
     }
 }

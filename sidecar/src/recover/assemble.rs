@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Answer, Batch, Blob, Certified, Content, Ending, Entries, Entry, Follower, LedgerState,
     Members, Record, Sequence, request_id,
@@ -18,7 +19,6 @@ use super::files::{self, BLOBS};
 use super::holdings::Goal;
 use super::survivor::open_journal;
 use super::{Plan, RecoveryError, Result, Survivor};
-use crate::config::Behavior;
 use crate::driver::Opening;
 use crate::storage::directory::{self, LEDGER};
 use crate::storage::directory_snapshots::{CHUNKS, RECORDS, STORE, intact_chunk};
@@ -96,7 +96,7 @@ impl Assembly<'_> {
     fn copy_log(&self) -> Result<()> {
         let (ledger, base) = (&self.ledger, self.sources[0]);
         ledger.sign_by(&self.plan.chain);
-        if directory::behavior(&base.data) != Some(Behavior::V1) {
+        if directory::behavior(&base.data).is_none_or(|it| it.has(Feature::GroupedIndex)) {
             ledger.defer_index()?;
         }
         self.copy_anchor(base)?;

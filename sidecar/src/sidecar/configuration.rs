@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::limits::{WINDOW, extended_frame_bytes, frame_bytes};
 use byzantine_consensus::{Authority, Keys, Members, Record, Sequence};
 use byzantine_proof::{Chain, Configuration, Membership, ReplicaId};
@@ -247,11 +248,12 @@ impl Seat<'_> {
         Members::of(&self.chain, |membership| self.authority(membership))
     }
 
-    /// No outdated release runs behavior version 3, so there no member can pose as one.
+    /// No outdated release runs a service with assured voiding, so there no member can pose as one.
     fn releases(&self, peers: &Peers) -> Releases {
-        match self.chain.current().http().behavior {
-            ..3 => peers.releases(),
-            _ => Releases::default(),
+        if self.chain.current().http().has(Feature::AssuredVoiding) {
+            Releases::default()
+        } else {
+            peers.releases()
         }
     }
 
@@ -347,9 +349,10 @@ impl Seat<'_> {
     /// The links also carry the entries of earlier configurations, so their limits never fall.
     fn peers(&self, shared: &Shared) -> Result<(Peers, PeerEvents), SidecarError> {
         let (config, blobs) = (&self.foundation.config, &self.foundation.stores.blobs);
-        let longest = match self.behavior() {
-            Behavior::V1 => frame_bytes,
-            _ => extended_frame_bytes,
+        let longest = if self.behavior().has(Feature::WideLimits) {
+            extended_frame_bytes
+        } else {
+            frame_bytes
         };
         let limit = self
             .chain

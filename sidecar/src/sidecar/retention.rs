@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Configuration;
@@ -11,7 +12,7 @@ use tokio::sync::mpsc;
 
 use super::Stores;
 use super::configuration::Seat;
-use crate::config::{Behavior, StateKind};
+use crate::config::StateKind;
 use crate::driver::{Replays, Retained};
 use crate::storage::snapshots::SnapshotError;
 use crate::transfer::{Command, Delivered, Transfer, TransferParts};
@@ -27,7 +28,7 @@ impl Stores {
             Origin::Unneeded
         } else if config.exact_snapshots || config.ledger.history == History::Bounded {
             Origin::Fallback
-        } else if configuration.http().behavior < Behavior::V5.number() {
+        } else if !configuration.http().has(Feature::RebuildFromOrigin) {
             // Its apps may have been changed in place, which only their snapshots conceal.
             Origin::Kept
         } else {

@@ -5,8 +5,9 @@ mod raising;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
-use std::ops::RangeInclusive;
 use std::path::Path;
+
+use byzantine_behavior::Version;
 
 use crate::config::Behavior;
 use crate::error::SidecarError;
@@ -32,38 +33,25 @@ pub(crate) const RECOVERING: &str = "recovering-";
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
 
-/// Each format, and the behavior versions that a service in it can have been created with; in the
-/// order of the releases. All have the same files. The name keeps a release from opening a history
-/// that it would replay differently.
-const FORMATS: &[(u32, RangeInclusive<u32>)] = &[
-    (4, 1..=1),
-    (5, 2..=2),
-    (6, 1..=1),
-    (7, 3..=3),
-    (8, 1..=3),
-    (9, 1..=4),
-    (10, 1..=5),
-    (11, 1..=6),
-    (12, 1..=7),
-];
+/// The format that introduced schedules. It and all later ones name the behavior version.
+const SCHEDULES_FORMAT: u32 = 8;
 
+/// Each format with each behavior version that a service in it can have been created with. All
+/// formats have the same files.
 fn formats() -> impl Iterator<Item = (u32, Behavior)> {
-    FORMATS.iter().flat_map(|(format, versions)| {
-        let versions = versions.clone().filter_map(Behavior::from_number);
-        versions.map(|it| (*format, it))
-    })
-}
-
-/// The format of the release that introduced a behavior version.
-fn first_format(behavior: u32) -> u32 {
-    let oldest = FORMATS.iter().find(|(_, all)| all.contains(&behavior));
-    oldest.expect("every behavior version has a format").0
+    let latest = Version::of(byzantine_behavior::LATEST).data_format;
+    let all = Behavior::ALL.into_iter().flat_map(move |behavior| {
+        let first = Version::of(behavior.number()).data_format;
+        let raised = first.max(SCHEDULES_FORMAT)..=latest;
+        raised.chain([first]).map(move |it| (it, behavior))
+    });
+    all.chain([legacy::RECONFIGURED])
 }
 
 /// The content of [`FORMAT_FILE`].
 fn name(format: u32, behavior: Behavior) -> String {
     match format {
-        ..8 => format!("byzantine-data/{format}\n"),
+        ..SCHEDULES_FORMAT => format!("byzantine-data/{format}\n"),
         _ => format!("byzantine-data/{format} behavior={behavior}\n"),
     }
 }
@@ -120,7 +108,7 @@ pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarErro
         TryLockError::Error(source) => failed(source),
     })?;
     if !has_data(path) {
-        let named = name(first_format(behavior.number()), behavior);
+        let named = name(Version::of(behavior.number()).data_format, behavior);
         byzantine_files::write_atomically(&path.join(FORMAT_FILE), named.as_bytes())
             .map_err(failed)?;
     }

@@ -110,7 +110,7 @@ impl LedgerDescription {
         }
         let description: Self = serde_json::from_slice(bytes).map_err(|it| it.to_string())?;
         let settings = &description.settings;
-        if !(1..=Behavior::LATEST.number()).contains(&settings.behavior) {
+        if Behavior::from_number(settings.behavior).is_none() {
             return Err(format!("behavior version {} is unknown", settings.behavior));
         }
         let mut config = settings.config(Path::new(""), 0, Duration::from_secs(1));

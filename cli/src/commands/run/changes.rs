@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_proof::{Configuration, HttpSettings};
 use byzantine_resource::Http;
 use byzantine_sidecar::Behavior;
@@ -139,7 +140,7 @@ pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpS
     }
     let [old, new] = [before, now].map(|http| settings(http, current.behavior));
     let mut next = current.clone();
-    next.behavior = current.behavior.max(now.behavior.unwrap_or_default());
+    next.behavior = byzantine_behavior::adopted(current.behavior, now.behavior);
     update(
         &mut next.max_body_bytes,
         &old.max_body_bytes,
@@ -165,8 +166,8 @@ pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpS
         &old.client_signatures,
         new.client_signatures,
     );
-    if current.behavior == 1 && next.behavior > 1 {
-        // Version 1 ignored them.
+    if !current.has(Feature::ClientHost) && next.has(Feature::ClientHost) {
+        // They were ignored so far.
         next.hosts.clone_from(&new.hosts);
     }
     update(&mut next.hosts, &old.hosts, new.hosts);
@@ -204,9 +205,9 @@ fn check_fixed(
 ) -> Result<(), CliError> {
     let mut theirs = theirs.clone();
     theirs.resize(ours.size());
-    // The apps of behavior version 1 have no base that a restore could start from.
+    // Without a copy of the project, apps have no base that a restore could start from.
     let converts = |it: &Identity| {
-        behavior != Behavior::V1 && ["Memory", "Directory"].contains(&it.state.as_str())
+        behavior.has(Feature::ProjectCopy) && ["Memory", "Directory"].contains(&it.state.as_str())
     };
     if theirs.state == ours.state || converts(&theirs) && converts(ours) {
         theirs.take_version(ours);
@@ -261,14 +262,14 @@ fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<Differe
     })
 }
 
-/// Added hosts need no consent, and neither does a higher body limit from behavior version 2 on:
-/// every stored request is still valid.
+/// Added hosts need no consent, and neither does a higher body limit: every
+/// stored request is still valid.
 fn only_widens(current: &HttpSettings, next: &HttpSettings, behavior: Behavior) -> bool {
     let mut widened = current.clone();
     if next.hosts.starts_with(&current.hosts) {
         widened.hosts.clone_from(&next.hosts);
     }
-    if behavior != Behavior::V1 {
+    if behavior.has(Feature::RaisableBodyLimit) {
         widened.max_body_bytes = current.max_body_bytes.max(next.max_body_bytes);
     }
     widened == *next

@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_behavior::Feature;
 use byzantine_resource::{ByzantineService, Http};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateDirectory;
@@ -55,7 +56,7 @@ pub(super) fn record(
     directory: &Path,
 ) -> Result<Option<Scan>, CliError> {
     match behavior(directory)? {
-        Some(Behavior::V1) => {
+        Some(known) if !known.has(Feature::ProjectCopy) => {
             return legacy::run_without_project(project, directory).map(|()| None);
         }
         Some(known) if Behavior::read(directory)?.is_none() => known.write(directory)?,

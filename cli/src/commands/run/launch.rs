@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use byzantine_behavior::Feature;
 use byzantine_resource::{Determinism, StateType};
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
 
@@ -77,7 +78,7 @@ pub(super) fn launcher_warning(
 ) -> Result<Option<String>, CliError> {
     let program = plan.command.program();
     let reason = preload(plan, run, 0)?.and_then(|preload| {
-        if launcher::is_used(preload.behavior) {
+        if preload.behavior.has(Feature::Launcher) {
             launcher::obstacle(&preload.page, program, preload.behavior)
         } else {
             legacy::obstacle(program)

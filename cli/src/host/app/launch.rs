@@ -19,6 +19,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_behavior::Feature;
 use byzantine_sidecar::Behavior;
 
 use super::command::{Template, Values};
@@ -159,8 +160,7 @@ impl<'a> AppLaunch<'a> {
     }
 
     fn has_one_identity(&self) -> bool {
-        let behavior = self.preload.as_ref().map(|it| it.behavior);
-        behavior >= Some(Behavior::V3)
+        (self.preload.as_ref()).is_some_and(|it| it.behavior.has(Feature::AgreedMachine))
     }
 
     /// `port` is the one that the app sees.
@@ -328,7 +328,9 @@ impl<'a> AppLaunch<'a> {
         let all = all
             .into_iter()
             .map(|(name, value)| (name.to_owned(), value));
-        let launcher = launcher::is_used(*behavior).then(|| launcher::variable(page));
+        let launcher = behavior
+            .has(Feature::Launcher)
+            .then(|| launcher::variable(page));
         all.chain(launcher).collect()
     }
 }

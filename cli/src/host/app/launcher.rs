@@ -10,11 +10,6 @@ use byzantine_sidecar::Behavior;
 /// Tells the guard and the library where the launcher is.
 pub(crate) const VARIABLE: &str = "BYZANTINE_LAUNCHER";
 
-/// Apps of behavior version 1 ran without the launcher, and must replay as they ran.
-pub(crate) fn is_used(behavior: Behavior) -> bool {
-    behavior != Behavior::V1
-}
-
 /// The variable for the app that uses `page`.
 pub(super) fn variable(page: &Path) -> (String, String) {
     (VARIABLE.to_owned(), beside(page).display().to_string())

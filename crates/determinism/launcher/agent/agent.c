@@ -12,7 +12,7 @@ struct agent agent;
 
 static void find_machine(void) {
     struct utsname machine;
-    int is_agreed = agent.page->behavior >= BEHAVIOR_V3;
+    int is_agreed = HAS(agent.page->behavior, AGREED_MACHINE);
     if (is_agreed || variable("BYZANTINE_READER")) agent.ports = parse_ports(variable("BYZANTINE_PORT"));
     if (is_agreed && !SYSTEM(uname, &machine)) show_host(environment, machine.nodename);
 }

@@ -140,7 +140,7 @@ __attribute__((noinline)) static long call_on_machine(const long call[7]) {
 }
 
 static int is_on_machine(long number) {
-    if (number == SYS_uname) return agent.page->behavior >= BEHAVIOR_V3;
+    if (number == SYS_uname) return HAS(agent.page->behavior, AGREED_MACHINE);
     int has_address = number == SYS_bind || number == SYS_connect || number == SYS_getsockname ||
                       number == SYS_getpeername;
     return has_address && agent.ports.seen;

@@ -237,7 +237,7 @@ static struct reading classify(const struct goroutine *self, const uintptr_t *fr
     for (int i = 0; i < depth && (uintptr_t)frame >= lowest && (uintptr_t)(frame + 2) <= self->stack_end; i++) {
         enum role role = role_at(frame[1]);
         if (role == COLLECTS_GARBAGE) reading.kind = BY_RUNTIME;
-        if (role == MEASURES_JITTER && agent.page->behavior >= BEHAVIOR_V7) reading.kind = FOR_JITTER;
+        if (role == MEASURES_JITTER && HAS(agent.page->behavior, GO_FIPS)) reading.kind = FOR_JITTER;
         if (role == CONVERTS_DEADLINE || (role == CONVERTS_TIMEOUT && is_rest)) reading.kind = FOR_DEADLINE;
         if (role == CONVERTS_DEADLINE) depth = DEADLINE_DEPTH;
         if (role == MAKES_TIME) caller = i + 1;

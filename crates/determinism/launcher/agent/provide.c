@@ -21,18 +21,18 @@ static char reason[256];
 #define BECAUSE(...) (JOIN(reason, __VA_ARGS__), reason)
 
 static const char *inspect(struct bytes file, const struct program *program, int behavior) {
-    if (behavior < FIRST_BEHAVIOR)
+    if (!HAS(behavior, AGENT_FEATURE))
         return "on " PROCESSOR ", that needs a service that was created with behavior version "
-               NUMBER(FIRST_BEHAVIOR) " or later; adopting the version does not help";
+               NUMBER(AGENT_FEATURE) " or later; adopting the version does not help";
     if (program->machine != ELF_MACHINE) return "it is not built for " PROCESSOR;
     agent.is_go = program->kind == PROGRAM_GO;
     switch (agent.is_go ? inspect_go(file, &agent.go) : GO_SUPPORTED) {
     case GO_SUPPORTED:
-        agent.compares_times = agent.is_go && behavior >= BEHAVIOR_V6;
+        agent.compares_times = agent.is_go && HAS(behavior, GO_TIMES);
         if (agent.compares_times && !agent.go.time.is_recognized)
             return BECAUSE("the package `time` of its ", agent.go.version, " library is modified");
         // The app of an earlier behavior has run without the agent, and must replay as it ran.
-        if (!agent.is_go || agent.go.minor >= GO_WITH_RAND || behavior >= BEHAVIOR_V3) return NULL;
+        if (!agent.is_go || agent.go.minor >= GO_WITH_RAND || HAS(behavior, EARLY_GO)) return NULL;
         return BECAUSE("it was built with ", agent.go.version,
                        ", and a service of behavior version 2 needs Go " GO_RELEASE(GO_WITH_RAND) " or later");
     case GO_UNTESTED:

@@ -7,7 +7,7 @@
 #define GO_OLDEST 22
 
 /// The app of an earlier service has run without the agent, and must replay as it ran.
-#define FIRST_BEHAVIOR 7
+#define AGENT_FEATURE ARM64_LAUNCHER
 
 #define GO_CLOCK_READER "runtime.walltime"
 enum { GO_CLOCK_DEPTH = 1 };

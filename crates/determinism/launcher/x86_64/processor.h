@@ -6,8 +6,8 @@
 #define GO_ARCHITECTURE "amd64"
 #define GO_OLDEST 19
 
-/// The first behavior version in which programs get the agent.
-#define FIRST_BEHAVIOR 2
+/// The feature with which programs get the agent.
+#define AGENT_FEATURE LAUNCHER
 
 /// The function of the Go runtime that reads the wall clock, and how many calls it is below `time.now`.
 #define GO_CLOCK_READER "time.now"

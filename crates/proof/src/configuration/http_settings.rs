@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use byzantine_behavior::Feature;
+
 use crate::text::{decimal, is_lower_token, small_decimal};
 
 /// The largest body limit: 1 GiB.
@@ -32,7 +34,13 @@ pub struct HttpSettings {
 impl HttpSettings {
     /// The highest behavior version that this release knows, and that of new services.
     #[doc(hidden)]
-    pub const LATEST_BEHAVIOR: u32 = 7;
+    pub const LATEST_BEHAVIOR: u32 = byzantine_behavior::LATEST;
+
+    /// Whether the behavior version of these settings has a feature.
+    #[doc(hidden)]
+    pub const fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.behavior)
+    }
 
     /// Valid settings that stand in for unknown ones, as at the start of a chain whose first proof
     /// replaces them. Not for serving requests.
@@ -71,7 +79,7 @@ impl HttpSettings {
         let mut value = |name: &str| words.next()?.strip_prefix(name)?.strip_prefix('=');
         let settings = Self {
             behavior: small_decimal(value("behavior")?)
-                .filter(|it| (1..=Self::LATEST_BEHAVIOR).contains(it))?,
+                .filter(|it| byzantine_behavior::is_known(*it))?,
             max_body_bytes: decimal(value("max-body")?)
                 .filter(|it| (1..=MAX_BODY_BYTES).contains(it))?,
             key_retention_ms: decimal(value("key-retention")?)?,

@@ -199,7 +199,9 @@ impl Configuration {
                 ensure(*seats != self.seats, Error::Unchanged)
             }
             (Change::Http(settings), None) => {
-                ensure(settings.behavior >= self.http.behavior, Error::Behavior)?;
+                let adopted =
+                    byzantine_behavior::adopted(self.http.behavior, Some(settings.behavior));
+                ensure(adopted == settings.behavior, Error::Behavior)?;
                 ensure(settings.clone().normalized() != self.http, Error::Unchanged)
             }
             (Change::Schedules(all), None) => ensure(*all != self.schedules, Error::Unchanged),

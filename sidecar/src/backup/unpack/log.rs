@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Answer, Batch, Blob, Certified, CheckpointCertificate, Entries, Entry, Follower, LedgerState,
     Members, Sequence, request_id,
@@ -38,7 +39,7 @@ impl<'a> Log<'a> {
         let members = Arc::new(first.membership().clone());
         let ledger = Ledger::open(&data.join(LEDGER), members, replica)?;
         ledger.sign_by(chain);
-        if first.http().behavior > 1 {
+        if first.http().has(Feature::GroupedIndex) {
             ledger.defer_index()?;
         }
         Ok(Self {

@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_behavior::Feature;
 use byzantine_config::{Reader, ReaderPaths};
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place, Sequence};
 use byzantine_determinism::{Drift, Page};
@@ -23,7 +24,7 @@ use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal, summary};
 use crate::config::limits::buffered_bytes;
-use crate::config::{App, Behavior, StateKind};
+use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 use crate::executor::determinism::{Inputs, Occasion};
 use crate::message::request::is_safe;
@@ -152,7 +153,7 @@ impl Caller {
         let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
         // Each replica sends HTTP probes at its own times, and they use up the random numbers that
         // an unmodified app has drawn in advance.
-        let uses_http = parts.responder.rules().behavior() == Behavior::V1
+        let uses_http = !parts.responder.rules().has(Feature::ListeningProbe)
             || parts.app.health_path.is_some()
             || !parts.inputs.are_provided();
         Self {

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use byzantine_behavior::Feature;
 use byzantine_consensus::Sequence;
 use http::{HeaderValue, Method, header};
 use http_body_util::{BodyExt as _, Either, Full};
@@ -174,12 +175,13 @@ impl AppClient {
 
     /// Whether each call has its own connection. No server is known never to write behind a response.
     fn isolates_calls(&self) -> bool {
-        self.behavior() >= Behavior::V4
+        self.behavior().has(Feature::ConnectionPerCall)
     }
 
     /// Whether the history begins with calls that may share a connection.
     pub(in crate::executor) fn may_share_connections(&self) -> bool {
-        self.rules_at(Sequence(0)).responder.rules().behavior() < Behavior::V4
+        let first = self.rules_at(Sequence(0));
+        !first.responder.rules().has(Feature::ConnectionPerCall)
     }
 
     /// Lets the app finish the calls that had their own connections.
@@ -214,7 +216,7 @@ impl AppClient {
             Some(0) => false,
             Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
             // An app can see the field that asks for it, so earlier versions keep sending that.
-            Some(length) if self.behavior() >= Behavior::V3 => {
+            Some(length) if self.behavior().has(Feature::LongUnreadBodies) => {
                 length > self.skipped_bytes(instance)
             }
             _ => true,
@@ -270,7 +272,7 @@ impl AppClient {
         callee: Callee<'_>,
         was_reused: bool,
     ) -> CallFailure {
-        let certifies_drops = self.behavior() >= Behavior::V2;
+        let certifies_drops = self.behavior().has(Feature::CertifiedDrops);
         let is_dropped = matches!(failure, CallFailure::Broken(_))
             && (certifies_drops || was_reused)
             && (self.survives(callee.instances, callee.instance, EXIT_GRACE)).await;
@@ -467,7 +469,8 @@ impl AppClient {
             let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
             match sender.try_send_request(request).await {
                 Ok(response) => {
-                    let is_stream = self.behavior() >= Behavior::V2 && is_event_stream(&response);
+                    let is_stream =
+                        self.behavior().has(Feature::RefusedStreams) && is_event_stream(&response);
                     let response = if is_stream {
                         self.read_stream(response, is_get, call).await?
                     } else {
@@ -653,12 +656,9 @@ where
     let (sender, connection) = http1::Builder::new()
         .max_buf_size(MAX_BUFFER_BYTES)
         // RFC 9112 §5.1 and §5.2 let a proxy repair both.
-        .allow_spaces_after_header_name_in_responses(behavior >= Behavior::V4)
-        .allow_obsolete_multiline_headers_in_responses(behavior >= Behavior::V4)
-        .max_headers(match behavior {
-            Behavior::V1 => MAX_FIELDS,
-            _ => MAX_FIELDS_V2,
-        })
+        .allow_spaces_after_header_name_in_responses(behavior.has(Feature::RepairedResponses))
+        .allow_obsolete_multiline_headers_in_responses(behavior.has(Feature::RepairedResponses))
+        .max_headers(if behavior.has(Feature::WideLimits) { MAX_FIELDS_V2 } else { MAX_FIELDS })
         .handshake(TokioIo::new(stream))
         .await?;
     tokio::spawn(async move {

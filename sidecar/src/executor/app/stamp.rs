@@ -2,11 +2,11 @@
 
 mod legacy;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
 use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
 use http::{HeaderName, HeaderValue, header};
 
-use crate::config::Behavior;
 use crate::executor::determinism::{Inputs, Moment, Occasion};
 use crate::message::idempotency::KEY_HEADER;
 use crate::message::legacy::migrated::MigratedCall;
@@ -117,7 +117,7 @@ impl Stamp {
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }
         if request.body.length() == 0
-            && rules.behavior() >= Behavior::V2
+            && rules.has(Feature::LengthWithoutBody)
             && expects_content(&request.method)
         {
             builder = builder.header(header::CONTENT_LENGTH, 0);

@@ -14,6 +14,7 @@ mod stops;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::PointCause;
 
@@ -102,8 +103,9 @@ impl RestartPoints {
             placing,
             started_after: 0,
             started_in: None,
-            is_replay_strict: replay
-                .map_or(behavior > Behavior::V1, |it| it == ReplayCheck::Strict),
+            is_replay_strict: replay.map_or(behavior.has(Feature::StrictReplay), |it| {
+                it == ReplayCheck::Strict
+            }),
         })
     }
 

@@ -4,6 +4,7 @@
 //! dropped, like those of `http.dropRequestHeaders`, so verifiers need not know this table.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_behavior::Feature;
 
 use crate::config::Behavior;
 
@@ -108,10 +109,12 @@ pub(super) fn is_per_attempt(name: &str, behavior: Behavior) -> bool {
 }
 
 fn table(behavior: Behavior) -> &'static [&'static str] {
-    match behavior {
-        Behavior::V1 => &[],
-        Behavior::V2 => &NAMES[..VERSION_2_NAMES],
-        _ => &NAMES,
+    if behavior.has(Feature::HiddenDeadlines) {
+        &NAMES
+    } else if behavior.has(Feature::HiddenRetryCounters) {
+        &NAMES[..VERSION_2_NAMES]
+    } else {
+        &[]
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::limits::EXTENDED_FIELD_BYTES;
 use byzantine_proof::{Digest, FieldBlock, ProofError, RequestFields, is_hop_by_hop};
 use http::{HeaderMap, header};
@@ -131,9 +132,11 @@ pub(super) fn block<'a>(
     fields: impl IntoIterator<Item = (&'a str, &'a [u8])>,
     behavior: Behavior,
 ) -> Result<FieldBlock, ProofError> {
-    let limit = match behavior {
-        Behavior::V1 => FieldBlock::V1_MAX_BYTES,
-        _ => EXTENDED_FIELD_BYTES,
+    let is_wide = behavior.has(Feature::WideLimits);
+    let limit = if is_wide {
+        EXTENDED_FIELD_BYTES
+    } else {
+        FieldBlock::V1_MAX_BYTES
     };
     let block = FieldBlock::build(request_fields.clone(), fields);
     let length = match &block {
@@ -141,9 +144,10 @@ pub(super) fn block<'a>(
         Err(ProofError::TooLong { length, .. }) => *length,
         _ => return block,
     };
-    let length = match behavior {
-        Behavior::V1 => length,
-        _ => length - request_fields.to_string().len(),
+    let length = if is_wide {
+        length - request_fields.to_string().len()
+    } else {
+        length
     };
     block
         .ok()

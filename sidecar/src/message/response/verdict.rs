@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Answer, Disagreement, Place, PromisedAnswer, Request, VerdictWriter};
 use byzantine_proof::{FieldBlock, LeafKind, ResponseLeaf};
 
 use super::Responder;
-use crate::config::Behavior;
 use crate::message::problem::{Problem, ProblemKind};
 
 /// The most header fields that a certified 502 names.
@@ -14,9 +14,10 @@ const NAMED_FIELDS: usize = 16;
 
 impl VerdictWriter for Responder {
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer {
-        let problem = match self.rules.behavior() {
-            Behavior::V1 => Problem::new(ProblemKind::ReplicasDiffer, detail(disagreement)),
-            _ => by_cause(disagreement),
+        let problem = if self.rules.has(Feature::VerdictByCause) {
+            by_cause(disagreement)
+        } else {
+            Problem::new(ProblemKind::ReplicasDiffer, detail(disagreement))
         };
         self.problem(place, request, LeafKind::Verdict, &problem)
     }

@@ -7,13 +7,16 @@ use super::{FORMAT_FILE, name, parse, unusable};
 use crate::config::Behavior;
 use crate::error::SidecarError;
 
+/// The format of such a service once it has been reconfigured.
+pub(super) const RECONFIGURED: (u32, Behavior) = (6, Behavior::V1);
+
 /// Rule 55: called before a RECONFIGURE or its proof is stored. Until then a sidecar can go back to
 /// a release of format 4.
 pub(crate) fn allow_reconfiguration(path: &Path) -> Result<(), SidecarError> {
     let file = path.join(FORMAT_FILE);
     let changed = fs::read(&file).and_then(|named| {
-        if parse(&named) == Some((4, Behavior::V1)) {
-            byzantine_files::write_atomically(&file, name(6, Behavior::V1).as_bytes())?;
+        if let Some((4, behavior)) = parse(&named) {
+            byzantine_files::write_atomically(&file, name(RECONFIGURED.0, behavior).as_bytes())?;
         }
         Ok(())
     });

@@ -4,9 +4,10 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_behavior::Version;
 use byzantine_proof::Configuration;
 
-use super::{FORMAT_FILE, allow_reconfiguration, first_format, name, parse, unusable};
+use super::{FORMAT_FILE, SCHEDULES_FORMAT, allow_reconfiguration, name, parse, unusable};
 use crate::error::SidecarError;
 
 /// Rule 55: called before a configuration is stored, as a batch or as a proof.
@@ -14,13 +15,11 @@ pub(crate) fn allow(path: &Path, configuration: &Configuration) -> Result<(), Si
     if configuration.number() > 0 {
         allow_reconfiguration(path)?;
     }
-    let behavior = configuration.http().behavior;
-    if behavior >= 4 {
-        raise(path, first_format(behavior))
-    } else if configuration.schedules().is_empty() {
-        Ok(())
-    } else {
-        raise(path, 8)
+    // An earlier format cannot name a version other than the one that it implies.
+    match Version::of(configuration.http().behavior).data_format {
+        needed @ SCHEDULES_FORMAT.. => raise(path, needed),
+        _ if configuration.schedules().is_empty() => Ok(()),
+        _ => raise(path, SCHEDULES_FORMAT),
     }
 }
 

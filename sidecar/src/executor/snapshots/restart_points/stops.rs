@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use nix::sys::signal::Signal;
 
 use crate::config::{Behavior, StateDirectory};
@@ -82,7 +83,7 @@ impl Stops {
         Self {
             grace: config.stop_grace,
             crash_safe: config.crash_safe,
-            is_strict: behavior >= Behavior::V3,
+            is_strict: behavior.has(Feature::CleanStops),
             failures: 0,
         }
     }

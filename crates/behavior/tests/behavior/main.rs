@@ -1,0 +1,4 @@
+//! Tests of the tables, and of the files that are generated from them.
+
+mod generated;
+mod released;
