@@ -4,6 +4,7 @@
 
 mod api;
 mod arm64;
+mod behavior;
 mod bench;
 mod bugs;
 mod checksum;
@@ -98,7 +99,8 @@ Usage: cargo xtask TASK
                                  (--output DIR, --profile NAME, --registry HOST/PATH,
                                  --programs DIR, --glibc VERSION)
   kind up|load|down              a kind cluster with four nodes (up --one-node: one), and the images
-  check                          dependency order and features; paths in documents, rules and bugs
+  check                          dependency order and features; comparisons of behavior versions;
+                                 paths in documents, rules and bugs
   api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
@@ -162,6 +164,7 @@ fn main() -> ExitCode {
 fn check() -> Done {
     directions::check()?;
     features::check()?;
+    behavior::check()?;
     command::run(&mut command::command(IMPORTS))?;
     bugs::check()?;
     documents::check()?;
