@@ -660,9 +660,10 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 7, or to 2 on Kubernetes if `sidecar.image`
-                      is set. A service of an earlier version adopts the HTTP rules of this one. Removing or lowering
-                      the field does not undo that.
+                      The behavior version of a new service. Defaults to 7. On Kubernetes, a `sidecar.image` of an
+                      earlier release lowers that to the release's version, and one that the operator does not
+                      recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
+                      lowering the field does not undo that.
                     maximum: 7.0
                     minimum: 2.0
                     type: integer
@@ -2177,8 +2178,8 @@ spec:
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-                  `Stalled` are present only while they are true, and `Restartable` and `ReplaysIsolated` only
-                  while they are false.
+                  `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
+                  `BehaviorCurrent` only while they are false.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

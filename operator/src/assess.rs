@@ -43,11 +43,13 @@ use crate::facts::count;
 use crate::observed::Observed;
 use crate::render::AppVersion;
 use crate::situation::{Claims, Course, Situation, Succession, Switching};
-use conditions::{Conditions, REPLAYS_ISOLATED, RESTARTABLE, STALLED};
+use conditions::{BEHAVIOR_CURRENT, Conditions, REPLAYS_ISOLATED, RESTARTABLE, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
-pub use crate::crd::reason::{IsolationReason, OutboundReason, PruningReason, Reason};
+pub use crate::crd::reason::{
+    BehaviorReason, IsolationReason, OutboundReason, PruningReason, Reason,
+};
 pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
@@ -179,7 +181,13 @@ pub fn status(
     if let Some(verdict) = last_copies::restartable(situation) {
         conditions.set(RESTARTABLE, &verdict);
     }
-    if let Some(warning) = situation.observed.service.spec.unordered_paths_warning() {
+    let spec = &situation.observed.service.spec;
+    if let Some(it) = status.behavior.and_then(|it| spec.behavior_warning(it)) {
+        let message = format!("{}. Next: {}", it.why, it.next_step);
+        let verdict = Verdict::no(BehaviorReason::FallbackBehavior, message);
+        conditions.set(BEHAVIOR_CURRENT, &verdict);
+    }
+    if let Some(warning) = spec.unordered_paths_warning() {
         let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
         conditions.set(REPLAYS_ISOLATED, &verdict);
     }

@@ -68,7 +68,7 @@ pub(crate) use remote::{external_peer_service, open_peer_port, peer_in};
 pub use revision::Revision;
 pub(crate) use revision::agreed;
 pub use secret::{KEY, secret};
-pub(crate) use secret::{created, first_behavior, later_secret, secret_owner, secret_warning};
+pub(crate) use secret::{created, later_secret, secret_owner, secret_warning};
 pub use service::client_service;
 pub(crate) use service::gateway_service;
 pub use workload::stateful_set;

@@ -22,8 +22,8 @@ field is misplaced, missing or unreadable. A valid service is printed with its n
 and state type.
 
 What `byz run` accepts but Kubernetes rejects or reads differently is an error, such as an unquoted
-`no` or `8080` where a string belongs. A warning marks a schedule whose meaning may surprise, or a
-service that a file has twice.
+`no` or `8080` where a string belongs. A warning marks a schedule whose meaning may surprise, a
+service that a file has twice, or a sidecar image with which it may get behavior version 2.
 
 Not checked: whether an existing service may change in this way, whether images, Secrets and storage
 classes exist, and the values in spec.template.spec, of which only the structure is checked.

@@ -196,6 +196,11 @@ impl<'a> Inspection<'a> {
             // `byz run` only warns about these, but the API server rejects them.
             self.extend(Severity::Error, service.warnings());
             self.extend(Severity::Warning, surprising_schedules(service));
+            let spec = &service.spec;
+            self.extend(
+                Severity::Warning,
+                spec.behavior_warning(spec.first_behavior(None)),
+            );
             let metadata = &service.metadata;
             if !names.insert((metadata.namespace.clone(), metadata.name.clone())) {
                 let cause = "an earlier service in this file has the same name and namespace";

@@ -40,9 +40,10 @@ pub struct Http {
     /// 10m.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub client_signatures: bool,
-    /// The behavior version of a new service. Defaults to 7, or to 2 on Kubernetes if `sidecar.image`
-    /// is set. A service of an earlier version adopts the HTTP rules of this one. Removing or lowering
-    /// the field does not undo that.
+    /// The behavior version of a new service. Defaults to 7. On Kubernetes, a `sidecar.image` of an
+    /// earlier release lowers that to the release's version, and one that the operator does not
+    /// recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
+    /// lowering the field does not undo that.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = HttpSettings::LATEST_BEHAVIOR))]
     pub behavior: Option<u32>,

@@ -8,6 +8,7 @@
 mod additions;
 pub mod app_detail;
 mod application;
+mod behavior;
 mod check;
 mod consensus;
 mod conversion;

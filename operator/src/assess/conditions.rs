@@ -25,6 +25,9 @@ pub(super) const RESTARTABLE: &str = "Restartable";
 /// Present while requests outside the log can use up the app's random numbers.
 pub(super) const REPLAYS_ISOLATED: &str = "ReplaysIsolated";
 
+/// Present while a service has an early behavior version that its spec does not name.
+pub(super) const BEHAVIOR_CURRENT: &str = "BehaviorCurrent";
+
 /// The conditions as they are being made.
 pub(super) struct Conditions<'a> {
     old: &'a [Condition],
@@ -71,8 +74,14 @@ impl<'a> Conditions<'a> {
     /// The conditions that were set, and the ones that others left as they were.
     pub(super) fn done(mut self) -> Vec<Condition> {
         for old in self.old {
-            let is_transient =
-                [RECONCILING, STALLED, RESTARTABLE, REPLAYS_ISOLATED].contains(&old.type_.as_str());
+            let is_transient = [
+                RECONCILING,
+                STALLED,
+                RESTARTABLE,
+                REPLAYS_ISOLATED,
+                BEHAVIOR_CURRENT,
+            ]
+            .contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {
                 self.new.push(old.clone());
             }

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::conditions::{RECONCILING, REPLAYS_ISOLATED, STALLED};
+use super::conditions::{BEHAVIOR_CURRENT, RECONCILING, REPLAYS_ISOLATED, STALLED};
 use super::readiness::is_brief_silence;
 use super::{PruningReason, Reason};
 use crate::action::Note;
@@ -92,7 +92,8 @@ fn add_convictions(old: &Status, new: &Status, notes: &mut Vec<Note>) {
 
 fn is_notable(old: &Status, new: &Status, condition: &Condition) -> bool {
     let Some(before) = old.condition(&condition.type_) else {
-        return ["Ready", STALLED, REPLAYS_ISOLATED].contains(&condition.type_.as_str());
+        return ["Ready", STALLED, REPLAYS_ISOLATED, BEHAVIOR_CURRENT]
+            .contains(&condition.type_.as_str());
     };
     let has_other_subject = match condition.type_.as_str() {
         STALLED => before.observed_generation != condition.observed_generation,

@@ -189,3 +189,11 @@ reasons! {
     /// Requests to unordered paths share the app's provided random numbers.
     UnorderedPaths,
 }
+
+reasons! {
+    /// The reasons of the Condition `BehaviorCurrent`.
+    #[non_exhaustive]
+    BehaviorReason:
+    /// The service names a sidecar image and no behavior version, and has an early one.
+    FallbackBehavior,
+}

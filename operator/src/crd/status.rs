@@ -79,8 +79,8 @@ pub struct Status {
     /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
     /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
     /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-    /// `Stalled` are present only while they are true, and `Restartable` and `ReplaysIsolated` only
-    /// while they are false.
+    /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
+    /// `BehaviorCurrent` only while they are false.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,

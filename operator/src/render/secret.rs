@@ -8,8 +8,6 @@
 use std::collections::BTreeMap;
 
 use byzantine_config::SecretName;
-use byzantine_proof::HttpSettings;
-use byzantine_resource::Spec;
 use k8s_openapi::api::core::v1::{
     ConfigMap, KeyToPath, ProjectedVolumeSource, Secret, SecretProjection, SecretVolumeSource,
     Volume, VolumeMount, VolumeProjection,
@@ -24,16 +22,15 @@ use crate::object::Object;
 /// ledgers: with another one, an app that is fed its history would answer otherwise.
 pub fn secret(subject: Subject<'_>) -> Object {
     let spec = &subject.service.spec;
+    let image = Some(subject.settings.sidecar_image.as_str());
+    let behavior = spec.first_behavior(image);
     let mut data = BTreeMap::from([
-        (
-            BEHAVIOR_KEY.to_owned(),
-            format!("{}\n", first_behavior(spec)),
-        ),
+        (BEHAVIOR_KEY.to_owned(), format!("{behavior}\n")),
         (START_KEY.to_owned(), format!("{}\n", created(subject))),
     ]);
-    // A sidecar image of the service's own may not know the record.
-    let record = spec.restart_record(&subject.service.additions(), first_behavior(spec));
-    let record = record.filter(|_| spec.sidecar.image.is_none());
+    // An unknown sidecar image may not know the record.
+    let record = spec.restart_record(&subject.service.additions(), behavior);
+    let record = record.filter(|_| spec.known_behavior(image).is_some());
     data.extend(record.map(|(name, text)| (name.to_owned(), text)));
     if spec.http.public_ledger {
         // Auditors must draw the app's random numbers again.
@@ -82,15 +79,6 @@ fn marker(name: String, metadata: ObjectMeta) -> Object {
     Object::of(name, &map)
 }
 
-/// The behavior version with which a service is created. Its own sidecar image may be of an earlier
-/// release, which refuses a later version.
-pub(crate) fn first_behavior(spec: &Spec) -> u32 {
-    spec.http.behavior.unwrap_or(match spec.sidecar.image {
-        Some(_) => COMMON_BEHAVIOR,
-        None => HttpSettings::LATEST_BEHAVIOR,
-    })
-}
-
 fn lasting_metadata(subject: Subject<'_>) -> ObjectMeta {
     subject.retained_metadata(names::lasting_labels(&subject.name()))
 }
@@ -115,9 +103,6 @@ const START_KEY: &str = "start";
 
 /// The sidecar reports the fingerprint of the secret in this file.
 const NEXT_FILE: &str = "next-secret";
-
-/// The latest version that every sidecar with behavior versions knows.
-const COMMON_BEHAVIOR: u32 = 2;
 
 const VOLUME: &str = "randomness";
 

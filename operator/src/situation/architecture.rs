@@ -59,12 +59,13 @@ impl Situation<'_> {
 
     fn is_choosing_architecture(&self) -> bool {
         let service = &self.observed.service;
+        let image = Some(self.observed.settings.sidecar_image.as_str());
         // An earlier operator has created all replicas at once.
         let mut later = self.unselected().skip(1);
         self.pinned.record.is_none()
             && !later.any(|it| self.selected_by_set(it) == Some(None))
             && self.observed.architectures().is_some()
-            && Feature::OneArchitecture.is_in(render::first_behavior(&service.spec))
+            && Feature::OneArchitecture.is_in(service.spec.first_behavior(image))
             && !service.additions().mixed_architectures
     }
 

@@ -23,6 +23,7 @@ const CONDITIONS: &[&str] = &[
     "LedgerBounded",
     "SelfContained",
     "ReplaysIsolated",
+    "BehaviorCurrent",
 ];
 
 fn runbook() -> String {
@@ -51,6 +52,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = reasons.chain(outbound.map(|reason| format!("{reason:?}")));
     let isolation = byzantine_operator::assess::IsolationReason::ALL.iter();
     let reasons = reasons.chain(isolation.map(|reason| format!("{reason:?}")));
+    let behavior = byzantine_operator::assess::BehaviorReason::ALL.iter();
+    let reasons = reasons.chain(behavior.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());
 }

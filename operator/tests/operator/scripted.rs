@@ -29,6 +29,7 @@ mod replay;
 mod rollout;
 mod safekeeping;
 mod sealing;
+mod sidecar_image;
 mod single;
 mod story;
 mod switch;

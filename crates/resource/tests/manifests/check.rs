@@ -238,3 +238,18 @@ fn an_edited_manifest_is_valid_only_if_it_is_also_read() {
     }
     assert!(valid > 10, "only {valid} edits were harmless");
 }
+
+#[test]
+fn a_sidecar_image_of_an_unknown_release_is_a_warning_until_a_version_is_named() {
+    let manifest = |image, http| {
+        with_spec(&format!(
+            "  app: {{image: a}}\n  sidecar: {{image: '{image}'}}\n  http: {{{http}}}"
+        ))
+    };
+    let unknown = manifest("sidecar:latest", "");
+    assert_eq!(found(&unknown), ["6:13 Warning spec.sidecar.image"]);
+    let advice = &check(&unknown).findings[0].next_step;
+    assert!(advice.contains("spec.http.behavior"), "{advice}");
+    assert_eq!(found(&manifest("sidecar:latest", "behavior: 7")), [""; 0]);
+    assert_eq!(found(&manifest("byzantine/sidecar:0.3.0", "")), [""; 0]);
+}

@@ -359,27 +359,6 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
 }
 
 #[test]
-fn a_new_service_gets_a_behavior_version_that_its_sidecar_image_knows() {
-    let own = || Some("sidecar:earlier".to_owned());
-    for (image, named, recorded) in [
-        (None, None, HttpSettings::LATEST_BEHAVIOR),
-        (None, Some(2), 2),
-        (own(), None, 2),
-        (own(), Some(3), 3),
-    ] {
-        let mut observed = Story::new(1).observe(false);
-        observed.service.spec.0.sidecar.image = image;
-        observed.service.spec.0.http.behavior = named;
-        let subject = Subject {
-            service: &observed.service,
-            settings: &observed.settings,
-        };
-        let recorded = format!("{recorded}\n");
-        assert_eq!(secret(subject).body["stringData"]["behavior"], recorded);
-    }
-}
-
-#[test]
 fn only_a_new_service_of_current_sidecars_gets_idle_restart_points_by_default() {
     use byzantine_resource::StateType::{Directory, Memory};
     for (kind, every, image, behavior, recorded) in [
@@ -387,6 +366,13 @@ fn only_a_new_service_of_current_sidecars_gets_idle_restart_points_by_default() 
         (Memory, None, None, None, None),
         (Directory, Some(5000), None, None, None),
         (Directory, None, Some("sidecar:earlier"), Some(3), None),
+        (
+            Directory,
+            None,
+            Some("sidecar:0.3.0"),
+            None,
+            Some("50000\n"),
+        ),
         (Directory, None, None, Some(2), None),
     ] {
         let mut observed = Story::new(1).observe(false);
