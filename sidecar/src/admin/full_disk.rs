@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use http::StatusCode;
 use tokio::net::TcpListener;
 
-use super::server::{Page, Pages, page, plain, serve};
+use super::server::{Page, Pages, before_start, serve};
 
 /// Reports the replica as alive and not ready, until it is dropped.
 pub(crate) async fn serve_full_disk(listener: &TcpListener) {
@@ -16,15 +15,6 @@ struct FullDisk;
 
 impl Pages for FullDisk {
     async fn page(&self, path: &str) -> Option<Page> {
-        match path {
-            "/livez" | "/livez/app" => Some(plain(StatusCode::OK, "alive\n")),
-            "/metrics" => Some(page(StatusCode::OK, "text/plain; version=0.0.4", "")),
-            "/wait-for-drain" => Some(plain(StatusCode::OK, "drained\n")),
-            "/readyz" | "/status" | "/configuration" => {
-                let text = "not ready\nthe disk is full; free disk space\n";
-                Some(plain(StatusCode::SERVICE_UNAVAILABLE, text))
-            }
-            _ => None,
-        }
+        before_start(path, "the disk is full; free disk space")
     }
 }

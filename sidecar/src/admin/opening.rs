@@ -4,10 +4,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
 
-use http::StatusCode;
 use tokio::net::TcpListener;
 
-use super::server::{Page, Pages, page, plain, serve};
+use super::server::{Page, Pages, before_start, serve};
 use crate::runtime::tasks::run_blocking;
 
 /// Runs blocking work, and meanwhile reports the replica as alive and not ready.
@@ -34,17 +33,11 @@ struct Opening {
 
 impl Pages for Opening {
     async fn page(&self, path: &str) -> Option<Page> {
-        match path {
-            "/livez" | "/livez/app" => Some(plain(StatusCode::OK, "alive\n")),
-            "/metrics" => Some(page(StatusCode::OK, "text/plain; version=0.0.4", "")),
-            "/wait-for-drain" => Some(plain(StatusCode::OK, "drained\n")),
-            "/readyz" | "/status" | "/configuration" => {
-                let seconds = self.since.elapsed().as_secs();
-                let text = format!("not ready\nchecking the ledger for {seconds} s so far; wait\n");
-                Some(plain(StatusCode::SERVICE_UNAVAILABLE, text))
-            }
-            _ => None,
-        }
+        let seconds = self.since.elapsed().as_secs();
+        before_start(
+            path,
+            &format!("checking the ledger for {seconds} s so far; wait"),
+        )
     }
 }
 

@@ -103,3 +103,18 @@ pub(super) fn page(status: StatusCode, content_type: &'static str, text: impl In
         .insert(header::CONTENT_TYPE, content_type);
     response
 }
+
+/// The pages of a replica that does not run yet: it is alive, and not ready for this reason.
+pub(super) fn before_start(path: &str, reason: &str) -> Option<Page> {
+    match path {
+        // The app is not its concern yet, nothing is measured, and nobody waits for an answer.
+        "/livez" | "/livez/app" => Some(plain(StatusCode::OK, "alive\n")),
+        "/metrics" => Some(page(StatusCode::OK, "text/plain; version=0.0.4", "")),
+        "/wait-for-drain" => Some(plain(StatusCode::OK, "drained\n")),
+        "/readyz" | "/status" | "/configuration" => {
+            let text = format!("not ready\n{reason}\n");
+            Some(plain(StatusCode::SERVICE_UNAVAILABLE, text))
+        }
+        _ => None,
+    }
+}

@@ -6,7 +6,7 @@ use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::server::{Page, Pages, json, page, plain, serve};
+use super::server::{Page, Pages, before_start, json, plain, serve};
 use crate::telemetry::status::{EnrolmentStatus, Fingerprint, Status};
 
 /// Speaks for a replica that is not a member yet.
@@ -40,12 +40,6 @@ impl WaitingAdmin {
             ..Status::default()
         }
     }
-
-    fn not_ready(&self) -> Page {
-        let detail = self.progress.borrow().detail.clone();
-        let text = format!("not ready\n{detail}\n");
-        plain(StatusCode::SERVICE_UNAVAILABLE, text)
-    }
 }
 
 impl Pages for (WaitingAdmin, Fingerprint) {
@@ -64,15 +58,9 @@ impl Pages for (WaitingAdmin, Fingerprint) {
 impl Pages for WaitingAdmin {
     async fn page(&self, path: &str) -> Option<Page> {
         match path {
-            // Nothing is measured yet.
-            "/metrics" => Some(page(StatusCode::OK, "text/plain; version=0.0.4", "")),
-            // The app is not this replica's concern yet, and nobody waits for an answer.
             "/configuration" => Some(plain(StatusCode::SERVICE_UNAVAILABLE, "not enrolled yet\n")),
-            "/livez" | "/livez/app" => Some(plain(StatusCode::OK, "alive\n")),
-            "/readyz" => Some(self.not_ready()),
             "/status" => Some(json(&self.status())),
-            "/wait-for-drain" => Some(plain(StatusCode::OK, "drained\n")),
-            _ => None,
+            _ => before_start(path, &self.progress.borrow().detail),
         }
     }
 }
