@@ -14,7 +14,7 @@ const MAY_LINK: &str = "
     byzantine-journal:
     byzantine-determinism: behavior
     byzantine-config: behavior proof
-    byzantine-resource: behavior config proof
+    byzantine-resource: behavior config proof status
     byzantine-status:
     byzantine-version:
     byzantine-switch: behavior config proof resource status

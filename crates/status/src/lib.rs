@@ -4,10 +4,15 @@
 //! silence, not as blame.
 
 mod backup;
+mod cause;
+mod cause_list;
 mod configuration;
 mod directory;
 mod evidence;
 mod ledger;
+#[doc(hidden)]
+pub mod legacy;
+mod message;
 mod outbound;
 mod points;
 mod recovery;
@@ -21,10 +26,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use backup::{BackupMessage, BackupReport, BackupRequest};
+pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
+pub use cause_list::Causes;
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
+pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};
 pub use points::{
     FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
@@ -59,6 +67,18 @@ pub struct WholeStatus {
     /// Settings with which the service can break later, each with its next step.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The facts behind `reasons` and `app.detail`, as sent. [`Self::causes`] reads them.
+    #[serde(flatten)]
+    pub causes: Causes,
+}
+
+impl WholeStatus {
+    /// What keeps the replica from serving, whichever release it runs.
+    pub fn causes(&self) -> Vec<Cause> {
+        let Status { reasons, app, .. } = &self.status;
+        self.causes
+            .or_from_text(reasons, &app.detail, app.replay_mismatch)
+    }
 }
 
 /// The answer of `/status`, without the later members of [`WholeStatus`].

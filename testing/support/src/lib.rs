@@ -1,5 +1,6 @@
-//! What the tests of several crates share: waiting for a condition, and free ports.
+//! What the tests of several crates share: waiting for a condition, free ports, and sample causes.
 
+pub mod causes;
 mod ports;
 mod waiting;
 
