@@ -93,15 +93,17 @@ impl Admin {
             (StatusCode::SERVICE_UNAVAILABLE, "not ready")
         };
         let lines: Vec<&str> = std::iter::once(first)
-            .chain(reasons.iter().map(String::as_str))
+            .chain(reasons.iter().map(|it| it.text.as_str()))
             .collect();
         plain(status, lines.join("\n") + "\n")
     }
 
     fn status(&self) -> Page {
-        let status = self
-            .reporter
-            .status(&self.snapshot.borrow(), &self.telemetry);
+        let (snapshot, health) = (
+            self.snapshot.borrow(),
+            self.reporter.health.borrow().clone(),
+        );
+        let (status, _) = self.reporter.status(&snapshot, health, &self.telemetry);
         json(&status)
     }
 

@@ -33,6 +33,7 @@ use std::time::Duration;
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
+use byzantine_status::Cause;
 use tokio::sync::watch;
 
 use crate::config::{App, ReplayCheck};
@@ -73,8 +74,8 @@ use snapshot_schedule::SnapshotSchedule;
 pub use app::caller::LATE_TIMEOUT;
 pub use app::idleness::{Idleness, wait_until_idle};
 pub use app::supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
+pub use byzantine_status::OUTVOTED_IN_MEMORY;
 pub(crate) use readers::ReaderParts;
-pub use recovery::OUTVOTED_IN_MEMORY;
 pub use recovery::rebuild_backoff::RebuildBackoff;
 #[doc(hidden)]
 pub use recovery::served::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
@@ -213,6 +214,11 @@ impl Executor {
             tentative: None,
             telemetry: None,
         }
+    }
+
+    /// The causes behind the health that it announces.
+    pub(crate) fn causes(&self) -> watch::Sender<Vec<Cause>> {
+        self.recovery.health().causes()
     }
 
     /// Executes each batch under the HTTP rules of its configuration.

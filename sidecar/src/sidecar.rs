@@ -35,6 +35,7 @@ use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
+use byzantine_status::Cause;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -221,6 +222,7 @@ struct Shared {
     reads: mpsc::Sender<AppRead>,
     diverged: watch::Sender<Option<Sequence>>,
     health: watch::Receiver<AppHealth>,
+    causes: watch::Sender<Vec<Cause>>,
     snapshot: watch::Sender<Snapshot>,
     /// The configurations so far.
     chain: watch::Sender<Chain>,
@@ -307,7 +309,7 @@ impl Foundation {
         let (executions, to_run) = mpsc::channel(EXECUTION_QUEUE);
         let (sent_outcomes, outcomes) = OutcomeSender::channel(EXECUTION_QUEUE);
         let (reads, to_read) = mpsc::channel(READ_QUEUE);
-        let shared = Shared {
+        let mut shared = Shared {
             interposer,
             peer_port: Arc::new(listeners.peer),
             executions,
@@ -316,6 +318,7 @@ impl Foundation {
             reads,
             diverged: watch::Sender::new(None),
             health: seen_health,
+            causes: watch::Sender::default(),
             snapshot: watch::Sender::new(self.first_status()),
             chain: watch::Sender::new(opened.chain().clone()),
             proposal: watch::Sender::default(),
@@ -340,6 +343,7 @@ impl Foundation {
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&shared)?)
             .with_readers(self.readers(&shared))?;
+        shared.causes = executor.causes();
         let inheritance = Inheritance {
             outcomes,
             stop,
@@ -348,10 +352,9 @@ impl Foundation {
         let active = opened.start(&shared, inheritance)?;
         let fronts = watch::Sender::new(Arc::clone(&active.front));
         let admins = watch::Sender::new(Arc::clone(&active.admin));
+        let gateway = self.gateway(&active.gateway, fronts.subscribe());
         Ok(Running {
-            gateway: self
-                .gateway(&active.gateway, fronts.subscribe())
-                .watching(shared.health.clone()),
+            gateway: gateway.watching(shared.health.clone()),
             http: listeners.http,
             stop_driver,
             executor: Worker::spawn("executor", executor.run())?,

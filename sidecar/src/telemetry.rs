@@ -4,6 +4,7 @@
 //! nobody outside can make series grow; observations and divergences are bounded lists.
 
 mod convictions;
+pub(crate) mod detail;
 mod divergences;
 mod drifts;
 pub mod logging;

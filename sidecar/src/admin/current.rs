@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_proof::Chain;
-use byzantine_status::{LedgerStatus, WholeStatus};
+use byzantine_status::{Cause, LedgerStatus, WholeStatus};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -27,6 +27,8 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) admin: Admin,
     pub(crate) ledger: LedgerReporter,
     pub(crate) chain: Chain,
+    /// The causes behind the health of the app.
+    pub(crate) causes: watch::Receiver<Vec<Cause>>,
     pub(crate) member: bool,
     /// Whether the replica runs behind a Kubernetes Service.
     pub(crate) in_pod: bool,
@@ -91,7 +93,11 @@ impl ConfiguredAdmin {
     fn status(&self) -> Page {
         let (admin, current) = (&self.admin, self.chain.current());
         let snapshot = admin.snapshot.borrow().clone();
-        let mut status = admin.reporter.status(&snapshot, &admin.telemetry);
+        let (health, of_app) = {
+            let locked = admin.reporter.health.borrow();
+            (locked.clone(), self.causes.borrow().clone())
+        };
+        let (mut status, of_replica) = admin.reporter.status(&snapshot, health, &admin.telemetry);
         // For a moment, the snapshot is still that of the configuration before.
         let is_current = |number| number != current.number() || number == 0;
         status.configuration = Some(ConfigurationStatus {
@@ -120,6 +126,7 @@ impl ConfiguredAdmin {
         if let Some(outbound) = &whole.outbound {
             outbound::explain_mismatch(&mut whole.status, outbound);
         }
+        whole.causes = [of_replica, of_app].concat().into();
         whole.schedules = admin.telemetry.schedules();
         whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
         json(&whole)

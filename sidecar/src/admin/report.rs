@@ -5,17 +5,18 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use byzantine_consensus::{Abstention, Sequence, Standing};
 use byzantine_proof::{Membership, ReplicaId};
+use byzantine_status::Cause;
 use tokio::sync::watch;
 
 use super::excerpts::Excerpts;
 use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
-use crate::storage::app_volume::NEARLY_FULL;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
+use crate::telemetry::detail::Detail;
 use crate::telemetry::status::{
     AppStatus, DirectoryStatus, Divergence, PastStatus, PeerStatus, Status,
 };
@@ -70,55 +71,57 @@ impl Reporter {
 
     /// Whether clients should be sent here, and everything that is not as it should be. A missing
     /// quorum is told, and is no reason to send clients elsewhere: there is no elsewhere.
-    pub(super) fn readiness(&self, snapshot: &Snapshot) -> (bool, Vec<String>) {
+    pub(super) fn readiness(&self, snapshot: &Snapshot) -> (bool, Vec<Detail>) {
         let Some(standing) = &snapshot.standing else {
             return (
                 false,
-                vec!["this replica is still reading its journal; wait".to_owned()],
+                vec!["this replica is still reading its journal; wait".into()],
             );
         };
         let mut reasons = Vec::new();
-        reasons.extend(snapshot.guest.then(|| GUEST.to_owned()));
-        reasons.extend(self.ledger.is_stranded().then(|| STRANDED.to_owned()));
+        reasons.extend(snapshot.guest.then(|| GUEST.into()));
+        reasons.extend(self.ledger.is_stranded().then(|| STRANDED.into()));
         reasons.extend(self.app_trouble());
         reasons.extend(standing.abstention.map(abstains));
         let catching_up = snapshot
             .catching_up
             .then(|| "catching up with the others; wait".to_owned());
-        reasons.extend(self.lag(standing, snapshot).or(catching_up));
-        reasons.extend(snapshot.rejoining.then(|| REJOINING.to_owned()));
         reasons.extend(
-            self.ledger
-                .fetches_hashes()
-                .then(|| FETCHING_HASHES.to_owned()),
+            self.lag(standing, snapshot)
+                .or(catching_up)
+                .map(Detail::from),
         );
+        reasons.extend(snapshot.rejoining.then(|| REJOINING.into()));
+        reasons.extend(self.ledger.fetches_hashes().then(|| FETCHING_HASHES.into()));
         let ready = reasons.is_empty();
-        reasons.extend(self.missing_quorum(snapshot));
-        // The operator recognizes the start of this text.
-        reasons.extend((!self.room.is_enough()).then(|| {
-            "the disk is nearly full, so new requests are rejected; free disk space".to_owned()
-        }));
-        reasons.extend(
+        let causes = [
+            self.missing_quorum(snapshot),
+            (!self.room.is_enough()).then_some(Cause::DiskFull),
             self.room
                 .is_app_volume_low()
-                .then(|| NEARLY_FULL.to_owned()),
-        );
-        reasons.extend(self.time_ahead());
+                .then_some(Cause::AppVolumeFull),
+        ];
+        reasons.extend(causes.into_iter().flatten().map(Detail::from));
+        reasons.extend(self.time_ahead().map(Detail::from));
         let differences = self.health.borrow().replay_differences.clone();
         reasons.extend(differences.map(|it| {
-            format!(
-                "{} replayed responses differ from the certified ones. {}",
-                it.count, it.first
-            )
+            let (count, first) = (it.count, it.first);
+            format!("{count} replayed responses differ from the certified ones. {first}").into()
         }));
         let difference = self.directory().and_then(|it| it.difference);
-        reasons.extend(difference.map(|it| it.to_string()));
+        reasons.extend(difference.map(|it| it.to_string().into()));
         (ready, reasons)
     }
 
-    /// The whole status.
-    pub(super) fn status(&self, snapshot: &Snapshot, telemetry: &Telemetry) -> Status {
+    /// The status with this health of the app, and the causes behind its `reasons`.
+    pub(super) fn status(
+        &self,
+        snapshot: &Snapshot,
+        health: AppHealth,
+        telemetry: &Telemetry,
+    ) -> (Status, Vec<Cause>) {
         let (ready, reasons) = self.readiness(snapshot);
+        let causes = reasons.iter().filter_map(|it| it.cause.clone()).collect();
         let (tip, membership) = (self.ledger.tip(), &self.membership);
         let mut status = Status {
             service: membership.service().to_string(),
@@ -130,12 +133,12 @@ impl Reporter {
             reply_quorum: membership.reply_quorum(),
             fault_tolerance: membership.f(),
             ready,
-            reasons,
+            reasons: reasons.into_iter().map(|it| it.text).collect(),
             settled_sequence: tip.sequence.0,
             ledger_size: tip.frontier.size(),
             ledger_root: tip.frontier.root().to_base64(),
             ordinal: tip.ordinal,
-            app: self.app(),
+            app: self.app(health),
             past: self.past(),
             directory: self.directory(),
             peers: peers(snapshot),
@@ -152,7 +155,7 @@ impl Reporter {
             status.executed_sequence = standing.executed.0;
             status.sits_out = standing.sits_out;
         }
-        status
+        (status, causes)
     }
 
     /// Where answers differed, for everybody; what they said goes to a file.
@@ -179,14 +182,13 @@ impl Reporter {
         }
     }
 
-    fn app(&self) -> AppStatus {
-        let health = self.health.borrow();
+    fn app(&self, health: AppHealth) -> AppStatus {
         AppStatus {
             healthy: health.healthy,
             state: format!("{:?}", self.state),
             diverged: health.diverged.is_some(),
             data_differ: health.diverged == Some(Diverged::Data),
-            detail: health.detail.clone(),
+            detail: health.detail,
             listening: if health.healthy || health.rebuilding {
                 Vec::new()
             } else {
@@ -194,26 +196,25 @@ impl Reporter {
             },
             replay: health.replay,
             replay_mismatch: health.replay_mismatch,
-            replay_differences: health.replay_differences.clone(),
+            replay_differences: health.replay_differences,
         }
     }
 
-    fn app_trouble(&self) -> Option<String> {
+    fn app_trouble(&self) -> Option<Detail> {
         let health = self.health.borrow();
-        let what = if health.diverged.is_some() {
-            "the app's state differs from the agreed state"
+        let what: Detail = if health.diverged.is_some() {
+            "the app's state differs from the agreed state".into()
         } else if health.replay_mismatch {
-            "the replay did not reproduce a certified response"
+            "the replay did not reproduce a certified response".into()
         } else if health.rebuilding {
-            "the app is being brought up to date"
+            "the app is being brought up to date".into()
         } else if health.healthy {
             return None;
         } else {
-            // Operators of every release match this text.
-            "the app does not answer"
+            Cause::AppDown.into()
         };
-        let detail = Some(health.detail.as_str()).filter(|detail| !detail.is_empty());
-        Some(detail.map_or_else(|| what.to_owned(), |detail| format!("{what}: {detail}")))
+        let gap = if health.detail.is_empty() { "" } else { ": " };
+        Some(what.within(|it| format!("{it}{gap}{}", health.detail)))
     }
 
     /// Lag behind what at least one correct replica has: f faulty replicas cannot invent it.
@@ -246,17 +247,13 @@ impl Reporter {
         })
     }
 
-    fn missing_quorum(&self, snapshot: &Snapshot) -> Option<String> {
-        let connected = snapshot.peers.iter().filter(|peer| peer.connected).count();
-        let (reached, quorum) = (connected + 1, self.membership.order_quorum());
-        let missing = reached < quorum;
-        // `byz status` matches this text.
-        missing.then(|| {
-            format!(
-                "only {reached} of {} replicas are connected, and {quorum} are needed to \
-                 respond; start the others or repair the network",
-                self.membership.n()
-            )
+    fn missing_quorum(&self, snapshot: &Snapshot) -> Option<Cause> {
+        let connected = snapshot.peers.iter().filter(|peer| peer.connected).count() + 1;
+        let (members, quorum) = (self.membership.n(), self.membership.order_quorum());
+        (connected < quorum).then_some(Cause::CutOff {
+            connected,
+            members,
+            quorum,
         })
     }
 }
@@ -271,17 +268,12 @@ fn peers(snapshot: &Snapshot) -> Vec<PeerStatus> {
     });
     peers.collect()
 }
+
 /// Not ready while it abstains: it is one of the f faults until it votes again.
-fn abstains(abstention: Abstention) -> String {
+fn abstains(abstention: Abstention) -> Detail {
     let until = match abstention {
-        Abstention::Unbounded => "it is waiting to hear from the others and catch up".to_owned(),
-        Abstention::Until { sequence, .. } => {
-            format!("it votes again once sequence {sequence} is certified")
-        }
+        Abstention::Unbounded => None,
+        Abstention::Until { sequence, .. } => Some(sequence.0),
     };
-    // `byz status` matches these texts.
-    format!(
-        "this replica lost its votes and abstains; {until}, which takes a quorum of replicas that \
-         still vote; `byz status` says whether one is left"
-    )
+    Cause::VotesLost { until }.into()
 }

@@ -37,6 +37,7 @@ use super::replay::Replayer;
 use super::snapshots::restart_points::RestartPoints;
 use crate::config::{ReplayCheck, StateKind};
 use crate::storage::snapshots::Snapshots;
+use crate::telemetry::detail::Detail;
 
 use data_marks::DataMarks;
 use directory::Directory;
@@ -44,7 +45,6 @@ use idle_record::IdleRecord;
 use strategy::Strategy;
 use tracker::{Restarter, Tracker};
 
-pub use memory::OUTVOTED_IN_MEMORY;
 pub(super) use reading::Readiness;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow the files.
@@ -396,7 +396,7 @@ impl Recovery {
                         self.tracker.hung_since = None;
                         self.tracker.announce_if_up_to_date(app);
                     }
-                    Err(detail) => self.probe_failed(app, &detail).await,
+                    Err(detail) => self.probe_failed(app, detail).await,
                 }
                 self.health_checked = Instant::now();
             }
@@ -408,13 +408,13 @@ impl Recovery {
                 self.tracker.note_exit(app);
                 match app.prober().check_health().await {
                     Ok(()) => self.reconcile(app, u64::MAX).await,
-                    Err(detail) => self.probe_failed(app, &detail).await,
+                    Err(detail) => self.probe_failed(app, detail).await,
                 }
             }
         }
     }
 
-    async fn probe_failed(&mut self, app: &mut Caller, detail: &str) {
+    async fn probe_failed(&mut self, app: &mut Caller, detail: Detail) {
         self.tracker.health.unhealthy(detail);
         self.tracker.check_for_hang(app).await;
     }

@@ -38,7 +38,6 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::ledger::History;
 use crate::storage::snapshots::{Snapshots, Stored};
 use crate::storage::void_log::position;
-use crate::submission::AppHealth;
 use crate::telemetry::status::{ReplayDifferences, ReplayProgress};
 
 use check::{Expected, Finding, certified, difference, is_failure, is_write};
@@ -303,7 +302,7 @@ impl Replayer {
             return Ok(());
         };
         let (app, place) = (&*replay.app, item.place);
-        replay.health.rebuilding(&format!(
+        replay.health.rebuilding(format!(
             "Checking that the app survives request {}.{}.",
             place.sequence, place.index
         ));
@@ -357,11 +356,11 @@ impl Replayer {
                 if self.kind == StateKind::Durable {
                     self.markers.set_mismatch(first, &detail);
                 }
-                detail
+                detail.into()
             }
             _ => {
                 self.report(health, finding.explained());
-                finding.how.to_owned()
+                finding.how.into()
             }
         };
         remedy.map_or(Ok(()), |_| Err(ReplayError::Mismatch(detail)))
@@ -609,11 +608,9 @@ impl Replay<'_> {
             *logged = Instant::now();
             tracing::info!(done, total, "replaying calls");
         }
-        self.health.publish(AppHealth {
-            rebuilding: true,
-            replay: Some(ReplayProgress { done, total }),
-            detail: format!("Replayed {done} of {total} calls."),
-            ..AppHealth::default()
+        let detail = format!("Replayed {done} of {total} calls.");
+        self.health.publish(detail, |it| {
+            (it.rebuilding, it.replay) = (true, Some(ReplayProgress { done, total }));
         });
     }
 }

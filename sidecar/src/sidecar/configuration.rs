@@ -466,6 +466,7 @@ impl Seat<'_> {
                 Arc::clone(&stores.growth),
             ),
             chain: self.chain.clone(),
+            causes: shared.causes.subscribe(),
             member: self.member,
             in_pod: config.enrolment.is_some(),
             app_page: config.app.determinism.as_ref().map(|it| it.page.clone()),

@@ -14,10 +14,6 @@ use super::disk_space::Space;
 use crate::config::{APP_VOLUME_VARIABLE, StateKind};
 use crate::runtime::tasks::lock;
 
-/// `byz status` and the operator recognize the start of this text.
-pub(crate) const NEARLY_FULL: &str = "the app's volume is nearly full, so most writes are rejected; \
-                                      delete data or enlarge the volume";
-
 /// The reserve is this part of a volume, up to a limit.
 const PART: u64 = 16;
 const MAX_RESERVE: u64 = 256_000_000;
@@ -68,7 +64,7 @@ impl AppVolume {
         if has_large_body || admitted.is_some_and(|it| it.elapsed() < WRITE_INTERVAL) {
             return false;
         }
-        tracing::warn!("{NEARLY_FULL}");
+        tracing::warn!("{}", byzantine_status::Cause::AppVolumeFull);
         *admitted = Some(Instant::now());
         true
     }

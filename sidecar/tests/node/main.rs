@@ -7,6 +7,7 @@
 
 mod adopting;
 mod backup;
+mod causes;
 mod enrolling;
 mod horizon;
 mod ledger;

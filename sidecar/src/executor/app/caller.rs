@@ -12,6 +12,7 @@ use byzantine_config::{Reader, ReaderPaths};
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place, Sequence};
 use byzantine_determinism::{Drift, Page};
 use byzantine_proof::RequestBase;
+use byzantine_status::{Cause, RequestPosition};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::client::AppClient;
@@ -37,6 +38,7 @@ use crate::storage::serving_record::ServingRecord;
 use crate::storage::void_log::position;
 use crate::submission::readers::is_for_reader;
 use crate::telemetry::Drifts;
+use crate::telemetry::detail::Detail;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
@@ -338,11 +340,11 @@ impl Caller {
             if self.unreadable.replace(ordinal) != Some(ordinal) {
                 tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
             }
-            health.rebuilding(&format!(
-                "Waiting for the body of request {}.{}, or a later snapshot, from the other \
-                 replicas, because it cannot be read here: {error}.",
-                item.place.sequence, item.place.index
-            ));
+            let request = RequestPosition::new(item.place.sequence.0, item.place.index);
+            let waiting = Detail::from(Cause::AwaitsBody { request });
+            health.rebuilding(
+                waiting.within(|it| format!("{it}, because it cannot be read here: {error}.")),
+            );
             if Instant::now() >= deadline {
                 return Err(error);
             }

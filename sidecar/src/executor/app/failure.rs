@@ -4,14 +4,16 @@ use std::error::Error;
 use std::io;
 
 use byzantine_consensus::Sequence;
+use byzantine_status::Cause;
 
 use crate::storage::ledger::LedgerError;
+use crate::telemetry::detail::Detail;
 
 /// Why there is no response.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::executor) enum CallFailure {
     /// Nothing listens at the app's address, so nothing was executed.
-    #[error("nothing accepts connections at {address}: {source}")]
+    #[error("{}: {source}", Cause::NotListening { address: address.clone() })]
     Unreachable { address: String, source: io::Error },
     /// The app was started anew before anything was sent.
     #[error("the app was restarted")]
@@ -60,6 +62,15 @@ impl CallFailure {
         }
     }
 
+    /// Its words, and its cause if programs act on it.
+    pub(in crate::executor) fn detail(&self) -> Detail {
+        let Self::Unreachable { address, .. } = self else {
+            return self.to_string().into();
+        };
+        let address = address.clone();
+        Detail::from(Cause::NotListening { address }).within(|_| self.to_string())
+    }
+
     /// Whether the app is done with the call, so that the failure is its result.
     pub(in crate::executor) fn is_final(&self) -> bool {
         matches!(
@@ -94,5 +105,5 @@ pub(in crate::executor) enum ReplayError {
     VoidWrite(u64),
     /// A replayed write gave another response than the certified one.
     #[error("{0}")]
-    Mismatch(String),
+    Mismatch(Detail),
 }

@@ -1,18 +1,19 @@
 //! Publishes the app's health to the admin server.
 
+use byzantine_status::Cause;
 use tokio::sync::watch;
 
 use super::protocol::Protocol;
 use crate::submission::AppHealth;
+use crate::telemetry::detail::Detail;
 use crate::telemetry::status::ReplayDifferences;
-
-/// `byz status` and the operator match the words "blocked by a call".
-const BLOCKED: &str = "The app is blocked by a call that has exceeded app.timeout, so later \
-                       requests wait. It is restarted if that lasts; see its log for the cause.";
 
 /// The sender of [`AppHealth`].
 pub(in crate::executor) struct Health {
     sender: watch::Sender<AppHealth>,
+    /// The causes behind its `detail`, for which the released type has no field. They change only
+    /// while `sender` is locked, so whoever borrows that reads the matching ones.
+    causes: watch::Sender<Vec<Cause>>,
     /// Part of every update, until the next replay from the beginning.
     differences: Option<ReplayDifferences>,
     protocol: Protocol,
@@ -22,6 +23,7 @@ impl Health {
     pub(in crate::executor) fn new(sender: watch::Sender<AppHealth>) -> Self {
         Self {
             sender,
+            causes: watch::Sender::default(),
             differences: None,
             protocol: Protocol::default(),
         }
@@ -30,6 +32,10 @@ impl Health {
     /// Adds the trouble with the app's protocol to every update.
     pub(in crate::executor) fn naming(self, protocol: Protocol) -> Self {
         Self { protocol, ..self }
+    }
+
+    pub(in crate::executor) fn causes(&self) -> watch::Sender<Vec<Cause>> {
+        self.causes.clone()
     }
 
     pub(in crate::executor) fn set_differences(&mut self, differences: Option<ReplayDifferences>) {
@@ -42,44 +48,47 @@ impl Health {
     }
 
     pub(in crate::executor) fn healthy(&self) {
-        self.publish(AppHealth {
-            healthy: true,
-            ..AppHealth::default()
-        });
+        self.publish(Detail::default(), |it| it.healthy = true);
     }
 
     /// Says whether a late call holds up a healthy app. The replica stays ready: the other apps
     /// have the same call, so no other gateway would respond sooner.
     pub(in crate::executor) fn set_blocked(&self, is_blocked: bool) {
-        let last = self.sender.borrow().clone();
-        if last.healthy && last.detail.contains(BLOCKED) != is_blocked {
-            let detail = if is_blocked { BLOCKED } else { "" }.to_owned();
-            self.publish(AppHealth { detail, ..last });
+        let was_blocked = self.causes.borrow().contains(&Cause::Blocked);
+        if self.sender.borrow().healthy && was_blocked != is_blocked {
+            let detail = is_blocked.then(|| Detail::from(Cause::Blocked));
+            self.publish(detail.unwrap_or_default(), |it| it.healthy = true);
         }
     }
 
-    pub(in crate::executor) fn unhealthy(&self, detail: &str) {
-        self.publish(AppHealth {
-            detail: detail.to_owned(),
-            ..AppHealth::default()
-        });
+    pub(in crate::executor) fn unhealthy(&self, detail: impl Into<Detail>) {
+        self.publish(detail, |_| {});
     }
 
-    pub(in crate::executor) fn rebuilding(&self, detail: &str) {
-        self.publish(AppHealth {
-            rebuilding: true,
-            detail: detail.to_owned(),
-            ..AppHealth::default()
-        });
+    pub(in crate::executor) fn rebuilding(&self, detail: impl Into<Detail>) {
+        self.publish(detail, |it| it.rebuilding = true);
     }
 
-    pub(in crate::executor) fn publish(&self, mut health: AppHealth) {
-        health.replay_differences.clone_from(&self.differences);
-        if let Some(trouble) = self.protocol.trouble() {
-            let gap = if health.detail.is_empty() { "" } else { " " };
-            health.detail = format!("{trouble}{gap}{}", health.detail);
+    /// Replaces the health with one that has this detail, and whatever `mark` sets.
+    pub(in crate::executor) fn publish(
+        &self,
+        detail: impl Into<Detail>,
+        mark: impl FnOnce(&mut AppHealth),
+    ) {
+        let (Detail { mut text, cause }, trouble) = (detail.into(), self.protocol.trouble());
+        if let Some(trouble) = &trouble {
+            let gap = if text.is_empty() { "" } else { " " };
+            text = format!("{trouble}{gap}{text}");
         }
+        let mut health = AppHealth {
+            detail: text,
+            replay_differences: self.differences.clone(),
+            ..AppHealth::default()
+        };
+        mark(&mut health);
         self.sender.send_if_modified(|last| {
+            self.causes
+                .send_replace(trouble.into_iter().chain(cause).collect());
             let changed = *last != health;
             *last = health;
             changed

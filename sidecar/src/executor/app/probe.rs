@@ -4,6 +4,8 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_status::Cause;
+use http::StatusCode;
 use serde::Deserialize;
 
 use super::client::AppClient;
@@ -12,6 +14,7 @@ use super::health::Health;
 use super::instance::{Instance, Instances};
 use crate::config::App;
 use crate::runtime::backoff::Backoff;
+use crate::telemetry::detail::Detail;
 
 /// The first pause before an app that is down is probed again.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
@@ -78,11 +81,11 @@ impl Prober {
                     self.try_leftovers(&instance).await;
                     return instance;
                 }
-                (Ok(()), Some(_)) => "The app has just restarted.".to_owned(),
-                (Ok(()), None) => self.instances.unknown().to_owned(),
+                (Ok(()), Some(_)) => "The app has just restarted.".into(),
+                (Ok(()), None) => self.instances.unknown().into(),
                 (Err(detail), _) => detail,
             };
-            health.unhealthy(&detail);
+            health.unhealthy(detail);
             tokio::time::sleep(backoff.fail()).await;
         }
     }
@@ -102,7 +105,7 @@ impl Prober {
                     self.try_leftovers(instance).await;
                     return true;
                 }
-                Err(detail) if began.elapsed() >= silent_for => health.unhealthy(&detail),
+                Err(detail) if began.elapsed() >= silent_for => health.unhealthy(detail),
                 Err(_) => {}
             }
             // Probing adds at most a twentieth to the start.
@@ -111,7 +114,7 @@ impl Prober {
         false
     }
 
-    async fn check_start(&self) -> Result<(), String> {
+    async fn check_start(&self) -> Result<(), Detail> {
         if self.uses_http {
             self.check_health().await
         } else if self.awaits_loading {
@@ -135,7 +138,7 @@ impl Prober {
     }
 
     /// One health check. The error is a message for the operator.
-    pub(in crate::executor) async fn check_health(&self) -> Result<(), String> {
+    pub(in crate::executor) async fn check_health(&self) -> Result<(), Detail> {
         if !self.uses_http {
             return self.port_health(self.client.listens().await);
         }
@@ -145,14 +148,16 @@ impl Prober {
         };
         match self.client.probe(path).await {
             Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
-            Ok((status, _)) => Err(format!(
-                "GET {path} (app.healthPath) returned {status}, which is not a healthy status."
-            )),
+            Ok((status, _)) => Err(unwanted(status).within(|status| {
+                format!(
+                    "GET {path} (app.healthPath) returned {status}, which is not a healthy status."
+                )
+            })),
             Err(failure) => {
                 self.note_down(&failure);
-                Err(format!(
-                    "GET {path} (app.healthPath) failed: {failure}. Is the app running?"
-                ))
+                Err(failure.detail().within(|failure| {
+                    format!("GET {path} (app.healthPath) failed: {failure}. Is the app running?")
+                }))
             }
         }
     }
@@ -185,10 +190,11 @@ impl Prober {
         }
     }
 
-    fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
+    fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), Detail> {
         checked.map_err(|failure| {
             self.note_down(&failure);
-            format!("The app is not listening: {failure}. Is the app running?")
+            let message = |it: &str| format!("The app is not listening: {it}. Is the app running?");
+            failure.detail().within(message)
         })
     }
 
@@ -200,21 +206,29 @@ impl Prober {
     }
 
     /// The last call that a durable app has stored.
-    pub(in crate::executor) async fn ask_applied(&self) -> Result<u64, String> {
+    pub(in crate::executor) async fn ask_applied(&self) -> Result<u64, Detail> {
         let path = &self.applied_path;
-        let refused = |what: String| {
+        let refused = |what: &str| {
             format!(
                 "GET {path} (app.state.appliedPath) must return {{\"ordinal\": N}}, but {what}."
             )
         };
         let probed = self.client.probe(path).await;
-        let (status, body) = probed.map_err(|failure| refused(failure.to_string()))?;
+        let (status, body) = probed.map_err(|failure| failure.detail().within(refused))?;
         if !status.is_success() {
-            return Err(refused(format!("its status is {status}")));
+            return Err(unwanted(status).within(|it| refused(&format!("its status is {it}"))));
         }
         let applied: Result<Applied, _> = serde_json::from_slice(&body);
         applied
             .map(|applied| applied.ordinal)
-            .map_err(|error| refused(error.to_string()))
+            .map_err(|error| refused(&error.to_string()).into())
+    }
+}
+
+/// A status that a probe must not get.
+fn unwanted(status: StatusCode) -> Detail {
+    match status {
+        StatusCode::NOT_FOUND => Cause::PathNotFound.into(),
+        _ => status.to_string().into(),
     }
 }

@@ -3,12 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::protocol";
+use byzantine_status::Cause;
 
-/// `byz status` and the operator match "speaks only HTTP/2".
-const ONLY_HTTP2: &str = "The app speaks only HTTP/2, as gRPC servers do, but replicas call it with \
-    HTTP/1.1, so every request fails. Enable HTTP/1.1 in the app, or put a translating proxy in \
-    front of it.";
+const LOG_TARGET: &str = "byzantine_sidecar::executor::protocol";
 
 /// What the app's latest connection began with.
 #[derive(Clone, Default)]
@@ -22,13 +19,13 @@ impl Protocol {
         // RFC 9113 §3.4: a SETTINGS frame on stream 0, or at once a GOAWAY.
         let http2 = matches!(start, [0, _, _, 4 | 7, 0, 0, 0, 0, 0, ..]);
         if !self.only_http2.swap(http2, Relaxed) && http2 {
-            tracing::warn!(target: LOG_TARGET, "{ONLY_HTTP2}");
+            tracing::warn!(target: LOG_TARGET, "{}", Cause::OnlyHttp2);
         }
     }
 
-    /// Cause and next step, if the app cannot be called.
-    pub(in crate::executor) fn trouble(&self) -> Option<&'static str> {
-        self.only_http2.load(Relaxed).then_some(ONLY_HTTP2)
+    /// The cause, if the app cannot be called.
+    pub(in crate::executor) fn trouble(&self) -> Option<Cause> {
+        self.only_http2.load(Relaxed).then_some(Cause::OnlyHttp2)
     }
 }
 
@@ -41,7 +38,7 @@ mod tests {
         let protocol = Protocol::default();
         for other in [&b"HTTP/1.1 200 OK\r\n"[..], b"SSH-2.0-x\r\n", &[0; 9]] {
             protocol.observe(&[0, 0, 0, 4, 0, 0, 0, 0, 0]);
-            assert_eq!(protocol.trouble(), Some(ONLY_HTTP2));
+            assert_eq!(protocol.trouble(), Some(Cause::OnlyHttp2));
             protocol.observe(other);
             assert_eq!(protocol.trouble(), None);
         }

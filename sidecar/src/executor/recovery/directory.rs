@@ -74,7 +74,7 @@ impl Directory {
             Err(instance) => {
                 self.has_differed = true;
                 self.points.set_difference(Some(applied + 1));
-                return tracker.halt(instance, DOES_NOT_START.to_owned());
+                return tracker.halt(instance, DOES_NOT_START.into());
             }
         };
         tracing::info!(applied, "restored the app's files and started it");
@@ -197,7 +197,10 @@ impl Directory {
         }
         match error {
             ReplayError::Mismatch(detail) if self.falls_back().await => {
-                tracing::warn!(detail, "the replay from an uncertified snapshot differs");
+                tracing::warn!(
+                    detail = detail.text,
+                    "the replay from an uncertified snapshot differs"
+                );
                 tracker.forget_state();
             }
             ReplayError::Mismatch(_) => {

@@ -9,7 +9,7 @@ use super::tracker::Tracker;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::probe::LONGEST_PAUSE;
-use crate::submission::{AppHealth, Diverged};
+use crate::submission::Diverged;
 
 pub(super) struct Durable {
     rebuilder: Rebuilder,
@@ -31,7 +31,7 @@ impl Durable {
         let applied = match app.prober().ask_applied().await {
             Ok(applied) => applied,
             Err(detail) => {
-                tracker.health.unhealthy(&detail);
+                tracker.health.unhealthy(detail);
                 if !tracker.check_for_hang(app).await {
                     tokio::time::sleep(LONGEST_PAUSE).await;
                 }
@@ -42,7 +42,7 @@ impl Durable {
         app.instances().mark_used(&instance);
         tracker.replayer.observe(Event::Stored(applied));
         if let Some(detail) = tracker.replayer.stored_mismatch(applied).await {
-            return tracker.halt(instance, detail);
+            return tracker.halt(instance, detail.into());
         }
         if self.rebuilder.marks().diverged_at().is_some() {
             // The process that wrote the mark may have got no further.
@@ -60,11 +60,9 @@ impl Durable {
                 );
                 tracing::error!(target: LOG_TARGET, detail, "the app cannot be used with this data");
                 tracker.state = AppState::Invalid { instance };
-                tracker.health.publish(AppHealth {
-                    diverged: Some(Diverged::Data),
-                    detail,
-                    ..AppHealth::default()
-                });
+                tracker
+                    .health
+                    .publish(detail, |it| it.diverged = Some(Diverged::Data));
             }
             _ => {
                 marks.clear_diverged();

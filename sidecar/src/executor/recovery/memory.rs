@@ -3,6 +3,8 @@
 
 use std::io;
 
+use byzantine_status::Cause;
+
 use super::LOG_TARGET;
 use super::restoring::Rebuilder;
 use super::served;
@@ -11,10 +13,6 @@ use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::Instance;
 use crate::executor::recovery::idle_record::IdleRecord;
-
-/// The status detail of a `Memory` app that was outvoted. Its other restarts have other details.
-pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the one that the other \
-                                      replicas agreed on. Restart the app: it is rebuilt by replay.";
 
 const USED: &str = "This app instance may have executed calls whose responses are unknown here. \
                     Restart the app: it is rebuilt by replay.";
@@ -62,7 +60,7 @@ impl Memory {
             AppState::Unknown => app.instances().may_have_been_used(&instance),
         };
         if std::mem::take(&mut self.distrusts_instance) || used {
-            return tracker.request_restart(app, instance, USED);
+            return tracker.request_restart(app, instance, USED.into());
         }
         tracing::info!(target: LOG_TARGET, "rebuilding a new app instance");
         app.instances().mark_used(&instance);
@@ -79,7 +77,7 @@ impl Memory {
         instance: Instance,
     ) -> bool {
         self.rebuilder.distrust_snapshots(tracker);
-        tracker.request_restart(app, instance, OUTVOTED_IN_MEMORY);
+        tracker.request_restart(app, instance, Cause::Outvoted.into());
         self.idle.clear().is_ok()
     }
 

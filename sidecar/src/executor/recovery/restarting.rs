@@ -13,6 +13,7 @@ use crate::executor::app::failure::{CallFailure, ReplayError};
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::replay::Waited;
+use crate::telemetry::detail::Detail;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 
@@ -83,8 +84,12 @@ impl Tracker {
             setback = %error,
             "bringing the app up to date failed"
         );
-        let detail = format!("Replaying earlier calls failed: {error}.");
-        self.health.unhealthy(&detail);
+        let detail = match error {
+            ReplayError::Call(failure) => failure.detail(),
+            _ => error.to_string().into(),
+        };
+        self.health
+            .unhealthy(detail.within(|it| format!("Replaying earlier calls failed: {it}.")));
         match error {
             ReplayError::Call(failure) if !failure.may_have_run() => {
                 self.wait_after(app, failure).await;
@@ -141,15 +146,19 @@ impl Tracker {
     }
 
     /// A replay has differed: tries another without failed writes, or else stays unready.
-    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
-        let Err(detail) = self.replayer.plan(|it| it.retry(detail, self.due)) else {
+    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, last: Detail) {
+        let Err(text) = self
+            .replayer
+            .plan(|it| it.retry(last.text.clone(), self.due))
+        else {
             return self.restart(app, old, WITHOUT_FAILED_WRITES).await;
         };
         self.trial = self.replayer.next_trial();
         if self.trial.is_some() {
             self.state = AppState::Invalid { instance: old };
         } else {
-            self.halt(old, detail);
+            // The planner may return the difference of an earlier try, which is no write to void.
+            self.halt(old, if text == last.text { last } else { text.into() });
         }
     }
 
@@ -159,7 +168,7 @@ impl Tracker {
             tracing::warn!(detail, "restarting the app");
             return self.forget_state();
         }
-        self.request_restart(app, instance.clone(), detail);
+        self.request_restart(app, instance.clone(), detail.into());
         let deadline = Instant::now() + RESTART_WAIT.min(app.late_timeout());
         let instances = app.instances();
         while instances.current().is_none_or(|now| now == instance) && Instant::now() < deadline {

@@ -221,7 +221,7 @@ impl Rebuilder {
             let waiting = "Waiting for a snapshot from the other replicas.";
             tracker
                 .health
-                .rebuilding(&match tracker.snapshots.report().trouble {
+                .rebuilding(match tracker.snapshots.report().trouble {
                     _ if app.snapshot_path().is_none() => NO_SNAPSHOT_PATH.to_owned(),
                     Some(why) => format!("{waiting} The last attempt failed: {why}"),
                     None => waiting.to_owned(),

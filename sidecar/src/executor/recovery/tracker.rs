@@ -15,7 +15,8 @@ use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::executor::replay::{Replay, Replayer};
 use crate::storage::snapshots::{Floor, Snapshots};
-use crate::submission::{AppHealth, Diverged};
+use crate::submission::Diverged;
+use crate::telemetry::detail::Detail;
 
 /// An app that is further ahead has the data of another service.
 pub(super) const MAX_AHEAD: u64 = 64 * 1024;
@@ -152,15 +153,12 @@ impl Tracker {
         Ok(())
     }
 
-    pub(super) fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
-        tracing::warn!(target: LOG_TARGET, detail, "the app cannot be used until it is restarted");
+    pub(super) fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: Detail) {
+        tracing::warn!(target: LOG_TARGET, detail = detail.text, "the app cannot be used until it is restarted");
         app.cancel_late_call();
         self.state = AppState::Invalid { instance };
-        self.health.publish(AppHealth {
-            diverged: Some(Diverged::Memory),
-            detail: detail.to_owned(),
-            ..AppHealth::default()
-        });
+        self.health
+            .publish(detail, |it| it.diverged = Some(Diverged::Memory));
     }
 
     /// The requested restart has happened, and must not be repeated.
@@ -173,18 +171,14 @@ impl Tracker {
 
     /// The replay did not reproduce the certified history. Restarting the same app would not help,
     /// so no restart is requested; another instance gets another replay.
-    pub(super) fn halt(&mut self, instance: Instance, detail: String) {
-        self.mismatch = Some(detail.clone());
+    pub(super) fn halt(&mut self, instance: Instance, detail: Detail) {
+        self.mismatch = Some(detail.text.clone());
         self.state = AppState::Invalid { instance };
         if self.has_other_start {
             return;
         }
-        tracing::error!(target: LOG_TARGET, detail, "replay mismatch: this replica stays unready");
-        self.health.publish(AppHealth {
-            replay_mismatch: true,
-            detail,
-            ..AppHealth::default()
-        });
+        tracing::error!(target: LOG_TARGET, detail = detail.text, "replay mismatch: this replica stays unready");
+        self.health.publish(detail, |it| it.replay_mismatch = true);
     }
 
     /// The state in which the last replay differed has been given up.
@@ -206,6 +200,6 @@ impl Tracker {
         );
         tracing::error!(target: LOG_TARGET, detail, "the app's data belongs to another service");
         self.state = AppState::Invalid { instance };
-        self.health.unhealthy(&detail);
+        self.health.unhealthy(detail);
     }
 }

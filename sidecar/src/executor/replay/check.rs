@@ -8,12 +8,14 @@ use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_determinism::Drift;
 use byzantine_proof::{LeafKind, ResponseLeaf};
 use byzantine_recovery::replay::{Certified, Harm};
+use byzantine_status::{Cause, RequestPosition};
 
 use crate::config::StateKind;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::stamp::{shown, summary};
 use crate::message::diff::{differences, leaf};
 use crate::storage::void_log::position;
+use crate::telemetry::detail::Detail;
 use crate::telemetry::status::ReplayDifferences;
 
 pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
@@ -158,18 +160,14 @@ impl Finding<'_> {
         self.followed_by(" It followed a write that is now void.")
     }
 
-    /// For a write that the app does not survive, and that an administrator may void. `byz status`
-    /// and the operator match its second sentence.
-    pub(super) fn blocked(&self, kind: StateKind) -> String {
-        let request = position(self.item);
+    /// For a write that the app does not survive, and that an administrator may void.
+    pub(super) fn blocked(&self, kind: StateKind) -> Detail {
+        let request = RequestPosition::new(self.item.place.sequence.0, self.item.place.index);
+        let directory = kind == StateKind::Directory;
         let next = "Next: correct the app, or restore it as it was, and restart it";
-        self.followed_by(&if kind == StateKind::Directory {
-            format!(" No replay gets past the write `{request}`. {next}{OTHER_REMEDIES}")
-        } else {
-            format!(
-                " If the app cannot be corrected, `byz void {request}` gives up this write. {next}."
-            )
-        })
+        let end = if directory { OTHER_REMEDIES } else { "." };
+        Detail::from(Cause::StoppedAtWrite { request, directory })
+            .within(|it| self.followed_by(&format!(" {it} {next}{end}")))
     }
 
     /// For a state that must not be used.

@@ -64,7 +64,7 @@ impl Replayer {
         item: &ExecutionItem,
     ) -> Result<CallResult, ReplayError> {
         let limit = humantime::format_duration(replay.app.late_timeout());
-        replay.health.rebuilding(&format!(
+        replay.health.rebuilding(format!(
             "The replay is waiting for request {}.{}, which exceeds app.timeout. It is \
              skipped if it takes longer than {limit}.",
             item.place.sequence, item.place.index

@@ -392,7 +392,7 @@ impl RestartPoints {
                 }
                 Err(error) => {
                     tracing::error!(target: LOG_TARGET, %error, "cannot restore the app's files; retrying");
-                    health.unhealthy(&format!("Restoring the app's files failed: {error}."));
+                    health.unhealthy(format!("Restoring the app's files failed: {error}."));
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }
             }
@@ -404,7 +404,7 @@ impl RestartPoints {
         while let Err(error) = app.serving().begin_restore()
             && matches!(app.serving().held(), Held::Served(_))
         {
-            health.unhealthy(&format!(
+            health.unhealthy(format!(
                 "Recording that the app's files are restored failed: {error}. Check the disk."
             ));
             tokio::time::sleep(RESTORE_PAUSE).await;

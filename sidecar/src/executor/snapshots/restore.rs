@@ -66,7 +66,7 @@ async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
         return Ok(());
     }
     let applied = app.prober().ask_applied().await;
-    let applied = applied.map_err(|why| Failure::new(Cause::Interrupted, why))?;
+    let applied = applied.map_err(|why| Failure::new(Cause::Interrupted, why.text))?;
     if applied == ordinal {
         return Ok(());
     }

@@ -77,7 +77,7 @@ impl<'a> Candidate<'a> {
         };
         match &result {
             Ok(_) => self.recovery.health().healthy(),
-            Err(why) => self.recovery.health().unhealthy(why),
+            Err(why) => self.recovery.health().unhealthy(why.as_str()),
         }
         self.switching.report(role, Some(result));
         ended.await;
@@ -289,7 +289,7 @@ impl<'a> Candidate<'a> {
         time: u64,
     ) -> Result<Digest, String> {
         let detail = format!("Loading the old version's snapshot of sequence {sequence}.");
-        self.recovery.health().rebuilding(&detail);
+        self.recovery.health().rebuilding(detail);
         if let Some(store) = source.directories() {
             let summary = store
                 .summary_at(sequence)

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_status::Cause;
+
 use super::RestartPoints;
 use crate::executor::app::health::Health;
 use crate::runtime::tasks::run_blocking;
@@ -21,10 +23,6 @@ const AGREEMENT_WAIT: Duration = Duration::from_secs(30);
 
 /// A shorter wait is not reported.
 const SILENT_WAIT: Duration = Duration::from_secs(2);
-
-const WAITING: &str = "The app did not stop cleanly at a restart point. Requests wait until the \
-    replicas agree to skip it, or a quorum has a snapshot of it. Check the app's log, and start any \
-    replica that is down.";
 
 /// How an app gets past a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,7 +85,7 @@ impl RestartPoints {
                 break Passage::Restore;
             }
             if began.elapsed() >= SILENT_WAIT {
-                health.rebuilding(WAITING);
+                health.rebuilding(Cause::AwaitsRestartPoint);
             }
             self.report.want(point.sequence);
             tokio::select! {
@@ -110,7 +108,7 @@ impl RestartPoints {
             && !board.skips(|it| it.is_refused(point) || it.is_skipped(point))
         {
             if began.elapsed() >= SILENT_WAIT {
-                health.rebuilding(WAITING);
+                health.rebuilding(Cause::AwaitsRestartPoint);
             }
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(SILENT_WAIT, peers.changed()).await;
