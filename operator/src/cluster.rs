@@ -113,11 +113,14 @@ impl Cluster {
         self.add_references(&mut observed).await?;
         let pods = observed.pods();
         let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
+        let mut causes = BTreeMap::new();
         for (ordinal, answer) in self.answers(&pods).await {
             observed.reports.insert(ordinal, answer.report);
+            causes.insert(ordinal, answer.causes);
             ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
             outbound.insert(ordinal, answer.outbound);
         }
+        observed.set_causes(&causes);
         self.nodes.describe(&self.client, &mut observed).await;
         Ok(Some(Examined {
             observed,

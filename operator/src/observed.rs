@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
-use byzantine_status::Remedy;
+use byzantine_status::{Cause, Causes, Remedy};
 use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,9 @@ pub type Objects = BTreeMap<(Kind, String), Existing>;
 
 /// Holds [`Architectures`] in the service's metadata, in memory only, since [`Observed`] is frozen.
 const ARCHITECTURES: &str = "byzantine.dev/architectures";
+
+/// Likewise holds the [`Causes`] of each report, for which [`Report`] has no field.
+const CAUSES: &str = "byzantine.dev/causes";
 
 /// What the nodes' labels say about their architectures.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -60,6 +63,31 @@ impl Observed {
         let text = serde_json::json!(architectures).to_string();
         let annotations = self.service.annotations_mut();
         annotations.insert(ARCHITECTURES.to_owned(), text);
+    }
+
+    /// What keeps a replica from serving, by its own report.
+    pub(crate) fn causes(&self, ordinal: u32) -> Vec<Cause> {
+        let stored = self.service.annotations().get(CAUSES);
+        let all = stored.and_then(|it| serde_json::from_str::<BTreeMap<u32, Causes>>(it).ok());
+        let sent = all
+            .and_then(|mut it| it.remove(&ordinal))
+            .unwrap_or_default();
+        self.reports
+            .get(&ordinal)
+            .map_or_else(Vec::new, |it| it.causes(&sent))
+    }
+
+    /// The first replica that reports this cause.
+    pub(crate) fn reporter_of(&self, cause: &Cause) -> Option<u32> {
+        let mut ordinals = self.reports.keys().copied();
+        ordinals.find(|it| self.causes(*it).contains(cause))
+    }
+
+    pub(crate) fn set_causes(&mut self, causes: &BTreeMap<u32, Causes>) {
+        let text = serde_json::json!(causes).to_string();
+        self.service
+            .annotations_mut()
+            .insert(CAUSES.to_owned(), text);
     }
 
     /// Whether no pod may run: the resource is annotated, or one of its claims.
@@ -127,10 +155,14 @@ impl Observed {
     /// A pod, with what only its sidecar knows about the app.
     fn view(&self, ordinal: u32, pod: &Existing) -> PodView {
         let mut view = PodView::of(pod);
-        if let Some(report) = self.reports.get(&ordinal) {
-            let (name, namespace) = (self.service.name_any(), self.service.namespace_name());
-            let remedy = report.remedy().and_then(|_| self.remedy());
-            view.explain(report, remedy, &format!(" {name} -n {namespace}"));
+        // The kubelet's cause comes first.
+        if let Some(report) = self
+            .reports
+            .get(&ordinal)
+            .filter(|_| !view.ready && view.trouble.is_none())
+        {
+            view.trouble =
+                view.app_trouble(report, &self.causes(ordinal), self.remedy_for(ordinal));
         }
         view
     }
@@ -140,6 +172,14 @@ impl Observed {
         let remedies: Vec<Remedy> = self.reports.values().filter_map(Report::remedy).collect();
         let (remedy, _) = Remedy::most_reported(&remedies)?;
         (remedy != Remedy::NoCopy).then_some(remedy)
+    }
+
+    /// That way on, if this replica needs one.
+    pub(crate) fn remedy_for(&self, ordinal: u32) -> Option<Remedy> {
+        self.reports
+            .get(&ordinal)?
+            .remedy()
+            .and_then(|_| self.remedy())
     }
 
     /// What the reports amount to.

@@ -7,29 +7,15 @@ mod timeline;
 use std::fmt;
 use std::net::SocketAddr;
 
+use byzantine_status::Cause;
 use serde_json::Value;
 
 use crate::names;
 use crate::object::Existing;
 use crate::report::quoted;
 
+pub(crate) use app::is_automatic;
 pub use timeline::Timeline;
-
-/// Ends the detail of a [`Trouble::ReplayMismatch`] at a write that the app does not survive.
-const ACKNOWLEDGED: &str = "; that write was acknowledged";
-
-/// Precedes the next step in the detail of a [`Trouble::ReplayMismatch`] that has a remedy. No quoted
-/// text has it.
-const ADVICE: char = '\n';
-
-/// Precedes that, if the remedy needs no administrator.
-const REPAIRING: &str = "; it is being repaired";
-
-/// Ends the detail of a [`Trouble::Unschedulable`] whose pod names a node in `matchFields`.
-const NAMES_NODE: &str = "; it must avoid a node";
-
-/// Precedes the architecture in the detail of one whose pod has a node selector for it.
-const NEEDS_ARCHITECTURE: &str = "; it needs the architecture ";
 
 /// Seconds after a pod's grace period in which a working kubelet has removed it.
 const REMOVAL: i64 = 30;
@@ -178,15 +164,15 @@ impl fmt::Display for Trouble {
             }
             Self::ReplayMismatch { detail } => write!(
                 formatter,
-                "the app did not reproduce a certified response during replay ({})",
-                detail.split(ADVICE).next().unwrap_or_default()
+                "the app did not reproduce a certified response during replay ({detail})"
             ),
         }
     }
 }
 
 impl Trouble {
-    /// What to do about it.
+    /// What to do about it in general. The status has a more specific step where the pod or its
+    /// sidecar tells more.
     pub fn next_step(&self) -> &'static str {
         match self {
             Self::ImagePull { .. } => {
@@ -196,15 +182,6 @@ impl Trouble {
             Self::Unschedulable { .. } if self.is_tied_to_node() => {
                 "uncordon or bring back the node that has its volumes, or move the replica with \
                  kubectl byz replace"
-            }
-            Self::Unschedulable { detail } if detail.ends_with(NAMES_NODE) => {
-                "add a node; Karpenter adds none for such a pod, so there repeat the replacement \
-                 with --any-node"
-            }
-            Self::Unschedulable { detail } if detail.contains(NEEDS_ARCHITECTURE) => {
-                "add such a node, request fewer resources, or change nodeSelector, affinity and \
-                 tolerations in spec.template; kubernetes.io/arch in nodeSelector chooses another \
-                 architecture"
             }
             Self::Unschedulable { .. } => {
                 "add a node, request fewer resources, or change nodeSelector, affinity and \
@@ -238,31 +215,11 @@ impl Trouble {
             Self::Replaying { .. } => {
                 "wait; snapshots shorten replays (Directory state, or spec.app.state.snapshotPath)"
             }
-            Self::ReplayMismatch { detail } if detail.ends_with(ACKNOWLEDGED) => {
-                "correct the app; if the other replays stop there too, see the Ready condition"
-            }
             Self::ReplayMismatch { .. } => {
                 "restore the app version that gave the response, then delete the pod and, for a \
                  Durable app, its app volume claim; or accept the difference with \
                  spec.app.state.replay: Report"
             }
-        }
-    }
-
-    /// The next step of its remedy, or else the general one.
-    pub(crate) fn advice(&self) -> &str {
-        self.remedied().map_or_else(|| self.next_step(), |it| it.1)
-    }
-
-    /// Whether the other replicas are repairing it, without an administrator.
-    pub(crate) fn is_being_repaired(&self) -> bool {
-        self.remedied().is_some_and(|it| it.0.ends_with(REPAIRING))
-    }
-
-    fn remedied(&self) -> Option<(&str, &str)> {
-        match self {
-            Self::ReplayMismatch { detail } => detail.split_once(ADVICE),
-            _ => None,
         }
     }
 
@@ -294,12 +251,55 @@ impl Trouble {
     }
 
     /// Whether the app seems to be up, with another port or health path than the spec has.
-    pub(crate) fn suggests_wrong_spec(&self) -> bool {
+    pub(crate) fn suggests_wrong_spec(&self, causes: &[Cause]) -> bool {
         match self {
             Self::NotListening { others, .. } => !others.is_empty(),
-            Self::AppFailing { detail } => detail.contains(" 404 Not Found"),
+            Self::AppFailing { .. } => causes.contains(&Cause::PathNotFound),
             _ => false,
         }
+    }
+}
+
+/// What the operator may have added to a pod's placement, and the scheduler's message does not name.
+pub(crate) struct Placement<'a> {
+    architecture: Option<&'a str>,
+    avoids_node: bool,
+}
+
+impl<'a> Placement<'a> {
+    pub(crate) fn of(spec: &'a Value) -> Self {
+        let affinity = &spec["affinity"]["nodeAffinity"];
+        let terms =
+            &affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
+        Self {
+            architecture: spec["nodeSelector"][names::ARCHITECTURE_LABEL].as_str(),
+            avoids_node: terms[0]["matchFields"].is_array(),
+        }
+    }
+
+    /// What to do if no node takes the pod, unless the general step will do.
+    pub(crate) fn next_step(&self) -> Option<&'static str> {
+        let any_node = "add a node; Karpenter adds none for such a pod, so there repeat the \
+            replacement with --any-node";
+        let other_node = "add such a node, request fewer resources, or change nodeSelector, affinity \
+            and tolerations in spec.template; kubernetes.io/arch in nodeSelector chooses another \
+            architecture";
+        self.avoids_node
+            .then_some(any_node)
+            .or(self.architecture.and(Some(other_node)))
+    }
+
+    /// Follows the scheduler's message.
+    fn remarks(&self) -> String {
+        let needs = self
+            .architecture
+            .map(|it| format!("; it needs the architecture {it}"));
+        needs.unwrap_or_default()
+            + if self.avoids_node {
+                "; it must avoid a node"
+            } else {
+                ""
+            }
     }
 }
 
@@ -384,21 +384,11 @@ fn trouble(spec: &Value, status: &Value, containers: &[&Value]) -> Option<Troubl
         if words.contains("persistentvolumeclaim") || words.contains("volumebinding") {
             return Some(Trouble::VolumePending { detail });
         }
-        let detail = detail + &constraints(spec);
+        let detail = detail + &Placement::of(spec).remarks();
         return Some(Trouble::Unschedulable { detail });
     }
     let mut containers = containers.iter();
     containers.find_map(|container| launcher_failure(container).or_else(|| waiting(container)))
-}
-
-/// What the operator may have added to a pod's placement, and the scheduler's message does not name.
-fn constraints(spec: &Value) -> String {
-    let architecture = spec["nodeSelector"][names::ARCHITECTURE_LABEL].as_str();
-    let needs = architecture.map(|it| format!("{NEEDS_ARCHITECTURE}{it}"));
-    let affinity = &spec["affinity"]["nodeAffinity"];
-    let terms = &affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
-    let names_node = terms[0]["matchFields"].is_array();
-    needs.unwrap_or_default() + if names_node { NAMES_NODE } else { "" }
 }
 
 fn is_reader(container: &Value) -> bool {
@@ -518,5 +508,13 @@ mod tests {
         ));
         let well = json!({"conditions": [{"type": "Ready", "status": "True"}]});
         assert!(view(&well).ready);
+    }
+
+    #[test]
+    fn only_a_placement_that_the_operator_has_narrowed_has_its_own_step() {
+        assert_eq!(Placement::of(&json!({})).next_step(), None);
+        let spec = json!({"nodeSelector": {names::ARCHITECTURE_LABEL: "arm64"}});
+        let step = Placement::of(&spec).next_step().unwrap();
+        assert!(step.contains("another architecture"), "{step}");
     }
 }

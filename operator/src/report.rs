@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::Remedy;
+use byzantine_status::{Cause, Causes, Remedy};
 use serde::Deserialize;
 
 /// The longest answer that is read, in bytes.
@@ -68,10 +68,14 @@ impl Report {
         self.is_guest() || state.is_some_and(|it| it != EnrolmentState::Other)
     }
 
-    /// Whether the sidecar says that its app does not answer, and not that it is being rebuilt.
+    /// Its causes, given the member `causes` that was sent with it.
+    pub(crate) fn causes(&self, sent: &Causes) -> Vec<Cause> {
+        sent.or_from_text(&self.reasons, &self.app.detail, self.app.replay_mismatch)
+    }
+
+    /// Whether its text says that its app does not answer, and not that it is being rebuilt.
     pub fn misses_app(&self) -> bool {
-        let silent = |reason: &String| reason.starts_with("the app does not answer");
-        self.reasons.iter().any(silent)
+        self.causes(&Causes::default()).contains(&Cause::AppDown)
     }
 
     /// The way on, while the replay of its `Directory` app differs.
@@ -79,16 +83,9 @@ impl Report {
         self.directory.as_ref()?.points.remedy
     }
 
-    /// Whether the sidecar says that it rejects new requests for lack of disk space.
+    /// Whether its text says that it rejects new requests for lack of disk space.
     pub fn lacks_space(&self) -> bool {
-        let full = |reason: &String| reason.starts_with("the disk is nearly full");
-        self.reasons.iter().any(full)
-    }
-
-    /// Whether the sidecar says that it rejects most writes for lack of space on the app's volume.
-    pub(crate) fn app_lacks_space(&self) -> bool {
-        let full = |reason: &String| reason.starts_with("the app's volume is nearly full");
-        self.reasons.iter().any(full)
+        self.causes(&Causes::default()).contains(&Cause::DiskFull)
     }
 }
 

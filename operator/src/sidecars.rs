@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::{LedgerStatus, OutboundStatus};
+use byzantine_status::{Causes, LedgerStatus, OutboundStatus};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -38,6 +38,7 @@ pub struct Sidecars {
 /// All that a sidecar says.
 pub(crate) struct Answer {
     pub(crate) report: Report,
+    pub(crate) causes: Causes,
     pub(crate) ledger: Option<LedgerStatus>,
     pub(crate) outbound: Option<OutboundStatus>,
 }
@@ -115,6 +116,7 @@ impl Sidecars {
         let Later { ledger, outbound } = serde_json::from_slice(&status).unwrap_or_default();
         Some(Answer {
             report,
+            causes: serde_json::from_slice(&status).unwrap_or_default(),
             ledger,
             outbound,
         })
@@ -165,7 +167,7 @@ mod tests {
             while let Ok((mut stream, _)) = listener.accept().await {
                 let _ = stream.read(&mut [0; 1024]).await;
                 let _ = stream
-                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 24\r\n\r\n{\"ledger\":{\"horizon\":7}}")
+                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 36\r\n\r\n{\"ledger\":{\"horizon\":7},\"causes\":[]}")
                     .await;
             }
         });
@@ -178,5 +180,6 @@ mod tests {
         };
         let answer = tokio::time::timeout(PATIENCE, heard).await.unwrap();
         assert_eq!(answer.ledger.unwrap().horizon, 7);
+        assert_eq!(answer.causes, Causes::from(Vec::new()));
     }
 }

@@ -45,16 +45,21 @@ impl Assessment<'_> {
     }
 
     /// Whether a pod is not expected to become ready without help.
-    pub(super) fn is_stuck(&self, pod: &PodView) -> bool {
+    pub(super) fn is_stuck(&self, ordinal: u32, pod: &PodView) -> bool {
+        let observed = self.situation.observed;
         let (changed, progressed) = (pod.timeline.changed, pod.timeline.progressed);
         let (start, limit) = match &pod.trouble {
             _ if pod.ready || pod.going => return false,
-            Some(Trouble::ReplayMismatch { .. }) => return !self.situation.awaits_repair(pod),
+            Some(Trouble::ReplayMismatch { .. }) => {
+                return !self.situation.awaits_repair(ordinal, pod);
+            }
             // Replaying and catching up take as long as the ledger requires.
             Some(Trouble::Replaying { .. }) => return false,
             None if pod.running => return false,
             Some(trouble) if trouble.is_kubelet_error() => (changed, KUBELET_ERROR),
-            Some(trouble) if trouble.suggests_wrong_spec() => (progressed, MISCONFIGURED),
+            Some(trouble) if trouble.suggests_wrong_spec(&observed.causes(ordinal)) => {
+                (progressed, MISCONFIGURED)
+            }
             _ => (progressed, i64::MAX),
         };
         self.since(start) >= limit.min(self.timeout())
@@ -82,7 +87,7 @@ impl Assessment<'_> {
         if pod.going {
             return self.since(pod.timeline.deadline) < TURNOVER;
         }
-        if self.is_stuck(pod)
+        if self.is_stuck(ordinal, pod)
             || pod
                 .trouble
                 .as_ref()

@@ -1,5 +1,7 @@
 //! Conditions Degraded and `RepliesAgree`.
 
+use byzantine_status::Cause;
+
 use super::{Assessment, Reason, Verdict, execution, readiness, replay};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
@@ -109,9 +111,10 @@ fn deleted_ledger(assessment: &Assessment<'_>) -> Option<String> {
 
 /// A sidecar that says its disk is full says so about itself only.
 fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
-    let reports = assessment.situation.observed.reports.iter();
-    let mut said = reports.filter(|(_, report)| report.lacks_space());
-    let (ordinal, _) = said.next()?;
+    let ordinal = assessment
+        .situation
+        .observed
+        .reporter_of(&Cause::DiskFull)?;
     Some(format!(
         "replica {ordinal} reports that its ledger volume is nearly full. Next: increase \
          spec.storage.ledger.size, or \
@@ -120,8 +123,10 @@ fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
 }
 
 fn full_app_volume(assessment: &Assessment<'_>) -> Option<String> {
-    let mut reports = assessment.situation.observed.reports.iter();
-    let (ordinal, _) = reports.find(|(_, report)| report.app_lacks_space())?;
+    let ordinal = assessment
+        .situation
+        .observed
+        .reporter_of(&Cause::AppVolumeFull)?;
     Some(format!(
         "replica {ordinal} reports that its app's volume is nearly full, and rejects most writes. \
          Next: enlarge that volume, or have the app delete data"

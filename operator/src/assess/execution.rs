@@ -1,10 +1,10 @@
 //! Apps that execute no requests: what f+1 sidecars say about their own.
 
-use byzantine_resource::app_detail::{is_blocked, speaks_only_http2, stopped_write};
+use byzantine_status::Cause;
 
+use super::wording::listed;
 use super::{Assessment, Reason, Verdict};
 use crate::facts::count;
-use crate::report::Report;
 
 const BLOCKED: &str = "are blocked by a call that has exceeded spec.app.timeout. Next: read the \
     app's log for the cause; the apps are restarted if this lasts";
@@ -14,11 +14,11 @@ const ONLY_HTTP2: &str = "speak only HTTP/2. Next: enable HTTP/1.1 in the app, o
 
 /// Cause and next step, if the apps in ready pods leave no quorum that executes requests.
 pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
-    let facts = assessment.situation.observed.facts();
-    let (cause, failing) = facts.claimed(|report| {
-        let detail = &report.app.detail;
-        let protocol = speaks_only_http2(detail).then_some(ONLY_HTTP2);
-        protocol.or(is_blocked(detail).then_some(BLOCKED))
+    let observed = assessment.situation.observed;
+    let (cause, failing) = observed.facts().claimed(|report| {
+        let causes = observed.causes(report.replica);
+        let protocol = causes.contains(&Cause::OnlyHttp2).then_some(ONLY_HTTP2);
+        protocol.or(causes.contains(&Cause::Blocked).then_some(BLOCKED))
     })?;
     let (n, pods) = (
         assessment.situation.sizes.replicas,
@@ -39,7 +39,10 @@ pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
 /// remedy keeps that write.
 pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict) -> Verdict {
     let observed = assessment.situation.observed;
-    let claim = observed.facts().claimed(stopped_at);
+    let claim = observed.facts().claimed(|report| {
+        let causes = observed.causes(report.replica);
+        causes.iter().find_map(Cause::stopped_write)
+    });
     let claim = claim.filter(|_| observed.remedy().is_none());
     let Some((request, stopped)) = claim.filter(|_| verdict.reason == Reason::ReplayMismatch)
     else {
@@ -62,14 +65,4 @@ pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict
         observed.service.namespace_name(),
     );
     Verdict { message, ..verdict }
-}
-
-fn stopped_at(report: &Report) -> Option<&str> {
-    let (_, request) = stopped_write(&report.app.detail)?;
-    report.app.replay_mismatch.then_some(request)
-}
-
-fn listed(ordinals: &[u32]) -> String {
-    let each: Vec<String> = ordinals.iter().map(ToString::to_string).collect();
-    each.join(", ")
 }

@@ -1,5 +1,6 @@
 //! What the status says about lost nodes, lost volumes and a lost quorum.
 
+use super::wording::listed;
 use super::{Reason, Verdict};
 use crate::ledgers::ledgers;
 use crate::object::Kind;
@@ -38,11 +39,6 @@ pub(super) fn quorum(situation: &Situation<'_>) -> Option<Verdict> {
         situation.observed.service.namespace_name()
     );
     Some(Verdict::no(Reason::QuorumLost, message))
-}
-
-fn listed(ordinals: &[u32]) -> String {
-    let each: Vec<String> = ordinals.iter().map(ToString::to_string).collect();
-    each.join(", ")
 }
 
 /// For a service without a quorum: the replica that was being replaced can still return.

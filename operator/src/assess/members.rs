@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_status::Cause;
+
 use super::convictions::{Convictions, convictions};
 use super::{Reason, Verdict, losses};
 use crate::crd::status::{Member, MemberState};
-use crate::pod::{PodView, Trouble};
+use crate::pod::{Placement, PodView, Trouble};
 use crate::report::quoted;
 use crate::situation::{Claims, Situation};
 
@@ -50,7 +52,7 @@ fn judged(
         return (MemberState::Pending, pending(situation, ordinal, pod));
     }
     if situation.pinned.membership.is_none() {
-        return (MemberState::Enrolled, trouble(situation, pod));
+        return (MemberState::Enrolled, trouble(situation, ordinal, pod));
     }
     if situation.is_guest(ordinal) {
         return (MemberState::CatchingUp, GUEST.to_owned());
@@ -60,7 +62,10 @@ fn judged(
     }
     let own = pod.and_then(|pod| pod.trouble.as_ref());
     if let Some(mismatch @ Trouble::ReplayMismatch { .. }) = own {
-        return (MemberState::Diverged, described(mismatch));
+        return (
+            MemberState::Diverged,
+            described(situation, ordinal, mismatch),
+        );
     }
     if diverged.contains(&ordinal) {
         return (MemberState::Diverged, DIVERGED.to_owned());
@@ -84,19 +89,22 @@ fn running(
 ) -> (MemberState, String) {
     let facts = situation.observed.facts();
     let Some(pod) = pod.filter(|pod| !pod.going) else {
-        return (MemberState::Down, trouble(situation, pod));
+        return (MemberState::Down, trouble(situation, ordinal, pod));
     };
     if pod.ready && facts.is_caught_up(ordinal) || is_presumed_well(situation, ordinal) {
         return (MemberState::Active, String::new());
     }
     if let Some(replaying @ Trouble::Replaying { .. }) = &pod.trouble {
-        return (MemberState::Rebuilding, described(replaying));
+        return (
+            MemberState::Rebuilding,
+            described(situation, ordinal, replaying),
+        );
     }
     if let Some(trouble) = &pod.trouble {
-        return (MemberState::Down, described(trouble));
+        return (MemberState::Down, described(situation, ordinal, trouble));
     }
     let Some(report) = facts.own(ordinal) else {
-        let known = Some(trouble(situation, Some(pod))).filter(|it| !it.is_empty());
+        let known = Some(trouble(situation, ordinal, Some(pod))).filter(|it| !it.is_empty());
         return (
             MemberState::Down,
             known.unwrap_or_else(|| SILENT.to_owned()),
@@ -158,16 +166,16 @@ fn pending(situation: &Situation<'_>, ordinal: u32, pod: Option<&PodView>) -> St
     match enrolment.filter(|enrolment| !enrolment.detail.is_empty()) {
         Some(enrolment) => enrolment.detail.clone(),
         None if situation.is_guest(ordinal) => GUEST.to_owned(),
-        None => trouble(situation, pod),
+        None => trouble(situation, ordinal, pod),
     }
 }
 
-fn trouble(situation: &Situation<'_>, pod: Option<&PodView>) -> String {
+fn trouble(situation: &Situation<'_>, ordinal: u32, pod: Option<&PodView>) -> String {
     match pod {
         None => "its pod does not exist yet".to_owned(),
         Some(pod) if pod.going => "its pod is terminating".to_owned(),
         Some(pod) => match &pod.trouble {
-            Some(trouble) => described(trouble),
+            Some(trouble) => described(situation, ordinal, trouble),
             None if pod.ready && situation.pinned.membership.is_some() => {
                 "its pod is ready, but the other replicas do not report a connection to \
                  it"
@@ -179,8 +187,36 @@ fn trouble(situation: &Situation<'_>, pod: Option<&PodView>) -> String {
     }
 }
 
-pub(super) fn described(trouble: &Trouble) -> String {
-    format!("{trouble}. Next: {}", trouble.advice())
+/// A replica's trouble, with the most specific next step.
+pub(super) fn described(situation: &Situation<'_>, ordinal: u32, trouble: &Trouble) -> String {
+    let step = match trouble {
+        Trouble::Unschedulable { .. } if !trouble.is_tied_to_node() => {
+            let pod = situation.pod_object(ordinal);
+            pod.and_then(|it| Some(Placement::of(&it.body["spec"]).next_step()?.to_owned()))
+        }
+        Trouble::ReplayMismatch { .. } => step_after_mismatch(situation, ordinal),
+        _ => None,
+    };
+    format!(
+        "{trouble}. Next: {}",
+        step.as_deref().unwrap_or(trouble.next_step())
+    )
+}
+
+fn step_after_mismatch(situation: &Situation<'_>, ordinal: u32) -> Option<String> {
+    let observed = situation.observed;
+    if let Some(remedy) = observed.remedy_for(ordinal) {
+        let (name, namespace) = (
+            situation.subject().name(),
+            observed.service.namespace_name(),
+        );
+        return Some(remedy.next_step(&format!(" {name} -n {namespace}")));
+    }
+    observed
+        .causes(ordinal)
+        .iter()
+        .find_map(Cause::stopped_write)?;
+    Some("correct the app; if the other replays stop there too, see the Ready condition".to_owned())
 }
 
 /// The reasons for pods that are not ready, the most specific first.
@@ -196,7 +232,10 @@ const BY_PRIORITY: [Reason; 8] = [
 ];
 
 /// The most specific of these troubles, with the replicas that have it.
-pub(super) fn common_cause(troubles: &[(u32, Trouble)]) -> Option<Verdict> {
+pub(super) fn common_cause(
+    situation: &Situation<'_>,
+    troubles: &[(u32, Trouble)],
+) -> Option<Verdict> {
     BY_PRIORITY.into_iter().find_map(|reason| {
         let mut matching = troubles.iter().filter(|(_, it)| reason_of(it) == reason);
         let (first, trouble) = matching.next()?;
@@ -205,7 +244,10 @@ pub(super) fn common_cause(troubles: &[(u32, Trouble)]) -> Option<Verdict> {
             [] => String::new(),
             _ => format!(" (and {})", others.join(", ")),
         };
-        let message = format!("replica {first}{also}: {}", described(trouble));
+        let message = format!(
+            "replica {first}{also}: {}",
+            described(situation, *first, trouble)
+        );
         Some(Verdict::no(reason, message))
     })
 }

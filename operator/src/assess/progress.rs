@@ -119,7 +119,7 @@ fn overdue(assessment: &Assessment<'_>, ordinal: u32) -> String {
     let trouble = pod.and_then(|pod| pod.trouble.as_ref());
     let cause = trouble.map_or_else(
         || "it has not restarted or caught up yet".to_owned(),
-        super::members::described,
+        |it| super::members::described(assessment.situation, ordinal, it),
     );
     format!(
         "replacing replica {ordinal} exceeded spec.rollout.timeout: {cause}. No further replica is \

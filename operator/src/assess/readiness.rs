@@ -66,7 +66,7 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
         format!("{connected} of {n} replicas are connected to each other; {quorum} are needed")
     };
     if is_starting(assessment) {
-        let cause = members::common_cause(&troubles(assessment, |_| true));
+        let cause = members::common_cause(assessment.situation, &troubles(assessment, |_| true));
         let cause = cause.map_or_else(String::new, |it| format!("; {}", it.message));
         return Verdict::no(Reason::Starting, state + &cause);
     }
@@ -93,14 +93,16 @@ fn obstacle(assessment: &Assessment<'_>) -> Option<Verdict> {
         let trouble = pod.and_then(|pod| pod.trouble.as_ref());
         !assessment.is_starting(member) || matches!(trouble, Some(Trouble::Replaying { .. }))
     };
-    let cause = members::common_cause(&troubles(assessment, is_obstacle))?;
+    let cause = members::common_cause(assessment.situation, &troubles(assessment, is_obstacle))?;
     Some(execution::naming_stopped_write(assessment, cause))
 }
 
 fn troubles(assessment: &Assessment<'_>, of: impl Fn(&Member) -> bool) -> Vec<(u32, Trouble)> {
     let trouble = |member: &Member| {
         let pod = assessment.situation.pods.get(&member.ordinal)?;
-        let unexplained = assessment.is_stuck(pod).then_some(Trouble::PodNotStarted);
+        let unexplained = assessment
+            .is_stuck(member.ordinal, pod)
+            .then_some(Trouble::PodNotStarted);
         Some((member.ordinal, pod.trouble.clone().or(unexplained)?))
     };
     let members = assessment.members.iter();

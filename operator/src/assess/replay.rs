@@ -2,6 +2,7 @@
 //!
 //! Only a replica's own sidecar sees its replay, so each report counts for that replica alone.
 
+use super::wording::listed;
 use super::{Assessment, Reason, Verdict, members};
 use crate::crd::status::{Member, MemberState};
 use crate::pod::Trouble;
@@ -24,7 +25,10 @@ pub(super) fn mismatch(assessment: &Assessment<'_>) -> Option<Verdict> {
     assessment.situation.pods.iter().find_map(|(ordinal, pod)| {
         let trouble = pod.trouble.as_ref()?;
         matches!(trouble, Trouble::ReplayMismatch { .. }).then(|| {
-            let message = format!("replica {ordinal}: {}", members::described(trouble));
+            let message = format!(
+                "replica {ordinal}: {}",
+                members::described(assessment.situation, *ordinal, trouble)
+            );
             Verdict::no(Reason::ReplayMismatch, message)
         })
     })
@@ -37,13 +41,12 @@ pub(super) fn differences(assessment: &Assessment<'_>) -> Option<Verdict> {
         .filter_map(|(ordinal, report)| Some((ordinal, report.app.replay_differences.as_ref()?)))
         .collect();
     let (ordinal, differences) = differing.first()?;
-    let ordinals: Vec<String> = differing.iter().map(|(it, _)| it.to_string()).collect();
     // The count is left to /status, since it changes throughout a replay.
     let message = format!(
         "the latest replay of replicas {} gave responses that differ from the certified ones, so \
          their state may differ too. Replica {ordinal} reports: {}. Next: restore the app version \
          that gave the responses, or run byz doctor on the app",
-        ordinals.join(", "),
+        listed(differing.iter().map(|(it, _)| it)),
         quoted(&differences.first)
     );
     Some(Verdict::no(Reason::ReplayDiffers, message))

@@ -57,7 +57,7 @@ fn stuck_pods(assessment: &Assessment<'_>) -> Option<Verdict> {
     let situation = assessment.situation;
     let stuck = situation.pods.iter().filter(|(ordinal, pod)| {
         let awaits_claim = matches!(pod.trouble, Some(Trouble::VolumePending { .. }));
-        assessment.is_stuck(pod)
+        assessment.is_stuck(**ordinal, pod)
             && pod.revision == situation.desired.digest(**ordinal)
             && !(awaits_claim && situation.is_abandoned(**ordinal))
     });
@@ -65,7 +65,7 @@ fn stuck_pods(assessment: &Assessment<'_>) -> Option<Verdict> {
         let trouble = pod.trouble.clone();
         (*ordinal, trouble.unwrap_or(Trouble::PodNotStarted))
     });
-    let cause = members::common_cause(&troubles.collect::<Vec<_>>())?;
+    let cause = members::common_cause(situation, &troubles.collect::<Vec<_>>())?;
     Some(execution::naming_stopped_write(assessment, cause))
 }
 

@@ -2,55 +2,48 @@
 
 use std::net::SocketAddr;
 
-use byzantine_resource::app_detail::{stopped_write, without_advice};
-use byzantine_status::Remedy;
+use byzantine_status::{Cause, Remedy, without_advice};
 
-use super::{ACKNOWLEDGED, ADVICE, PodView, REPAIRING, Trouble};
+use super::{PodView, Trouble};
 use crate::names;
 use crate::report::{Report, quoted};
-
-/// What precedes the address in a sidecar's report of a refused connection.
-const REFUSED: &str = "nothing accepts connections at ";
 
 /// The most listening addresses that a message names.
 const NAMED_ADDRESSES: usize = 4;
 
 impl PodView {
-    /// Adds what the sidecar reports, unless the pod is ready or the kubelet names a cause.
-    /// `service` has the arguments of the command for the `remedy`.
-    pub(crate) fn explain(&mut self, report: &Report, remedy: Option<Remedy>, service: &str) {
-        if !self.ready && self.trouble.is_none() {
-            let remedied = remedy.map(|it| remedied(report, it, service));
-            self.trouble = remedied.or_else(|| self.app_trouble(report));
-        }
-    }
-
-    fn app_trouble(&self, report: &Report) -> Option<Trouble> {
-        if report.app.replay_mismatch {
-            // One sidecar's word is no reason to advise voiding.
-            if let Some((cause, _)) = stopped_write(&report.app.detail) {
-                let detail = quoted(cause) + ACKNOWLEDGED;
-                return Some(Trouble::ReplayMismatch { detail });
-            }
-            // The sidecar's next step is written for `byz run`.
-            let cause = report.app.detail.split(" Next: ").next();
-            let detail = quoted(cause.unwrap_or_default());
+    /// What the sidecar reports about an app that keeps this pod from being ready.
+    pub(crate) fn app_trouble(
+        &self,
+        report: &Report,
+        causes: &[Cause],
+        remedy: Option<Remedy>,
+    ) -> Option<Trouble> {
+        if report.app.replay_mismatch || remedy.is_some() {
+            let is_acknowledged = causes.iter().any(|it| it.stopped_write().is_some());
+            let remark = match remedy {
+                Some(remedy) if is_automatic(remedy) => "; it is being repaired",
+                None if is_acknowledged => "; that write was acknowledged",
+                _ => "",
+            };
+            // The sidecar's next step is written for `byz run`, and its word is no reason to void.
+            let detail = quoted(without_advice(&report.app.detail)) + remark;
             return Some(Trouble::ReplayMismatch { detail });
         }
-        if report.misses_app() {
-            return Some(self.silent_app(report));
+        if causes.contains(&Cause::AppDown) {
+            return Some(self.silent_app(report, causes));
         }
         let percent = report.app.replay?.percent();
         Some(Trouble::Replaying { percent })
     }
 
-    fn silent_app(&self, report: &Report) -> Trouble {
+    fn silent_app(&self, report: &Report, causes: &[Cause]) -> Trouble {
         let detail = &report.app.detail;
         if let Some(crashing) = &self.last_crash {
             crashing.clone()
         } else if !self.running {
             Trouble::AppNotStarted
-        } else if let Some(address) = refused_address(detail) {
+        } else if let Some(address) = causes.iter().find_map(refused_address) {
             let others = self.other_addresses(report, address);
             Trouble::NotListening { address, others }
         } else if detail.is_empty() {
@@ -79,15 +72,14 @@ impl PodView {
     }
 }
 
-fn remedied(report: &Report, remedy: Remedy, service: &str) -> Trouble {
-    let cause = quoted(without_advice(&report.app.detail));
-    let is_automatic = matches!(remedy, Remedy::Fetch | Remedy::Repair);
-    let repairing = if is_automatic { REPAIRING } else { "" };
-    let detail = format!("{cause}{repairing}{ADVICE}{}", remedy.next_step(service));
-    Trouble::ReplayMismatch { detail }
+/// Whether a remedy needs no administrator.
+pub(crate) const fn is_automatic(remedy: Remedy) -> bool {
+    matches!(remedy, Remedy::Fetch | Remedy::Repair)
 }
 
-fn refused_address(detail: &str) -> Option<SocketAddr> {
-    let (_, rest) = detail.split_once(REFUSED)?;
-    rest.split(": ").next()?.parse().ok()
+fn refused_address(cause: &Cause) -> Option<SocketAddr> {
+    match cause {
+        Cause::NotListening { address } => address.parse().ok(),
+        _ => None,
+    }
 }

@@ -14,7 +14,7 @@ use byzantine_resource::OnFailure;
 use super::{Situation, restart};
 use crate::crd::status::Replacement;
 use crate::facts::count;
-use crate::pod::{PodView, Trouble};
+use crate::pod::{PodView, Trouble, is_automatic};
 
 /// Seconds that a repair may take beyond `rollout.timeout`. It may wait two minutes for its restart point.
 const REPAIR: i64 = 300;
@@ -166,12 +166,13 @@ fn failure(situation: &Situation<'_>) -> Option<(u32, String)> {
 
 impl Situation<'_> {
     /// Whether the other replicas are repairing a pod's replica, and have not taken too long.
-    pub(crate) fn awaits_repair(&self, pod: &PodView) -> bool {
+    pub(crate) fn awaits_repair(&self, ordinal: u32, pod: &PodView) -> bool {
         let unready = pod
             .timeline
             .changed
             .map(|it| self.observed.now.saturating_sub(it));
-        pod.trouble.as_ref().is_some_and(Trouble::is_being_repaired)
+        matches!(pod.trouble, Some(Trouble::ReplayMismatch { .. }))
+            && self.observed.remedy_for(ordinal).is_some_and(is_automatic)
             && unready.is_none_or(|it| it < limit(self).saturating_add(REPAIR))
     }
 
@@ -277,7 +278,7 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     }
     let pod = situation.pods.get(&ordinal);
     // The replica still has to start after its repair. Each new start is a write of the status.
-    if pod.is_some_and(|it| situation.awaits_repair(it))
+    if pod.is_some_and(|it| situation.awaits_repair(turn.ordinal, it))
         && age(situation, &turn) >= limit(situation) / 2
     {
         turn.started = situation.observed.now;

@@ -8,6 +8,7 @@ use byzantine_operator::object::Kind;
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_resource::{AppRollout, Quantity};
+use byzantine_test_support::causes::{Sample, Wording, merge, samples};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -509,5 +510,76 @@ impl Scene {
     /// Those since the last call.
     fn warnings(&mut self) -> Vec<Note> {
         self.notes.drain(..).filter(|it| it.warning).collect()
+    }
+}
+
+/// What the conditions become over time, if these sidecars report a sample's cause in one wording.
+fn conditions_with(
+    serving: &Observed,
+    sample: &Sample,
+    affected: &[u32],
+    wording: Wording,
+) -> Vec<String> {
+    let (observed, notes) = (serving.clone(), Vec::new());
+    let (mut scene, mut causes) = (Scene { observed, notes }, json!({}));
+    if sample.status()["ready"] == false {
+        scene.restart(affected, &scene.running());
+    }
+    for ordinal in ALL {
+        let mut sent = json!({"reasons": [], "causes": [], "app": {}});
+        if affected.contains(&ordinal) {
+            merge(&mut sent, &sample.status());
+        }
+        let sent = wording.of(sent);
+        scene.report(&[ordinal], &sent["app"]);
+        let reasons = serde_json::from_value(sent["reasons"].clone()).unwrap();
+        scene.observed.reports.get_mut(&ordinal).unwrap().reasons = reasons;
+        causes[ordinal.to_string()] = sent;
+    }
+    let annotations = scene
+        .observed
+        .service
+        .metadata
+        .annotations
+        .get_or_insert_default();
+    annotations.insert("byzantine.dev/causes".to_owned(), causes.to_string());
+    let after = |seconds| {
+        scene.stall_after(seconds);
+        let conditions = scene.observed.status().conditions.into_iter();
+        conditions.map(move |it| format!("+{seconds} s: {}={} {}", it.type_, it.status, it.reason))
+    };
+    [0, 200, 3600].into_iter().flat_map(after).collect()
+}
+
+#[test]
+fn the_conditions_do_not_depend_on_the_words_of_sidecars() {
+    let serving = Scene::new_service().observed;
+    for sample in samples() {
+        for affected in [&ALL[..], &[2]] {
+            let original = conditions_with(&serving, &sample, affected, Wording::Original);
+            for wording in sample.wordings() {
+                let reworded = conditions_with(&serving, &sample, affected, wording);
+                assert_eq!(
+                    reworded,
+                    original,
+                    "{} of {affected:?}, {wording:?}",
+                    sample.kind()
+                );
+            }
+        }
+        let expected = match sample.kind() {
+            "disk-full" => "+0 s: Degraded=True LedgerFull",
+            "app-volume-full" | "only-http2" | "blocked" => "+0 s: Degraded=True AppUnhealthy",
+            "app-down" => "+3600 s: Stalled=True AppUnhealthy",
+            "not-listening" | "path-not-found" => "+200 s: Stalled=True AppUnhealthy",
+            "stopped-at-write" => "+0 s: Stalled=True ReplayMismatch",
+            _ => continue,
+        };
+        let all = conditions_with(&serving, &sample, &ALL, Wording::Reversed);
+        assert!(
+            all.iter().any(|it| it == expected),
+            "{}: {all:#?}",
+            sample.kind()
+        );
     }
 }

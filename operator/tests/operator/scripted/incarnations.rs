@@ -147,8 +147,16 @@ fn the_old_node_is_avoided_only_until_the_new_claims_are_bound_and_no_pod_restar
         pending.objects.get_mut(&pod).unwrap().body["status"] = json!({"conditions": [
             {"type": "PodScheduled", "status": "False", "message": "0/3 nodes are available"},
         ]});
-        let advice = pending.pods()[&2].trouble.as_ref().unwrap().next_step();
-        assert!(advice.contains("Karpenter") && advice.contains("--any-node"));
+        pending.reports.remove(&2);
+        let status = byzantine_operator::plan::plan(&pending)
+            .statement
+            .unwrap()
+            .status;
+        let advice = &status.members[2].message;
+        assert!(
+            advice.contains("Karpenter") && advice.contains("--any-node"),
+            "{advice}"
+        );
 
         world.observed.objects.get_mut(&pod).unwrap().body["spec"]["nodeName"] = json!("new");
         world.settle();
