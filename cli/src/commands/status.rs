@@ -5,7 +5,6 @@ mod configuration;
 mod convictions;
 mod findings;
 mod kubernetes;
-mod later;
 mod ledgers;
 mod operator;
 mod outbound;
@@ -15,12 +14,13 @@ mod reports;
 mod schedules;
 mod table;
 mod verdict;
+mod warnings;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_status::{EXCERPTS_FILE, Status};
+use byzantine_status::{EXCERPTS_FILE, WholeStatus};
 use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::output::instant::now_ms;
 use crate::output::{self, OutputFormat};
 use crate::service::activity::has_no_sidecar;
-use crate::service::admin::{ask, faults_left};
+use crate::service::admin::{ask, faults_left, statuses_of};
 use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;
 use crate::service::target::data_words;
@@ -91,17 +91,17 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     let client = HttpClient::of(addresses.iter())?;
     let named: Vec<String> = addresses.iter().map(Uri::to_string).collect();
     loop {
-        let answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
-        let (mut statuses, later) = later::split(answers);
+        let mut answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
         if let Some(directory) = &directory {
-            drop_foreign(directory, &mut statuses);
-            add_excerpts(directory, &mut statuses);
+            drop_foreign(directory, &mut answers);
+            add_excerpts(directory, &mut answers);
         }
+        let statuses = statuses_of(&answers);
         let convictions = convictions::of(&statuses, directory.as_deref());
         let page = Page {
             addresses: &named,
             statuses: &statuses,
-            later: &later,
+            answers: &answers,
             convictions: &convictions,
             operator: operator::Report::default(),
             service: &service_words(&arguments),
@@ -116,7 +116,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
             OutputFormat::Text => print(&arguments, &page),
         }
         if !arguments.watch {
-            return Ok(Verdict::of(&statuses).exit_code());
+            return Ok(Verdict::of(&answers).exit_code());
         }
         if output::is_lost() {
             return Ok(ExitCode::SUCCESS);
@@ -129,12 +129,12 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
     signals::exit_with_kubectl()?;
     loop {
         let survey = arguments.target.survey(name).await?;
-        let statuses = &survey.statuses;
+        let statuses = &statuses_of(&survey.answers);
         let stale_for = resource::stale_for(survey.checked_at.as_deref());
         let page = Page {
             addresses: &survey.pods,
             statuses,
-            later: &survey.later,
+            answers: &survey.answers,
             convictions: &convictions::of(statuses, None),
             operator: operator::Report {
                 conditions: &survey.conditions,
@@ -165,7 +165,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
                        may create pods/portforward",
             });
         } else {
-            return Ok(Verdict::of(statuses).exit_code());
+            return Ok(Verdict::of(&survey.answers).exit_code());
         }
     }
 }
@@ -180,21 +180,21 @@ fn addresses(arguments: &StatusArguments, directory: Option<&Path>) -> Result<Ve
 }
 
 /// Another service may have taken the ports of a stopped one.
-fn drop_foreign(directory: &Path, statuses: &mut [Option<Status>]) {
-    for (replica, status) in statuses.iter_mut().enumerate() {
-        status.take_if(|_| has_no_sidecar(&ReplicaDirectory::of(directory, replica).ledger()));
+fn drop_foreign(directory: &Path, answers: &mut [Option<WholeStatus>]) {
+    for (replica, answer) in answers.iter_mut().enumerate() {
+        answer.take_if(|_| has_no_sidecar(&ReplicaDirectory::of(directory, replica).ledger()));
     }
 }
 
 /// What differing answers said stands in files that only the replicas' owner reads. A replica has
 /// written its own before it answered.
-fn add_excerpts(directory: &Path, statuses: &mut [Option<Status>]) {
-    for (replica, status) in statuses.iter_mut().enumerate() {
-        let ledger = ReplicaDirectory(directory.join(format!("replica-{replica}"))).ledger();
+fn add_excerpts(directory: &Path, answers: &mut [Option<WholeStatus>]) {
+    for (replica, answer) in answers.iter_mut().enumerate() {
+        let ledger = ReplicaDirectory::of(directory, replica).ledger();
         let excerpts = std::fs::read(ledger.join(EXCERPTS_FILE)).ok();
         let excerpts = excerpts.and_then(|text| serde_json::from_slice(&text).ok());
-        if let (Some(status), Some(excerpts)) = (status, excerpts) {
-            status.divergences = excerpts;
+        if let (Some(answer), Some(excerpts)) = (answer, excerpts) {
+            answer.status.divergences = excerpts;
         }
     }
 }
@@ -220,32 +220,15 @@ fn service_words(arguments: &StatusArguments) -> String {
 }
 
 fn as_json(page: &Page<'_>) -> Value {
-    let Page {
-        addresses,
-        statuses,
-        later,
-        convictions,
-        ..
-    } = *page;
-    let tolerated = statuses
-        .iter()
-        .flatten()
-        .next()
-        .map_or(0, |status| status.fault_tolerance);
-    let replicas: Vec<Value> = addresses
-        .iter()
-        .zip(statuses.iter().zip(later))
-        .map(|(address, (status, later))| {
-            let mut replica = json!({"admin": address, "status": status});
-            if status.is_some() {
-                later.add_to(&mut replica["status"]);
-            }
-            replica
-        })
-        .collect();
+    let statuses = page.statuses;
+    let first = statuses.iter().flatten().next();
+    let tolerated = first.map_or(0, |status| status.fault_tolerance);
+    let replicas = page.addresses.iter().zip(page.answers);
+    let replica = |(address, answer)| json!({"admin": address, "status": answer});
+    let replicas: Vec<Value> = replicas.map(replica).collect();
     json!({
-        "state": Verdict::of(statuses), "faultsLeft": faults_left(statuses, tolerated),
-        "replicas": replicas, "convictions": convictions,
+        "state": Verdict::of(page.answers), "faultsLeft": faults_left(statuses, tolerated),
+        "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(statuses),
     })
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use byzantine_resource::app_detail;
-use byzantine_status::{PointStatus, Remedy, Status, SuccessorStatus};
+use byzantine_status::{
+    Cause, PointStatus, Remedy, Status, SuccessorStatus, WholeStatus, without_advice,
+};
 use http::Uri;
 use serde::de::DeserializeOwned;
 
@@ -30,6 +31,25 @@ pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
         statuses.push(task.await.ok().flatten());
     }
     statuses
+}
+
+/// The part of each answer that every release gives.
+pub(crate) fn statuses_of(answers: &[Option<WholeStatus>]) -> Vec<Option<Status>> {
+    let status = |it: &Option<WholeStatus>| Some(it.as_ref()?.status.clone());
+    answers.iter().map(status).collect()
+}
+
+/// What the causes of most replicas say, and of how many, if those are more than f.
+pub(crate) fn claimed<C: Copy + Eq>(
+    answers: &[Option<WholeStatus>],
+    claim: impl Fn(&Cause) -> Option<C>,
+) -> Option<(C, usize)> {
+    let reports = || answers.iter().flatten();
+    let claims = reports().filter_map(|it| it.causes().iter().find_map(&claim));
+    let claims: Vec<C> = claims.collect();
+    let support = |claim: &C| (*claim, claims.iter().filter(|it| *it == claim).count());
+    let most = claims.iter().map(support).max_by_key(|(_, count)| *count)?;
+    (most.1 > reports().map(|it| it.status.fault_tolerance).max()?).then_some(most)
 }
 
 /// f less those that do not serve.
@@ -82,7 +102,7 @@ pub(crate) fn remedy_advice(statuses: &[Option<Status>], service: &str) -> Optio
 /// Why a replay has stopped. Where the replica has a remedy, that takes the place of its own advice.
 pub(crate) fn mismatch(status: &Status) -> &str {
     match points(status).and_then(|it| it.remedy) {
-        Some(_) => app_detail::without_advice(&status.app.detail),
+        Some(_) => without_advice(&status.app.detail),
         None => &status.app.detail,
     }
 }
@@ -93,13 +113,11 @@ pub(crate) fn serves(status: &Status) -> bool {
 }
 
 /// The next step if more than f replicas wait for the body of a request.
-pub(crate) fn lost_body_advice(statuses: &[Option<Status>]) -> Option<&'static str> {
-    let reports = || statuses.iter().flatten();
-    let waiting = reports().filter(|it| app_detail::awaits_body(&it.app.detail));
-    (waiting.count() > reports().map(|it| it.fault_tolerance).max()?).then_some(
-        "start any missing replica. If none has the body that the others wait for, restore it\n  \
-         from a backup: see docs/operations/backup-and-recovery.md#restore-a-large-body",
-    )
+pub(crate) fn lost_body_advice(answers: &[Option<WholeStatus>]) -> Option<&'static str> {
+    let advice = "start any missing replica. If none has the body that the others wait for, restore it\n  \
+         from a backup: see docs/operations/backup-and-recovery.md#restore-a-large-body";
+    let waits = |it: &Cause| matches!(it, Cause::AwaitsBody { .. }).then_some(advice);
+    Some(claimed(answers, waits)?.0)
 }
 
 /// Such as `2 of 3 approvals`. A replica counts them only once it approves, so until then this says

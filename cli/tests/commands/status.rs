@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
 use byzantine_status::{Differs, Divergence, Status};
+use byzantine_test_support::causes::{Sample, Wording, merge, samples};
 use serde_json::{Value, json};
 
 use crate::stand_in::{Cluster, resource};
@@ -308,4 +309,92 @@ fn a_replica_that_reports_other_ticks_gets_a_line_of_its_own() {
     ] {
         assert!(words.contains(&line), "{text}");
     }
+}
+
+/// The report of a replica that has this cause.
+fn having(sample: &Sample, status: &Status) -> Value {
+    let mut report = json!(status);
+    merge(&mut report, &sample.status());
+    report
+}
+
+#[test]
+fn the_verdict_and_the_exit_code_do_not_depend_on_words() {
+    for sample in samples() {
+        let state = match sample.kind() {
+            "votes-lost" => "votes-lost",
+            "cut-off" | "awaits-body" | "awaits-restart-point" => "no-quorum",
+            "disk-full" | "app-volume-full" => "disks-full",
+            _ => "apps-fail",
+        };
+        // One replica with the cause is tolerated.
+        for (affected, state, code) in [(4, state, 1), (1, "serving", 0)] {
+            for wording in sample.wordings() {
+                let text = status_with(" --output json", code, |status| {
+                    let mut report = json!(status);
+                    report["causes"] = json!([]);
+                    if status.replica < affected {
+                        report = having(&sample, status);
+                    }
+                    wording.of(report)
+                });
+                let found: Value = serde_json::from_str(&text).unwrap();
+                assert_eq!(found["state"], state, "{}, {wording:?}", sample.kind());
+            }
+        }
+    }
+}
+
+#[test]
+fn the_advised_void_does_not_depend_on_words() {
+    for sample in samples()
+        .iter()
+        .filter(|it| it.kind() == "stopped-at-write")
+    {
+        let text = whole_status(1, |it| Wording::Reversed.of(having(sample, it)));
+        assert!(
+            steps(&text)[0].contains("`byz void 12.3 --config FILE`"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_cause_of_all_replicas_is_one_finding_with_one_step() {
+    for sample in samples() {
+        for options in ["", " --verbose"] {
+            let text = status_with(options, 1, |status| {
+                let own = format!("127.0.0.1:808{}", status.replica);
+                let report = having(&sample, status).to_string();
+                serde_json::from_str(&report.replace("127.0.0.1:8080", &own)).unwrap()
+            });
+            assert_eq!(steps(&text).len(), 1, "{text}");
+            assert_eq!(text.matches("\n  - ").count(), 1, "{text}");
+            assert!(text.contains("\n  - replicas 0, 1, 2, 3: "), "{text}");
+            for once in [
+                "nearly full",
+                "free disk",
+                "enlarge",
+                "votes",
+                "translating",
+                "is down",
+            ] {
+                assert!(text.matches(once).count() <= 1, "{once}: {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_step_against_the_cause_of_one_replica_names_that_replica() {
+    let full = samples()
+        .into_iter()
+        .find(|it| it.kind() == "disk-full")
+        .unwrap();
+    let text = whole_status(0, |status| match status.replica {
+        2 => having(&full, status),
+        _ => json!(status),
+    });
+    let expected = "next: for replica 2: free disk space, or enlarge the volumes";
+    assert_eq!(steps(&text), [expected], "{text}");
 }

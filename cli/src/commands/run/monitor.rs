@@ -280,7 +280,9 @@ impl ProcessMonitor {
     }
 
     async fn stop_diverged(&self, wanted: RestartRequest, process: Process) {
-        let RestartRequest { why, without_data } = wanted;
+        let RestartRequest {
+            why, without_data, ..
+        } = wanted;
         let text = format!("{} has diverged; restarting it: {why}", self.launch.what);
         self.shared.console.announce(text).await;
         let now = wait_for_killing(self.phase.clone());
@@ -428,7 +430,7 @@ impl ProcessMonitor {
     async fn restart_due(&self, status: &Uri, rebuilds: &mut RebuildBackoff) -> RestartRequest {
         loop {
             let wanted = wants_restart(status, rebuilds).await;
-            if !wanted.was_outvoted() {
+            if !wanted.was_outvoted {
                 return wanted;
             }
             let now = Instant::now();

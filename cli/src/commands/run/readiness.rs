@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_proof::Membership;
-use byzantine_sidecar::executor::{OUTVOTED_IN_MEMORY, RebuildBackoff};
-use byzantine_sidecar::telemetry::status::{AppStatus, Status};
-use byzantine_status::WholeStatus;
+use byzantine_sidecar::executor::RebuildBackoff;
+use byzantine_sidecar::telemetry::status::Status;
+use byzantine_status::{Cause, WholeStatus};
 use http::Uri;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -22,7 +22,7 @@ use super::shared::Phase;
 use crate::client::http_client::{HttpClient, document};
 use crate::host::console::Console;
 pub(super) use crate::service::admin::serves;
-use crate::service::admin::{ask, faults_left, lost_body_advice};
+use crate::service::admin::{ask, faults_left, lost_body_advice, statuses_of};
 use crate::service::data::gateway_port;
 use crate::service::target::data_words;
 
@@ -43,13 +43,8 @@ pub(super) struct RestartRequest {
     pub(super) why: String,
     /// Its data are not what was agreed on, and must be out of its way.
     pub(super) without_data: bool,
-}
-
-impl RestartRequest {
     /// False if its state is only in doubt, as after a crash of its sidecar.
-    pub(super) fn was_outvoted(&self) -> bool {
-        self.without_data || self.why == OUTVOTED_IN_MEMORY
-    }
+    pub(super) was_outvoted: bool,
 }
 
 /// Resolves with the cause when a sidecar wants its app restarted, and tells `rebuilds` while the
@@ -64,19 +59,20 @@ pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -
     loop {
         ticks.tick().await;
         // A sidecar that is down wants nothing.
-        let Ok(answer) = client.get(status, STATUS_TIMEOUT).await else {
+        let answer = client.get(status, STATUS_TIMEOUT).await.ok();
+        let Some(whole) = answer.and_then(|it| document::<WholeStatus>(&it)) else {
             continue;
         };
-        let status: Option<Status> = document(&answer);
-        if status.as_ref().is_some_and(|status| status.app.healthy) {
+        let app = &whole.status.app;
+        if app.healthy {
             rebuilds.agrees(Instant::now().into_std());
         }
         // Another process of the same app would replay with the same result.
-        let curable = |app: &AppStatus| app.diverged && !app.replay_mismatch;
-        if let Some(app) = status.map(|status| status.app).filter(curable) {
+        if app.diverged && !app.replay_mismatch {
             return RestartRequest {
-                why: app.detail,
+                why: app.detail.clone(),
                 without_data: app.data_differ,
+                was_outvoted: app.data_differ || whole.causes().contains(&Cause::Outvoted),
             };
         }
     }
@@ -163,8 +159,7 @@ impl Watcher {
                     self.console.warn(warning).await;
                 }
             }
-            let statuses = answers.into_iter().map(|it| Some(it?.status));
-            let statuses: Vec<_> = statuses.collect();
+            let statuses = statuses_of(&answers);
             replays.report(&statuses, &self.console).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
@@ -175,7 +170,7 @@ impl Watcher {
             } else if replay::explains_wait(&statuses) {
                 slow_after = Instant::now() + SLOW_START;
             } else if !said && Instant::now() > slow_after {
-                self.console.announce(Self::reasons(&statuses)).await;
+                self.console.announce(Self::reasons(&answers)).await;
                 slow_after = Instant::now() + SLOW_START;
             }
             let now = statuses
@@ -257,7 +252,8 @@ impl Watcher {
     }
 
     /// Why it takes so long, as the replicas tell it.
-    fn reasons(statuses: &[Option<Status>]) -> String {
+    fn reasons(answers: &[Option<WholeStatus>]) -> String {
+        let statuses = statuses_of(answers);
         let mut text = String::from("still waiting for a quorum:");
         for (replica, status) in statuses.iter().enumerate() {
             let reason = match status {
@@ -268,7 +264,7 @@ impl Watcher {
             // Writing to a String cannot fail.
             let _ = write!(text, "\n  replica {replica}: {reason}");
         }
-        if let Some(advice) = lost_body_advice(statuses) {
+        if let Some(advice) = lost_body_advice(answers) {
             let _ = write!(text, "\n  next: {advice}");
         } else if statuses.iter().flatten().any(|status| !status.app.healthy) {
             text.push_str(

@@ -2,42 +2,54 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_status::{Remedy, Status};
+use byzantine_status::{Cause, Remedy, Status, WholeStatus};
 
 use super::findings::{Advice, Section, named};
-use super::operator;
 use super::verdict::{self, Verdict};
-use crate::service::admin::{lost_body_advice, median, remedy, remedy_advice};
+use super::{operator, replicas};
+use crate::service::admin::{
+    claimed, lost_body_advice, median, remedy, remedy_advice, statuses_of,
+};
 use crate::service::last_copies;
 
 /// `service` has the arguments with which an advised command finds the same service.
 pub(super) fn next_step(
-    statuses: &[Option<Status>],
+    answers: &[Option<WholeStatus>],
     operator: operator::Report<'_>,
     sections: &[Section],
     service: &str,
 ) -> Option<String> {
+    let statuses = &statuses_of(answers);
     // Every other remedy restarts something.
     if !last_copies::replicas(statuses).is_empty() {
         return Some(last_copies::NEXT_STEP.to_owned());
     }
-    let verdict = Verdict::of(statuses);
+    let verdict = Verdict::of(answers);
     let own = || verdict.advice().map(str::to_owned);
-    let lost_body = || lost_body_advice(statuses).map(str::to_owned);
+    let lost_body = || lost_body_advice(answers).map(str::to_owned);
     let remedied = || remedy_advice(statuses, service);
     let operated = || operator.step_to_serving().map(str::to_owned);
+    let against = |is_it: fn(&Cause) -> bool| {
+        let step = |it: &Cause| replicas::restated(it).filter(|_| is_it(it))?.1;
+        Some(claimed(answers, step)?.0.to_owned())
+    };
     let keeps_writes = remedy(statuses).is_some_and(|it| it.0 != Remedy::NoCopy);
     match verdict {
         Verdict::Serving => remedied().or_else(|| most_urgent(statuses, sections)),
         Verdict::Unknown => remedied().or_else(own),
         Verdict::NoQuorum if operator.is_quorum_lost() => operated().or_else(own),
-        Verdict::NoQuorum => lost_body().or_else(remedied).or_else(operated).or_else(own),
-        Verdict::AppsFail => voiding(statuses, service)
+        Verdict::NoQuorum => lost_body()
+            .or_else(remedied)
+            .or_else(operated)
+            .or_else(|| against(|it| *it == Cause::AwaitsRestartPoint))
+            .or_else(own),
+        Verdict::AppsFail => voiding(answers, service)
             .filter(|_| !keeps_writes)
             .or_else(lost_body)
             .or_else(remedied)
             .or_else(|| about_the_apps(statuses, sections))
             .or_else(operated)
+            .or_else(|| against(Cause::is_app_failure))
             .or_else(own),
         Verdict::Paused | Verdict::VotesLost | Verdict::DisksFull => own(),
     }
@@ -86,9 +98,9 @@ fn trusted<'a>(statuses: &[Option<Status>], all: &[&'a Advice]) -> Option<&'a Ad
 }
 
 /// The next step if replays have stopped at a write.
-fn voiding(statuses: &[Option<Status>], service: &str) -> Option<String> {
-    let (request, stopped) = verdict::stopped_write(statuses)?;
-    let quorum = verdict::newest(statuses)?.quorum;
+fn voiding(answers: &[Option<WholeStatus>], service: &str) -> Option<String> {
+    let (request, stopped) = claimed(answers, Cause::stopped_write)?;
+    let quorum = verdict::newest(answers)?.quorum;
     let condition = if stopped < quorum {
         format!(", once {quorum} replicas have stopped there")
     } else {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use byzantine_resource::app_detail;
+use byzantine_status::without_advice;
 
 /// Findings of one kind.
 pub(super) struct Section {
@@ -62,7 +62,8 @@ impl Finding {
         self
     }
 
-    /// Marks a merged report as the operator's, which is about its replicas and not by them.
+    /// Marks the advice of a merged report as that of `byz` or the operator, which is about its
+    /// replicas and not by them.
     pub(super) fn vouched(mut self) -> Self {
         if let Some(advice) = &mut self.advice {
             advice.about = format!("for {}", named(std::mem::take(&mut advice.by)));
@@ -98,7 +99,7 @@ pub(super) fn merged(reports: impl IntoIterator<Item = (u8, String)>) -> Vec<Fin
 
 /// Separates a message from the advice with which it ends.
 pub(super) fn split_advice(message: &str) -> (&str, Option<&str>) {
-    let text = app_detail::without_advice(message);
+    let text = without_advice(message);
     let advice = message[text.len()..].trim_start();
     let advice = advice.strip_prefix("Next: ").unwrap_or(advice);
     (text, Some(advice).filter(|it| !it.is_empty()))

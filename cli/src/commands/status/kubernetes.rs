@@ -1,9 +1,8 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
-use byzantine_status::{Status, WholeStatus};
+use byzantine_status::WholeStatus;
 use clap::Args;
 
-use super::later::{self, Later};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::{self, Condition, Member, resource_name_or};
@@ -28,8 +27,7 @@ pub(super) struct Survey {
     pub(super) pods: Vec<String>,
     /// The operator's message about each replica.
     pub(super) messages: Vec<String>,
-    pub(super) statuses: Vec<Option<Status>>,
-    pub(super) later: Vec<Later>,
+    pub(super) answers: Vec<Option<WholeStatus>>,
 }
 
 impl Target {
@@ -48,20 +46,18 @@ impl Target {
             .collect();
         let ask = |member: Member| tokio::spawn(ask(self.kubectl.clone(), member.pod));
         let asked: Vec<_> = resource.members.into_iter().map(ask).collect();
-        let (mut pods, mut statuses) = (Vec::new(), Vec::new());
+        let (mut pods, mut answers) = (Vec::new(), Vec::new());
         for task in asked {
             let (pod, status) = task.await.unwrap_or_default();
             pods.push(pod);
-            statuses.push(status);
+            answers.push(status);
         }
-        let (statuses, later) = later::split(statuses);
         Ok(Survey {
             conditions: resource.conditions,
             checked_at: resource.checked_at,
             pods,
             messages,
-            statuses,
-            later,
+            answers,
         })
     }
 }

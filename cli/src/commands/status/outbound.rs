@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::OutboundStatus;
+use byzantine_status::WholeStatus;
 
 use super::findings::{Finding, Section};
 use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
 
-pub(super) fn section<'a>(reports: impl Iterator<Item = &'a OutboundStatus>) -> Section {
-    let reports: Vec<_> = reports.collect();
+pub(super) fn section(answers: &[Option<WholeStatus>]) -> Section {
+    let reports: Vec<_> = answers
+        .iter()
+        .flatten()
+        .flat_map(|it| &it.outbound)
+        .collect();
     let mut totals = BTreeMap::<&str, (u64, u64)>::new();
     for destination in reports.iter().flat_map(|it| &it.destinations) {
         let (allowed, blocked) = totals.entry(&destination.address).or_default();

@@ -2,21 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_status::Status;
+use byzantine_status::{Status, WholeStatus};
 
 use super::convictions::{self, Conviction};
 use super::findings::{Finding, Section};
-use super::later::{self, Later};
 use super::verdict::{self, Verdict};
-use super::{advice, configuration, operator, replicas, reports, table};
+use super::{
+    advice, configuration, ledgers, operator, outbound, replicas, reports, schedules, table,
+    warnings,
+};
 use crate::output;
 use crate::service::admin::faults_left;
 
 /// Everything that is known about a service.
 pub(super) struct Page<'a> {
     pub(super) addresses: &'a [String],
+    pub(super) answers: &'a [Option<WholeStatus>],
+    /// The `status` of each answer.
     pub(super) statuses: &'a [Option<Status>],
-    pub(super) later: &'a [Later],
     pub(super) convictions: &'a [Conviction],
     pub(super) operator: operator::Report<'a>,
     /// The arguments with which an advised command finds the same service.
@@ -30,11 +33,11 @@ impl Page<'_> {
             return UNREPORTED.to_owned();
         }
         let (statuses, sections) = (self.statuses, self.sections());
-        let verdict = Verdict::of(statuses);
-        let step = advice::next_step(statuses, self.operator, &sections, self.service);
-        let mut lines = vec![headline(statuses, verdict)];
+        let verdict = Verdict::of(self.answers);
+        let step = advice::next_step(self.answers, self.operator, &sections, self.service);
+        let mut lines = vec![headline(self.answers, verdict)];
         lines.extend(step.iter().map(|it| format!("next: {it}")));
-        lines.extend(counts(statuses));
+        lines.extend(counts(self.answers, statuses));
         lines.extend(configuration::headline(statuses, is_verbose));
         lines.push(table::of(statuses, is_verbose));
         let mut listing = Listing {
@@ -51,23 +54,28 @@ impl Page<'_> {
 
     /// In the order of urgency, which also decides whose advice can become the next step.
     fn sections(&self) -> Vec<Section> {
-        let statuses = self.statuses;
-        let mut sections = vec![
+        let (answers, statuses) = (self.answers, self.statuses);
+        vec![
             Section::new("danger", replicas::last_copies(statuses)),
             Section::new("evidence", convictions::findings(self.convictions)),
-            Section::new("replays that differed", replicas::replays(statuses)),
+            Section::new(
+                "replays that differed",
+                replicas::replays(answers, statuses),
+            ),
             Section::new(
                 "replicas",
-                replicas::details(self.addresses, statuses, self.operator),
+                replicas::details(self.addresses, answers, self.operator),
             ),
             Section::new("reconfiguration", replicas::reconfiguration(statuses)),
             Section::new("observations", reports::observations(statuses, self.now_ms)),
             Section::new("responses that differed", reports::divergences(statuses)),
             Section::new("the apps' directories", replicas::directories(statuses)),
-        ];
-        sections.extend(later::sections(statuses, self.later));
-        sections.push(self.operator.section());
-        sections
+            Section::new("ledgers", ledgers::findings(answers)),
+            outbound::section(answers),
+            Section::new("warnings", warnings::findings(answers)),
+            Section::new("schedules", schedules::findings(answers)),
+            self.operator.section(),
+        ]
     }
 }
 
@@ -112,20 +120,20 @@ impl<'a> Listing<'a> {
     }
 }
 
-fn headline(statuses: &[Option<Status>], verdict: Verdict) -> String {
-    let Some(any) = verdict::newest(statuses) else {
+fn headline(answers: &[Option<WholeStatus>], verdict: Verdict) -> String {
+    let Some(any) = verdict::newest(answers) else {
         return "no replica responds".to_owned();
     };
-    let state = if verdict == Verdict::Serving && verdict::requests_wait(statuses) {
-        "serving, but requests wait at a restart point: the app has failed to stop"
+    let state = if verdict == Verdict::Serving && verdict::requests_wait(answers) {
+        "serving, but requests wait"
     } else {
         verdict.label()
     };
     format!("{}: {state}", any.service)
 }
 
-fn counts(statuses: &[Option<Status>]) -> Option<String> {
-    let any = verdict::newest(statuses)?;
+fn counts(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Option<String> {
+    let any = verdict::newest(answers)?;
     let ready = statuses.iter().flatten().filter(|it| it.ready).count();
     if any.members == 1 {
         let single = "a single provider, which tolerates no fault";
@@ -146,6 +154,7 @@ mod tests {
     use byzantine_status::{Differs, Divergence, Observation, ObservationKind};
 
     use super::*;
+    use crate::service::admin::statuses_of;
 
     fn render(change: impl Fn(&mut Status)) -> String {
         page(false, change)
@@ -153,18 +162,16 @@ mod tests {
 
     fn page(is_verbose: bool, change: impl Fn(&mut Status)) -> String {
         let status = |replica| {
-            let mut status = Status {
-                replica,
-                ready: true,
-                ..Status::default()
-            };
-            change(&mut status);
-            Some(status)
+            let mut answer = WholeStatus::default();
+            (answer.status.replica, answer.status.ready) = (replica, true);
+            change(&mut answer.status);
+            Some(answer)
         };
+        let answers = [status(0), status(1), status(2), None];
         let page = Page {
             addresses: &vec!["http://127.0.0.1:15082/status".to_owned(); 4],
-            statuses: &[status(0), status(1), status(2), None],
-            later: &[],
+            answers: &answers,
+            statuses: &statuses_of(&answers),
             convictions: &[],
             operator: operator::Report::default(),
             service: " wallet",

@@ -1,11 +1,12 @@
 //! What each replica reports about itself and its app.
 
-use byzantine_status::Status;
+use byzantine_status::{Cause, Status, WholeStatus, without_advice};
 
 use super::findings::{Finding, merged};
+use super::verdict::FREE_SPACE;
 use super::{configuration, operator};
 use crate::output;
-use crate::service::admin::{mismatch, points};
+use crate::service::admin::{claimed, mismatch, points};
 use crate::service::last_copies;
 
 /// The replicas that hold the only copies of the state, and must keep running.
@@ -20,12 +21,12 @@ pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
 /// Why replicas do not serve, and the addresses that gave no response.
 pub(super) fn details(
     addresses: &[String],
-    statuses: &[Option<Status>],
+    answers: &[Option<WholeStatus>],
     operator: operator::Report<'_>,
 ) -> Vec<Finding> {
-    let mut findings = of_each(statuses, reasons);
+    let mut findings = own_reports(answers);
     let mut causes = Vec::new();
-    let silent = (0..=u8::MAX).zip(addresses.iter().zip(statuses));
+    let silent = (0..=u8::MAX).zip(addresses.iter().zip(answers));
     for (index, (address, _)) in silent.filter(|(_, (_, status))| status.is_none()) {
         let cause = operator.about_replica(usize::from(index));
         let finding = Finding::new(format!("replica {index}: no response from {address}"));
@@ -35,6 +36,59 @@ pub(super) fn details(
     }
     findings.extend(merged(causes).into_iter().map(Finding::vouched));
     findings
+}
+
+/// A cause in words that hold for several replicas, and the step against it. The sidecar's own words
+/// would repeat that step, or differ between replicas.
+pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static str>)> {
+    Some(match cause {
+        Cause::VotesLost { .. } => ("this replica lost its votes and abstains", None),
+        Cause::CutOff { .. } => (
+            "too few replicas are connected to it",
+            Some("repair the network"),
+        ),
+        Cause::DiskFull => ("the disk is nearly full", Some(FREE_SPACE)),
+        Cause::AppVolumeFull => ("the app's volume is nearly full", Some(FREE_SPACE)),
+        Cause::NotListening { .. } => ("nothing accepts connections at its port", None),
+        Cause::OnlyHttp2 => (
+            "The app speaks only HTTP/2, as gRPC servers do, but replicas call it with HTTP/1.1.",
+            Some("enable HTTP/1.1 in the app, or put a translating proxy in front of it"),
+        ),
+        Cause::Blocked => (
+            "The app is blocked by a call that has exceeded app.timeout.",
+            Some("read the app's log for the cause; it is restarted if this lasts"),
+        ),
+        Cause::AwaitsRestartPoint => (
+            "The app did not stop cleanly at a restart point, and the replicas have yet to skip it.",
+            Some("check the app's log, and start any replica that is down"),
+        ),
+        _ => return None,
+    })
+}
+
+/// The replicas' reasons, with each cause restated so that it is listed once.
+fn own_reports(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+    let (mut plain, mut advised) = (Vec::new(), Vec::new());
+    for answer in answers.iter().flatten() {
+        let (replica, causes) = (answer.status.replica, answer.causes());
+        for mut text in reasons(&answer.status) {
+            let mut advice = None;
+            for cause in &causes {
+                let words = cause.to_string();
+                if let Some((fact, step)) = restated(cause).filter(|_| text.contains(&words)) {
+                    (text, advice) = (text.replace(&words, fact), advice.or(step));
+                }
+            }
+            match advice {
+                Some(step) => {
+                    advised.push((replica, format!("{} Next: {step}", without_advice(&text))));
+                }
+                None => plain.push((replica, text)),
+            }
+        }
+    }
+    let advised = merged(advised).into_iter().map(Finding::vouched);
+    merged(plain).into_iter().chain(advised).collect()
 }
 
 /// What a replica reports, apart from what has a section of its own.
@@ -70,9 +124,19 @@ pub(super) fn directories(statuses: &[Option<Status>]) -> Vec<Finding> {
 }
 
 /// The replays that stopped, and the differences that were only reported.
-pub(super) fn replays(statuses: &[Option<Status>]) -> Vec<Finding> {
+pub(super) fn replays(
+    answers: &[Option<WholeStatus>],
+    statuses: &[Option<Status>],
+) -> Vec<Finding> {
+    // The next step then covers what these replicas advise.
+    let is_voidable = claimed(answers, Cause::stopped_write).is_some();
     of_each(statuses, |status @ Status { app, .. }| {
-        let mismatch = app.replay_mismatch.then(|| mismatch(status).to_owned());
+        let why = if is_voidable {
+            without_advice(&app.detail)
+        } else {
+            mismatch(status)
+        };
+        let mismatch = app.replay_mismatch.then(|| why.to_owned());
         let approval = points(status).and_then(|it| it.approval.as_ref());
         let approval = approval.map(|it| {
             let verb = if it.refused { "refused" } else { "approved" };

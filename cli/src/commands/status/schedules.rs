@@ -1,12 +1,15 @@
 //! The last, next and missed ticks of each schedule, as the replicas report them.
 
-use byzantine_status::ScheduleStatus;
+use byzantine_status::{ScheduleStatus, WholeStatus};
 
 use super::findings::{Finding, merged};
 use crate::output::instant::rfc3339;
 
-pub(super) fn findings<'a>(jobs: impl Iterator<Item = (u8, &'a ScheduleStatus)>) -> Vec<Finding> {
-    merged(jobs.map(|(by, it)| (by, text(it))))
+pub(super) fn findings(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+    merged(answers.iter().flatten().flat_map(|answer| {
+        let jobs = answer.schedules.iter();
+        jobs.map(|it| (answer.status.replica, text(it)))
+    }))
 }
 
 fn text(it: &ScheduleStatus) -> String {

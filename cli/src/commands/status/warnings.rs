@@ -1,0 +1,16 @@
+//! The settings with which the service can break later.
+
+use byzantine_status::WholeStatus;
+
+use super::findings::{Finding, merged};
+use crate::output;
+
+/// The most warnings of one replica that are printed.
+const MAX_WARNINGS: usize = 4;
+
+pub(super) fn findings(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+    merged(answers.iter().flatten().flat_map(|answer| {
+        let shown = answer.warnings.iter().take(MAX_WARNINGS);
+        shown.map(|it| (answer.status.replica, output::quoted(it)))
+    }))
+}
