@@ -93,8 +93,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     loop {
         let mut answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
         if let Some(directory) = &directory {
-            drop_foreign(directory, &mut answers);
-            add_excerpts(directory, &mut answers);
+            check_against(directory, &mut answers);
         }
         let statuses = statuses_of(&answers);
         let convictions = convictions::of(&statuses, directory.as_deref());
@@ -179,18 +178,14 @@ fn addresses(arguments: &StatusArguments, directory: Option<&Path>) -> Result<Ve
     named.iter().map(page).collect()
 }
 
-/// Another service may have taken the ports of a stopped one.
-fn drop_foreign(directory: &Path, answers: &mut [Option<WholeStatus>]) {
-    for (replica, answer) in answers.iter_mut().enumerate() {
-        answer.take_if(|_| has_no_sidecar(&ReplicaDirectory::of(directory, replica).ledger()));
-    }
-}
-
-/// What differing answers said stands in files that only the replicas' owner reads. A replica has
-/// written its own before it answered.
-fn add_excerpts(directory: &Path, answers: &mut [Option<WholeStatus>]) {
+/// Corrects the answers by what the replicas' own files say.
+fn check_against(directory: &Path, answers: &mut [Option<WholeStatus>]) {
     for (replica, answer) in answers.iter_mut().enumerate() {
         let ledger = ReplicaDirectory::of(directory, replica).ledger();
+        // Another service may have taken the ports of a stopped one.
+        answer.take_if(|_| has_no_sidecar(&ledger));
+        // What differing answers said stands in a file that only the replicas' owner reads. A
+        // replica has written it before it answered.
         let excerpts = std::fs::read(ledger.join(EXCERPTS_FILE)).ok();
         let excerpts = excerpts.and_then(|text| serde_json::from_slice(&text).ok());
         if let (Some(answer), Some(excerpts)) = (answer, excerpts) {

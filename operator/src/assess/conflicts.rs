@@ -2,17 +2,17 @@
 
 use kube::ResourceExt as _;
 
+use super::wording::listed;
 use super::{Assessment, Reason, Verdict};
 
 /// Seconds in which the garbage collector removes the objects of a deleted service.
 const GARBAGE_COLLECTION: i64 = 60;
 
 pub(super) fn verdict(conflicts: &[String]) -> Verdict {
-    let listed: Vec<&str> = conflicts.iter().take(5).map(String::as_str).collect();
     let message = format!(
         "these objects already exist with another owner and were left unchanged: {}. Next: delete \
          them, or rename the service",
-        listed.join(", ")
+        listed(conflicts.iter().take(5))
     );
     Verdict::no(Reason::NameConflict, message)
 }

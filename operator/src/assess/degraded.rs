@@ -2,7 +2,7 @@
 
 use byzantine_status::Cause;
 
-use super::{Assessment, Reason, Verdict, execution, readiness, replay};
+use super::{Assessment, Reason, Verdict, execution, readiness, replay, wording};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::situation::ClaimTrouble;
@@ -111,10 +111,8 @@ fn deleted_ledger(assessment: &Assessment<'_>) -> Option<String> {
 
 /// A sidecar that says its disk is full says so about itself only.
 fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
-    let ordinal = assessment
-        .situation
-        .observed
-        .reporter_of(&Cause::DiskFull)?;
+    let observed = assessment.situation.observed;
+    let ordinal = observed.reporter_of(&Cause::DiskFull)?;
     Some(format!(
         "replica {ordinal} reports that its ledger volume is nearly full. Next: increase \
          spec.storage.ledger.size, or \
@@ -123,10 +121,8 @@ fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
 }
 
 fn full_app_volume(assessment: &Assessment<'_>) -> Option<String> {
-    let ordinal = assessment
-        .situation
-        .observed
-        .reporter_of(&Cause::AppVolumeFull)?;
+    let observed = assessment.situation.observed;
+    let ordinal = observed.reporter_of(&Cause::AppVolumeFull)?;
     Some(format!(
         "replica {ordinal} reports that its app's volume is nearly full, and rejects most writes. \
          Next: enlarge that volume, or have the app delete data"
@@ -152,11 +148,10 @@ pub(super) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
         let differences = replay::differences(assessment);
         return differences.unwrap_or_else(|| Verdict::yes(Reason::NoDivergence, agree));
     }
-    let listed: Vec<String> = diverged.iter().map(ToString::to_string).collect();
     let message = format!(
         "replicas {} returned responses that differ from the certified ones; clients received the \
          certified responses. Next: run byz status -n NAMESPACE NAME to see the differences",
-        listed.join(", ")
+        wording::listed(&diverged)
     );
     Verdict::no(Reason::Diverged, message)
 }

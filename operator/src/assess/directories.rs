@@ -2,6 +2,7 @@
 //!
 //! Each sidecar compares its own snapshots with its peers', so a report counts for that replica alone.
 
+use super::wording::listed;
 use super::{Assessment, Reason, Verdict};
 use crate::report::quoted;
 
@@ -21,14 +22,13 @@ pub(super) fn agree(assessment: &Assessment<'_>) -> Verdict {
         let message = "no replica reports files that differ from the others'";
         return Verdict::yes(Reason::NoDifferingFiles, message);
     };
-    let ordinals: Vec<String> = differing.iter().map(|(it, _)| it.to_string()).collect();
     let message = format!(
         "the files of replicas {} differed from the others' at the last restart point; unless a \
          quorum has equal files, the ledger is not pruned. Replica {ordinal} reports: {}. Next: \
          name logs in spec.app.state.logs. Only files that are disposable and \
          no part of a database, such as pid files, belong in spec.app.state.exclude",
-        ordinals.join(", "),
-        quoted(&files[..files.len().min(NAMED_FILES)].join(", "))
+        listed(differing.iter().map(|(it, _)| it)),
+        quoted(&listed(files.iter().take(NAMED_FILES)))
     );
     Verdict::no(Reason::DirectoriesDiffer, message)
 }

@@ -2,6 +2,7 @@
 
 use byzantine_proof::Configuration;
 
+use super::wording::awaiting_keys;
 use super::{Assessment, Reason, Verdict};
 use crate::report::EnrolmentState;
 use crate::situation::ClaimTrouble;
@@ -18,10 +19,6 @@ pub(super) fn pinned(assessment: &Assessment<'_>) -> Verdict {
     if let Some(verdict) = reported(assessment).or_else(|| foreign(assessment)) {
         return verdict;
     }
-    let missing: Vec<String> = (0..assessment.situation.replicas())
-        .filter(|ordinal| !assessment.situation.pinned.keys.contains_key(ordinal))
-        .map(|ordinal| ordinal.to_string())
-        .collect();
     let mut members = 0..assessment.situation.sizes.replicas;
     if let Some(guest) = members.find(|it| assessment.situation.is_outside(*it)) {
         return Verdict::no(Reason::WaitingForReplica, message_of(assessment, guest));
@@ -30,11 +27,12 @@ pub(super) fn pinned(assessment: &Assessment<'_>) -> Verdict {
         let message = "the keys of all replicas are pinned and unchanged";
         return Verdict::yes(Reason::AllPinned, message);
     }
-    let message = format!(
-        "waiting for the keys of replicas {}. Next: if this persists, see status.members",
-        missing.join(", ")
+    let (all, keys) = (
+        0..assessment.situation.replicas(),
+        &assessment.situation.pinned.keys,
     );
-    Verdict::no(Reason::WaitingForReplica, message)
+    let missing = all.filter(|it| !keys.contains_key(it));
+    Verdict::no(Reason::WaitingForReplica, awaiting_keys(missing))
 }
 
 fn message_of(assessment: &Assessment<'_>, ordinal: u32) -> String {

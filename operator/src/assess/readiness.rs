@@ -3,6 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::reconfiguration::is_reconnecting;
+use super::wording::awaiting_keys;
 use super::{Assessment, Reason, Verdict, conflicts, execution, losses, members};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
@@ -57,7 +58,10 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
         return Verdict { message, ..verdict };
     }
     if !assessment.is_member() {
-        return Verdict::no(Reason::Enrolling, enrolling(assessment));
+        let members = assessment.members.iter();
+        let pending = members.filter(|it| it.state == MemberState::Pending);
+        let message = awaiting_keys(pending.map(|it| it.ordinal));
+        return Verdict::no(Reason::Enrolling, message);
     }
     let state = if ready < quorum {
         format!("{ready} of {n} replicas are ready; {quorum} are needed")
@@ -107,18 +111,6 @@ fn troubles(assessment: &Assessment<'_>, of: impl Fn(&Member) -> bool) -> Vec<(u
     };
     let members = assessment.members.iter();
     members.filter(|it| of(it)).filter_map(trouble).collect()
-}
-
-fn enrolling(assessment: &Assessment<'_>) -> String {
-    let pending = assessment.members.iter();
-    let missing: Vec<String> = pending
-        .filter(|member| member.state == MemberState::Pending)
-        .map(|member| member.ordinal.to_string())
-        .collect();
-    format!(
-        "waiting for the keys of replicas {}. Next: if this persists, see status.members",
-        missing.join(", ")
-    )
 }
 
 /// Replicas that f+1 others reach. Around a reconfiguration, ready ones count too.

@@ -8,6 +8,14 @@ pub(super) fn listed(items: impl IntoIterator<Item = impl Display>) -> String {
     each.join(", ")
 }
 
+/// The message while these replicas have not enrolled.
+pub(super) fn awaiting_keys(ordinals: impl Iterator<Item = u32>) -> String {
+    let missing = listed(ordinals);
+    format!(
+        "waiting for the keys of replicas {missing}. Next: if this persists, see status.members"
+    )
+}
+
 /// Replicas by their short names: `r0, r2`.
 pub(super) fn named(ordinals: &[u32]) -> String {
     listed(ordinals.iter().map(|it| format!("r{it}")))

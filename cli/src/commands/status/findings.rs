@@ -97,6 +97,23 @@ pub(super) fn merged(reports: impl IntoIterator<Item = (u8, String)>) -> Vec<Fin
     found.into_iter().map(finding).collect()
 }
 
+/// Reports with the same claim, in the order of each claim's first report. Claims are compared
+/// whole, so that a faulty replica's report never takes the place of another.
+pub(super) fn grouped<T, C: Ord + Clone>(
+    reports: Vec<T>,
+    claim: impl Fn(&T) -> C,
+) -> Vec<(C, Vec<T>)> {
+    let (mut groups, mut indexes) = (Vec::new(), BTreeMap::new());
+    for report in reports {
+        let index = indexes.entry(claim(&report)).or_insert_with_key(|claim| {
+            groups.push((claim.clone(), Vec::new()));
+            groups.len() - 1
+        });
+        groups[*index].1.push(report);
+    }
+    groups
+}
+
 /// Separates a message from the advice with which it ends.
 pub(super) fn split_advice(message: &str) -> (&str, Option<&str>) {
     let text = without_advice(message);

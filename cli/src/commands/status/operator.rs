@@ -1,6 +1,6 @@
 //! What the operator reports, with each message once.
 
-use super::findings::{Finding, Section, split_advice};
+use super::findings::{Finding, Section, grouped, split_advice};
 use crate::kubernetes::kubectl::resource::Condition;
 
 /// The types and reasons of conditions that only repeat what the page says elsewhere.
@@ -63,17 +63,10 @@ impl Report<'_> {
     }
 
     pub(super) fn section(&self) -> Section {
-        let mut groups: Vec<Vec<&Condition>> = Vec::new();
-        for condition in self.conditions {
-            let says_it = |it: &&mut Vec<&Condition>| it[0].message == condition.message;
-            match groups.iter_mut().find(says_it) {
-                Some(group) => group.push(condition),
-                None => groups.push(vec![condition]),
-            }
-        }
+        let mut groups = grouped(self.conditions.iter().collect(), |it| it.message.clone());
         // What blocks the operator comes before its standing recommendations.
-        groups.sort_by_key(|group| group.iter().all(|it| it.kind != "Stalled"));
-        let mut findings: Vec<_> = groups.iter().map(|it| finding(it)).collect();
+        groups.sort_by_key(|(_, group)| group.iter().all(|it| it.kind != "Stalled"));
+        let mut findings: Vec<_> = groups.iter().map(|(_, it)| finding(it)).collect();
         let Some(age) = self.stale_for else {
             return Section::new(TITLE, findings);
         };

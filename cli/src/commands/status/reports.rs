@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Status};
 
-use super::findings::{Advice, Finding, named};
+use super::findings::{Advice, Finding, grouped, named};
 use crate::output;
 use crate::output::instant::rfc3339;
 
@@ -54,20 +54,6 @@ fn is_minor(seen: &Observation, statuses: &[Option<Status>], now_ms: u64) -> boo
         ObservationKind::Slow | ObservationKind::ViewChange => is_over,
         _ => false,
     }
-}
-
-/// Reports with the same claim, in the order of each claim's first report. Claims are compared
-/// whole, so that a faulty replica's report never takes the place of another.
-fn grouped<T, C: Ord + Clone>(reports: Vec<T>, claim: impl Fn(&T) -> C) -> Vec<(C, Vec<T>)> {
-    let (mut groups, mut indexes) = (Vec::new(), BTreeMap::new());
-    for report in reports {
-        let index = indexes.entry(claim(&report)).or_insert_with_key(|claim| {
-            groups.push((claim.clone(), Vec::new()));
-            groups.len() - 1
-        });
-        groups[*index].1.push(report);
-    }
-    groups
 }
 
 /// The authors of some reports, as in `replicas 1, 3`.
