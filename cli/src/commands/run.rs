@@ -28,6 +28,8 @@ mod reconciler;
 mod replay;
 mod responses;
 mod restart;
+#[cfg(test)]
+mod restart_cases;
 mod sealing;
 mod shared;
 mod sidecar;
