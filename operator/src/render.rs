@@ -7,7 +7,6 @@
 //! types, and a stored revision, stay JSON. The JSON of every object is hashed, so even an empty list
 //! in place of an absent one is a change, and in a pod template it replaces the pods.
 
-mod additions;
 mod app_version;
 mod archive;
 mod claim;

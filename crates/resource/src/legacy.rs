@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use crate::additions::Additions;
 use crate::http::Http;
 use crate::spec::Spec;
+use crate::whole_spec::Additions;
 
 /// What the settings lack, because it depends on where a replica runs.
 const OMITTED: [&str; 11] = [

@@ -5,7 +5,6 @@
 //! [`ByzantineService::problems`]. Errors name the field, what was given, why it is refused and
 //! what to do next.
 
-mod additions;
 pub mod app_detail;
 mod application;
 mod behavior;
@@ -43,7 +42,6 @@ mod workload;
 mod writable_paths;
 mod write_ahead_logs;
 
-pub use additions::{Additions, Archive, History};
 pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
@@ -72,8 +70,8 @@ pub use security_context::SecurityContext;
 pub use service::{API_VERSION, ByzantineService, KIND, Metadata, OWN_PORTS};
 pub use sidecar::{LogFormat, Sidecar};
 pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
-pub use storage::{LedgerStorage, Retention, Storage, Volume};
+pub use storage::{Archive, History, LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};
-pub use whole_spec::WholeSpec;
+pub use whole_spec::{Additions, WholeSpec};
 pub use workload::WorkloadRef;

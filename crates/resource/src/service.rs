@@ -6,10 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::additions::Additions;
 use crate::application::Application;
 use crate::spec::Spec;
-use crate::whole_spec::WholeSpec;
+use crate::whole_spec::{Additions, WholeSpec};
 
 /// The only API version.
 pub const API_VERSION: &str = "byzantine.dev/v1alpha1";

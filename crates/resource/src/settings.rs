@@ -7,14 +7,15 @@ use std::time::Duration;
 use byzantine_behavior::Feature;
 use byzantine_config::{self as config, Config, ConfigFile, Spelling};
 
-use crate::additions::{Additions, History};
 use crate::application::{Application, Replay, State, StateType};
 use crate::conversion;
 use crate::http::Http;
 use crate::proofs::Transport;
 use crate::sidecar::LogFormat;
 use crate::spec::Spec;
+use crate::storage::History;
 use crate::text::DurationText;
+use crate::whole_spec::Additions;
 
 impl Spec {
     /// A sidecar's configuration with all that the spec, its additions and the annotations decide.

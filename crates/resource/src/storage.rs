@@ -54,6 +54,37 @@ impl Default for LedgerStorage {
     }
 }
 
+/// Whether a ledger deletes old entries.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum History {
+    /// Every entry stays.
+    #[default]
+    Keep,
+    /// Entries are deleted once no replay and no retry can need them.
+    Bounded,
+}
+
+/// `spec.storage.ledger.archive`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Archive {
+    /// An existing claim that all replicas can mount, usually with `ReadWriteMany`. Replica I writes
+    /// to its subdirectory `NAME-I`. `byz run` uses `--archive`, or `archive` in its data directory.
+    #[schemars(extend("format" = "claim"))]
+    pub claim_name: String,
+}
+
+impl Archive {
+    /// The archive on that claim.
+    pub fn new(claim_name: impl Into<String>) -> Self {
+        Self {
+            claim_name: claim_name.into(),
+        }
+    }
+}
+
 /// `spec.storage.app`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]

@@ -1,6 +1,5 @@
 //! Every rule that a manifest must obey besides having known fields of the right type.
 
-mod additions;
 mod application;
 mod durations;
 mod fields;
@@ -28,17 +27,17 @@ impl ByzantineService {
             .extend(legacy::annotations::problems(self));
         let confirmation = crate::conversion::problem(annotations, state);
         findings.problems.extend(confirmation);
-        sizes::check(&mut findings, &self.spec);
+        let (spec, additions) = (&self.spec, self.additions());
+        sizes::check(&mut findings, spec);
         readers::check(&mut findings, self);
-        application::check(&mut findings, &self.spec, self.additions());
-        http::check(&mut findings, &self.spec.http);
-        members::check(&mut findings, &self.spec);
-        additions::check(&mut findings, &self.spec, self.additions());
-        schedules::check(
-            &mut findings,
-            &self.additions().schedules,
-            &self.spec.app.state,
-        );
+        application::check(&mut findings, spec, additions);
+        http::check(&mut findings, &spec.http);
+        members::check(&mut findings, spec);
+        application::check_timing(&mut findings, spec, additions);
+        application::check_snapshots(&mut findings, &spec.app.state, additions);
+        application::check_outbound(&mut findings, spec, &additions.outbound);
+        volumes::check_history(&mut findings, spec, additions);
+        schedules::check(&mut findings, &additions.schedules, &spec.app.state);
         fields::check(&mut findings, self);
         findings.problems
     }
@@ -56,8 +55,7 @@ impl ByzantineService {
     /// Every broken rule that applies to pods only. `byz run` does not need these fields.
     pub fn pod_problems(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
-        pods::check(&mut findings, &self.spec);
-        additions::check_pods(&mut findings, &self.spec, self.additions());
+        pods::check(&mut findings, &self.spec, self.additions());
         let paths = legacy::annotations::pod_problem(&self.metadata.annotations, &self.spec.app);
         findings.problems.extend(paths);
         findings.problems
@@ -108,6 +106,13 @@ impl Findings {
             self.add(path, format!("\"{text}\""), format.why, format.next_step);
         }
     }
+}
+
+/// The items of a list that its schema allows. The check of single values reports the others.
+fn well_formed<'a>(items: &'a [String], format: &str, most: usize) -> Vec<&'a str> {
+    let format = Format::named(format).expect("it is one of the formats");
+    let items = items.iter().take(most).map(String::as_str);
+    items.filter(|it| format.fits(it)).collect()
 }
 
 fn identity(findings: &mut Findings, service: &ByzantineService) {

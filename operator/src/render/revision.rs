@@ -4,17 +4,19 @@
 //! or the operator say by then.
 
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::{Cors, Http};
+use byzantine_resource::{Application, Cors, Http, StateType};
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{AppVersion, Origins, Subject, config, placement, pod, secret, specs};
+use super::{AppVersion, Origins, Subject, append, config, placement, pod, secret, specs};
 use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::digest;
 use crate::names;
 use crate::object::{Existing, Object};
+
+const APP_VOLUME: &str = "/var/lib/byzantine-app";
 
 /// What one replica runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -64,6 +66,28 @@ impl Revision {
             config,
             template,
         }
+    }
+
+    /// Adds the parts of a pod that earlier releases lack, and for which alone no pod is replaced.
+    pub(crate) fn with_optional_parts(mut self, subject: Subject<'_>) -> Self {
+        // The status of the resource quotes the last error of an app that keeps failing.
+        let app = &mut self.template["spec"]["containers"][0];
+        app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
+        placement::prefer_own_node(&mut self.template["spec"], subject);
+        self.watching_volume_of(&subject.service.spec.app)
+    }
+
+    /// Lets the sidecar of a `Durable` app see how full the app's volume is. Sidecars of earlier
+    /// releases ignore the mount and the variable.
+    fn watching_volume_of(mut self, app: &Application) -> Self {
+        if app.state.kind == StateType::Durable {
+            let sidecar = &mut self.template["spec"]["initContainers"][0];
+            let mount = json!(specs::read_only_mount("app", APP_VOLUME));
+            append(&mut sidecar["volumeMounts"], mount);
+            let variable = json!(specs::variable("BYZANTINE_APP_VOLUME", APP_VOLUME));
+            append(&mut sidecar["env"], variable);
+        }
+        self
     }
 
     /// Keeps the pod off one node.

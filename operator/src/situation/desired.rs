@@ -206,7 +206,7 @@ impl<'a> History<'a> {
         let revision = placed(subject, ordinal, app, origins, incarnations);
         match self.revisions.named(ordinal, &revision.digest()) {
             Some(_) => revision,
-            None => revision.with_additions(subject),
+            None => revision.with_optional_parts(subject),
         }
     }
 

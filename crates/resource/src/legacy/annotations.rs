@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::additions::Additions;
 use crate::application::{Application, StateType};
 use crate::format::MAX_PATHS;
 use crate::problem::{Problem, excerpt};
 use crate::service::ByzantineService;
 use crate::state_logs;
 use crate::text::DurationText;
+use crate::whole_spec::Additions;
 
 /// The earlier form of `spec.app.state.crashSafe`: `true` or `false`.
 pub const CRASH_SAFE_ANNOTATION: &str = "byzantine.dev/crash-safe";

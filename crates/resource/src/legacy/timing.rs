@@ -5,9 +5,9 @@
 
 use std::cmp::Reverse;
 
-use crate::additions::Additions;
 use crate::application::{Application, Determinism, EnvironmentVariable};
 use crate::problem::{Problem, excerpt};
+use crate::whole_spec::Additions;
 
 const NAME: &str = "BYZANTINE_AGREED_TIMING";
 

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::Findings;
-use crate::additions::Additions;
-use crate::application::{Application, Determinism, EnvironmentVariable, State, StateType};
+use super::{Findings, well_formed};
+use crate::application::{Application, Determinism, EnvironmentVariable, Replay, State, StateType};
 use crate::legacy;
+use crate::outbound::{Outbound, OutboundReplays};
 use crate::service::OWN_PORTS;
 use crate::spec::Spec;
+use crate::state_logs::{self, MAX_PATTERNS};
+use crate::whole_spec::Additions;
 
 const OWN_DETERMINISM: &str =
     "remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers";
@@ -48,6 +50,48 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
     state(findings, &app.state);
     check_private_paths(findings, spec);
     overrides(findings, spec);
+}
+
+/// Only the preloaded library can hide a replica's speed.
+pub(super) fn check_timing(findings: &mut Findings, spec: &Spec, additions: &Additions) {
+    if additions.agreed_timing == Some(true) && spec.app.determinism() == Determinism::Own {
+        let why = "agreed timing needs Provided determinism";
+        let next = "set `determinism: Provided`, or remove it";
+        findings.add("spec.app.agreedTiming", true, why, next);
+    }
+}
+
+/// How the app is stopped, and what its snapshots hold.
+pub(super) fn check_snapshots(findings: &mut Findings, state: &State, additions: &Additions) {
+    directory_settings(findings, state.kind, additions);
+    if let Some(most) = additions.restart_at_most {
+        restart_at_most(findings, state, most);
+    }
+    if additions.exact_snapshots && state.snapshot_path.is_none() {
+        let why = "it describes the snapshots at app.state.snapshotPath, which is not set";
+        let next = "remove it, or set spec.app.state.snapshotPath in a manifest";
+        findings.add("spec.app.state.exactSnapshots", true, why, next);
+    }
+}
+
+/// What blocked connections need.
+pub(super) fn check_outbound(findings: &mut Findings, spec: &Spec, outbound: &Outbound) {
+    let (why, next) = match (
+        outbound.replays,
+        spec.app.determinism(),
+        spec.app.state.replay,
+    ) {
+        (OutboundReplays::Block, Determinism::Own, _) => (
+            "only the preloaded library can block connections",
+            "set `app.determinism: Provided`, or choose Allow",
+        ),
+        (OutboundReplays::Block, _, Some(Replay::Report)) => (
+            "a blocked replay that is only reported can lose acknowledged writes",
+            "remove `app.state.replay: Report`, or choose Allow",
+        ),
+        _ => return,
+    };
+    findings.add("spec.outbound.replays", "Block", why, next);
 }
 
 /// The app comes from `spec.app`, with at most one pod template.
@@ -160,6 +204,42 @@ fn directory(findings: &mut Findings, state: &State) {
             let why = format!("it does not apply to state of type {:?}", state.kind);
             findings.add(path(field), given, why, "remove it, or choose Directory");
         }
+    }
+}
+
+fn directory_settings(findings: &mut Findings, state: StateType, additions: &Additions) {
+    let logs = well_formed(&additions.state_logs, "pattern", MAX_PATTERNS);
+    let problem = state_logs::problem("spec.app.state.logs", &logs, state);
+    findings.problems.extend(problem);
+    let crash_safe = additions.crash_safe.filter(|it| *it);
+    for (field, given) in [
+        ("crashSafe", crash_safe.map(|it| it.to_string())),
+        (
+            "quietTime",
+            additions.quiet_time.as_ref().map(ToString::to_string),
+        ),
+        (
+            "stopGrace",
+            additions.stop_grace.as_ref().map(ToString::to_string),
+        ),
+    ] {
+        if let Some(given) = given.filter(|_| state != StateType::Directory) {
+            let why = "only an app whose state is a directory has this setting";
+            let next = "remove it, or choose Directory";
+            findings.add(format!("spec.app.state.{field}"), given, why, next);
+        }
+    }
+}
+
+fn restart_at_most(findings: &mut Findings, state: &State, most: u64) {
+    let path = "spec.app.state.restartAtMost";
+    let due = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
+    if state.kind != StateType::Directory {
+        let why = format!("it does not apply to state of type {:?}", state.kind);
+        findings.add(path, most, why, "remove it, or choose Directory");
+    } else if most < due {
+        let why = format!("a restart point is due only after {due} calls");
+        findings.add(path, most, why, format!("choose at least {due}"));
     }
 }
 

@@ -1,12 +1,32 @@
-//! Volume sizes, which are Kubernetes quantities.
+//! The ledger's history, and volume sizes, which are Kubernetes quantities.
 
 use super::Findings;
+use crate::spec::Spec;
+use crate::storage::History;
 use crate::text::Quantity;
+use crate::whole_spec::Additions;
 
 /// The smallest volume: a ledger of few requests needs some of this for its own structure.
 const SMALLEST_VOLUME: u64 = 64 << 20;
 
 const UNITS: &str = "k, M, G, T, Ki, Mi, Gi or Ti";
+
+pub(super) fn check_history(findings: &mut Findings, spec: &Spec, additions: &Additions) {
+    match (additions.history, &additions.archive) {
+        (History::Bounded, _) if spec.http.public_ledger => {
+            let why = "a public ledger serves every entry from the first";
+            let next = "remove it, or create a service without http.publicLedger";
+            findings.add("spec.storage.ledger.history", "Bounded", why, next);
+        }
+        (History::Keep, Some(archive)) => {
+            let why = "only entries that are deleted are archived";
+            let next = "set `history: Bounded`, or remove the archive";
+            let path = "spec.storage.ledger.archive";
+            findings.add(path, &archive.claim_name, why, next);
+        }
+        _ => {}
+    }
+}
 
 pub(super) fn check(findings: &mut Findings, path: &str, text: &str) {
     let (why, next) = match Quantity::new(text).bytes() {
