@@ -16,7 +16,7 @@ pub mod upgrade;
 
 use std::ops::Deref;
 
-use byzantine_resource::{Additions, Spec, WholeSpec};
+use byzantine_resource::{Additions, Spec, SpecView, WholeSpec};
 use kube::ResourceExt as _;
 use kube::core::ObjectMeta;
 use schemars::JsonSchema;
@@ -116,6 +116,11 @@ impl ByzantineService {
             spec,
             status: None,
         }
+    }
+
+    /// The whole spec, with each field where a manifest has it.
+    pub(crate) fn view(&self) -> SpecView<'_> {
+        SpecView::new(&self.spec, &self.additions(), self.annotations())
     }
 
     /// The fields of the spec that [`Spec`] lacks.

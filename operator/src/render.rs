@@ -94,7 +94,7 @@ impl Subject<'_> {
     }
 
     fn has_readers(&self) -> bool {
-        self.service.additions().readers > 0
+        self.service.view().app.readers > 0
     }
 
     /// Metadata of an owned object.

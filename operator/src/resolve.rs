@@ -82,7 +82,7 @@ pub(crate) fn resolve<'a>(
     parts.copies.clone_from(&copies.names);
     let mut problems = assess::problems(&service);
     problems.extend(changed_user(observed, &service.spec));
-    problems.extend(taken_name(&parts).filter(|_| service.additions().readers > 0));
+    problems.extend(taken_name(&parts).filter(|_| service.view().app.readers > 0));
     if !problems.is_empty() {
         return Err(problems);
     }

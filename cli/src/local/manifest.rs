@@ -41,11 +41,9 @@ pub(crate) fn local_command(
     service: &ByzantineService,
     file: &Path,
 ) -> Result<Vec<String>, CliError> {
-    let additions = service
-        .additions()
-        .or_annotations(&service.metadata.annotations);
-    if !additions.local.command.is_empty() {
-        return Ok(additions.local.command);
+    let command = service.view().app.local.command;
+    if !command.is_empty() {
+        return Ok(command);
     }
     let unsplit = service.local_command();
     Err(match unsplit.filter(|it| shlex::split(it).is_none()) {

@@ -73,5 +73,8 @@ pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
 pub use storage::{Archive, History, LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};
-pub use whole_spec::{Additions, WholeSpec};
+pub use whole_spec::{
+    Additions, AppView, HttpView, LedgerView, RolloutView, SpecView, StateView, StorageView,
+    TemplateView, WholeSpec,
+};
 pub use workload::WorkloadRef;

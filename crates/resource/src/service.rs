@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::application::Application;
 use crate::spec::Spec;
-use crate::whole_spec::{Additions, WholeSpec};
+use crate::whole_spec::{Additions, SpecView, WholeSpec};
 
 /// The only API version.
 pub const API_VERSION: &str = "byzantine.dev/v1alpha1";
@@ -92,6 +92,11 @@ impl ByzantineService {
             spec: Spec::new(app),
             status: None,
         }
+    }
+
+    /// The whole spec, with each field where a manifest has it.
+    pub fn view(&self) -> SpecView<'_> {
+        SpecView::new(&self.spec, self.additions(), &self.metadata.annotations)
     }
 
     /// The fields of the spec that [`Spec`] lacks.

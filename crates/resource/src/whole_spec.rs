@@ -1,10 +1,12 @@
 //! `spec` as a manifest writes it: the released fields, with the additions among them.
 //!
 //! The released types of the sections are exhaustive, so they cannot gain a field. In a manifest,
-//! each addition is a field like any other, at the path that is its name here.
+//! each addition is a field like any other, at the path that is its name here. [`SpecView`]
+//! has it at that path too.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::LazyLock;
 
 use byzantine_config::ReaderPaths;
@@ -12,12 +14,15 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Map, Value};
 
-use crate::application::Application;
+use crate::application::{Application, State};
+use crate::http::Http;
 use crate::local::LocalApp;
 use crate::outbound::Outbound;
+use crate::rollout::Rollout;
 use crate::schedule::Schedule;
 use crate::spec::Spec;
-use crate::storage::{Archive, History};
+use crate::storage::{Archive, History, LedgerStorage, Storage};
+use crate::template::Template;
 use crate::text::DurationText;
 
 /// The path below `spec` of each addition.
@@ -127,6 +132,84 @@ pub struct Additions {
     /// The app's connections to other services.
     #[serde(skip_serializing_if = "is_default")]
     pub outbound: Outbound,
+}
+
+/// Declares the view of each section: its released type, the sections below it that have a view,
+/// and its fields that are in [`Additions`], with their names there.
+macro_rules! views {
+    ($($view:ident of $released:ty, [$($section:ident: $inner:ident),*] {
+        $($field:ident: $type:ty = $addition:ident,)*
+    })*) => {$(
+        #[doc = concat!("[`", stringify!($released), "`] with all fields that a manifest has there.")]
+        #[derive(Debug, Clone)]
+        pub struct $view<'a> {
+            released: &'a $released,
+            $(#[doc = "The section of this name."] pub $section: $inner<'a>,)*
+            $(#[doc = concat!("[`Additions::", stringify!($addition), "`].")] pub $field: $type,)*
+        }
+
+        impl<'a> $view<'a> {
+            fn of(released: &'a $released, additions: &Additions) -> Self {
+                Self {
+                    released,
+                    $($section: $inner::of(&released.$section, additions),)*
+                    $($field: additions.$addition.clone(),)*
+                }
+            }
+        }
+
+        impl Deref for $view<'_> {
+            type Target = $released;
+
+            fn deref(&self) -> &$released {
+                self.released
+            }
+        }
+    )*};
+}
+
+views! {
+    SpecView of Spec, [
+        app: AppView, http: HttpView, rollout: RolloutView, storage: StorageView,
+        template: TemplateView
+    ] {
+        outbound: Outbound = outbound,
+        schedules: Vec<Schedule> = schedules,
+    }
+    AppView of Application, [state: StateView] {
+        agreed_timing: Option<bool> = agreed_timing,
+        local: LocalApp = local,
+        readers: u32 = readers,
+        secret_generation: u64 = secret_generation,
+        writable_paths: Vec<String> = writable_paths,
+    }
+    StateView of State, [] {
+        crash_safe: Option<bool> = crash_safe,
+        exact_snapshots: bool = exact_snapshots,
+        logs: Vec<String> = state_logs,
+        quiet_time: Option<DurationText> = quiet_time,
+        restart_at_most: Option<u64> = restart_at_most,
+        stop_grace: Option<DurationText> = stop_grace,
+    }
+    HttpView of Http, [] { read_paths: Vec<String> = read_paths, }
+    RolloutView of Rollout, [] { compare_paths: Vec<String> = compare_paths, }
+    StorageView of Storage, [ledger: LedgerView] {}
+    LedgerView of LedgerStorage, [] {
+        archive: Option<Archive> = archive,
+        history: History = history,
+    }
+    TemplateView of Template, [] { mixed_architectures: bool = mixed_architectures, }
+}
+
+impl<'a> SpecView<'a> {
+    /// The view of a resource with these parts. A field that is not set is taken from its annotation.
+    pub fn new(
+        spec: &'a Spec,
+        additions: &Additions,
+        annotations: &BTreeMap<String, String>,
+    ) -> Self {
+        Self::of(spec, &additions.or_annotations(annotations))
+    }
 }
 
 impl Additions {
@@ -296,6 +379,19 @@ mod tests {
         let written = json!(whole);
         assert_eq!(written["storage"]["ledger"]["history"], "Bounded");
         assert_eq!(serde_json::from_value::<WholeSpec>(written).unwrap(), whole);
+    }
+
+    #[test]
+    fn a_view_has_fields_and_their_annotations_at_their_paths() {
+        let state = json!({"type": "Directory", "logs": ["*.log"]});
+        let given = json!({"app": {"image": "a", "readers": 3, "state": state}});
+        let WholeSpec { spec, additions } = serde_json::from_value(given).unwrap();
+        let annotations = [(crate::CRASH_SAFE_ANNOTATION.to_owned(), "true".to_owned())];
+        let view = SpecView::new(&spec, &additions, &annotations.into());
+        assert_eq!((view.fault_tolerance, view.app.readers), (1, 3));
+        assert_eq!(view.app.state.kind, crate::StateType::Directory);
+        assert_eq!(view.app.state.logs, ["*.log"]);
+        assert_eq!(view.app.state.crash_safe, Some(true));
     }
 
     #[test]

@@ -121,7 +121,7 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
 
 /// The warning about the first schedule whose meaning may surprise.
 fn surprising_schedule(assessment: &Assessment<'_>) -> Option<String> {
-    let schedules = assessment.situation.observed.service.additions().schedules;
+    let schedules = assessment.situation.observed.service.view().schedules;
     let warning = schedules.iter().find_map(Schedule::warning)?;
     Some(super::one_line(&warning))
 }

@@ -42,8 +42,8 @@ pub(crate) fn peer_address(subject: Subject<'_>, ordinal: u32) -> String {
 pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origins<'_>) -> String {
     let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
     let annotations = metadata.annotations.clone().unwrap_or_default();
-    let additions = subject.service.additions();
-    let mut file = spec.sidecar_config(&additions, origins.http, &annotations);
+    let view = subject.service.view();
+    let mut file = spec.sidecar_config(&subject.service.additions(), origins.http, &annotations);
     let config = &mut file.config;
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
     let later = origins.secret().map(byzantine_config::SecretName::file);
@@ -56,13 +56,13 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
         state_directory::configure(directory, base, subject.has_readers());
     }
     if let Some(section) = &mut config.readers {
-        section.processes = readers::processes(&spec.app, additions.readers);
+        section.processes = readers::processes(&spec.app, view.app.readers);
     }
     config.http.gateways.clone_from(&spec.service.gateways);
     config.membership = "/var/lib/byzantine/membership".into();
     config.keys = "/var/lib/byzantine/keys".into();
     config.data = "/var/lib/byzantine/data".into();
-    config.ledger.archive = additions.archive.map(|_| archive::MOUNT.into());
+    config.ledger.archive = view.storage.ledger.archive.map(|_| archive::MOUNT.into());
     let everywhere = |port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
     config.listen = Listen {
         http: everywhere(names::HTTP_PORT),

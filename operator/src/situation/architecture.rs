@@ -18,7 +18,7 @@ impl Situation<'_> {
     /// The architecture of the replicas whose node selector names none.
     pub(crate) fn architecture(&self) -> Option<String> {
         let service = &self.observed.service;
-        if service.additions().mixed_architectures {
+        if service.view().template.mixed_architectures {
             return None;
         }
         if self.is_choosing_architecture() {
@@ -66,7 +66,7 @@ impl Situation<'_> {
             && !later.any(|it| self.selected_by_set(it) == Some(None))
             && self.observed.architectures().is_some()
             && Feature::OneArchitecture.is_in(service.spec.first_behavior(image))
-            && !service.additions().mixed_architectures
+            && !service.view().template.mixed_architectures
     }
 
     /// The local replicas whose node selector names no architecture.

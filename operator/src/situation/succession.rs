@@ -115,7 +115,7 @@ fn intents(situation: &Situation<'_>) -> Vec<Intent> {
 
 /// The schedules of the spec; `None` if it is invalid, so that a mistake removes none.
 fn schedules(situation: &Situation<'_>) -> Option<Schedules> {
-    Schedule::agreed(&situation.observed.service.additions().schedules).ok()
+    Schedule::agreed(&situation.observed.service.view().schedules).ok()
 }
 
 fn schedules_differ(situation: &Situation<'_>) -> bool {

@@ -310,7 +310,7 @@ impl Library {
 }
 
 fn identity(plan: &Plan) -> Identity {
-    let (service, spec) = (&plan.service, &plan.service.spec);
+    let (service, spec) = (&plan.service, plan.service.view());
     Identity {
         name: service.metadata.name.clone(),
         namespace: service.proof_namespace().to_owned(),
@@ -320,11 +320,11 @@ fn identity(plan: &Plan) -> Identity {
         reply_quorum: spec.reply_quorum() as usize,
         state: spec.app.state.kind.as_str().to_owned(),
         restart_every: crate::local::versions::restart_interval(&spec.app.state),
-        restart_at_most: service.additions().restart_at_most,
-        secret_generation: service.additions().secret_generation,
+        restart_at_most: spec.app.state.restart_at_most,
+        secret_generation: spec.app.secret_generation,
         reader_paths: crate::local::versions::reader_paths(&plan.settings()),
         determinism: spec.app.determinism(),
-        http: serde_json::to_string(&spec.http).unwrap_or_default(),
+        http: serde_json::to_string(&*spec.http).unwrap_or_default(),
         command: plan.command.words().to_vec(),
     }
 }

@@ -136,7 +136,7 @@ impl Plan {
     /// The number of readers of each replica.
     pub(super) fn readers(&self) -> usize {
         // At most 16 by the manifest's rules.
-        self.service.additions().readers as usize
+        self.service.view().app.readers as usize
     }
 
     /// Whether the sidecars start the apps, and take snapshots of their files.
@@ -164,7 +164,8 @@ impl Plan {
                  stall or return wrong responses"
             ));
         }
-        let app = &self.service.spec.app;
+        let spec = self.service.view();
+        let app = &spec.app;
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
             warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());
         }
@@ -174,14 +175,14 @@ impl Plan {
         if app.state.kind == StateType::Memory
             && app.state.snapshot_path.is_some()
             && app.determinism() == Determinism::Provided
-            && !self.service.additions().exact_snapshots
-            && self.service.additions().history != History::Bounded
+            && !app.state.exact_snapshots
+            && spec.storage.ledger.history != History::Bounded
         {
             warnings.push(INEXACT_SNAPSHOTS.to_owned());
         }
-        let schedules = self.service.additions().schedules.iter();
+        let schedules = spec.schedules.iter();
         warnings.extend(schedules.filter_map(|it| Some(it.warning()?.to_string())));
-        let unordered = self.service.spec.unordered_paths_warning();
+        let unordered = spec.unordered_paths_warning();
         warnings.extend(unordered.map(|it| it.replace(". Next: ", "\n  next: ")));
         warnings
     }

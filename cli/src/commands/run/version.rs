@@ -165,7 +165,7 @@ impl Version {
 
 impl Description {
     fn of(plan: &Plan, label: &str) -> Self {
-        let mut directory = Additions::default();
+        let (app, mut directory) = (plan.service.view().app, Additions::default());
         directory.copy_directory_settings(plan.service.additions());
         Self {
             label: label.to_owned(),
@@ -174,9 +174,9 @@ impl Description {
             app: plan.service.spec.app.clone(),
             overrides: plan.service.spec.overrides.clone(),
             in_copy: plan.project.wants_copy(),
-            restart_at_most: plan.service.additions().restart_at_most,
-            secret_generation: plan.service.additions().secret_generation,
-            readers: plan.service.additions().readers,
+            restart_at_most: app.state.restart_at_most,
+            secret_generation: app.secret_generation,
+            readers: app.readers,
             directory,
             annotations: BTreeMap::new(),
         }

@@ -62,8 +62,8 @@ impl Commands {
             if first.is_empty() {
                 first = manifest::local_command(&read, file)?;
             }
-            outbound.clone_from(&read.additions().outbound);
-            opt_outs = opt_outs.or(OptOuts::of(&read.additions().local));
+            outbound.clone_from(&read.view().outbound);
+            opt_outs = opt_outs.or(OptOuts::of(&read.view().app.local));
             let all = read.additions().environment(&read.spec.app.env, |_| 0);
             variables.extend(all.into_iter().filter_map(|it| Some((it.name, it.value?))));
             service = Some(read.metadata.name);
