@@ -7,6 +7,7 @@ pub(crate) mod legacy;
 pub(crate) mod manifest;
 pub(crate) mod reconfiguration;
 pub(crate) mod replica_keys;
+pub(crate) mod settings;
 pub(crate) mod timing;
 pub(crate) mod unpacking;
 pub(crate) mod versions;

@@ -5,7 +5,6 @@
 //! however it ends: sidecars and guards stop when their standard input, a pipe from here, ends. See
 //! [`crate::host::app::guard`] for what an app can do about that.
 
-mod additions;
 mod archive;
 mod backoff;
 mod changes;
@@ -14,6 +13,7 @@ mod creation;
 mod directory;
 mod flags;
 mod isolation;
+mod last_run;
 mod launch;
 mod legacy;
 mod monitor;

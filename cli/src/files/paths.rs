@@ -20,7 +20,7 @@ pub(crate) const UNPROVEN_FILE: &str = "versions/unproven";
 /// Describes the version that a switch leads to, until that has ended.
 pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
 
-/// The additions to the spec, and `--archive`, of the last run; absent if no run had any.
+/// The settings of the last run that no other record has, and `--archive`; absent if no run had any.
 pub(crate) const LAST_RUN_FILE: &str = "options.json";
 
 /// Marks the directory of `--archive`.

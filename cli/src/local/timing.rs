@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use byzantine_determinism::AGREED_TIMING;
-use byzantine_resource::{ByzantineService, Determinism, EnvironmentVariable};
+use byzantine_resource::{Application, ByzantineService, Determinism, EnvironmentVariable};
 use clap::Args;
+use serde::Serialize;
 
 use super::versions::Description;
 use crate::error::CliError;
@@ -15,7 +16,8 @@ pub(crate) const FLAG: &str = "--agreed-timing";
 
 const ON: &str = "1";
 
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Copy, Args, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct TimingOption {
     /// Hide each replica's speed from the app: a request waits until the app is idle, and durations
     /// that the app measures are equal; adds at least 5 ms to each request
@@ -33,12 +35,11 @@ impl TimingOption {
         }
     }
 
-    /// Sets the field, if the option was given. The option replaces what a manifest says.
-    pub(crate) fn apply(self, service: &mut ByzantineService) {
+    /// Removes a variable that contradicts the option, which replaces what a manifest says.
+    pub(crate) fn replace_variable(self, app: &mut Application) {
         if self.agreed_timing {
-            service.additions_mut().agreed_timing = Some(true);
-            let all = &mut service.spec.app.env;
-            all.retain(|it| it.name != AGREED_TIMING || *it == Self::variable());
+            app.env
+                .retain(|it| it.name != AGREED_TIMING || *it == Self::variable());
         }
     }
 

@@ -2,17 +2,16 @@
 //!
 //! Both are made from one list, [`service_settings`].
 
-use byzantine_resource::{Application, Http, StateType};
+use byzantine_resource::{Application, Http};
 use serde_json::{Value, json};
 
 use super::DoctorArguments;
 use super::diagnosis::Diagnosis;
 use super::finding::Kind;
-use super::readers::ReaderOptions;
 use super::settings::Settings;
 use super::{manifest, outbound, shell};
 use crate::host::app::options::StateOption;
-use crate::local::timing;
+use crate::local::settings::{Setting, set};
 
 /// How to run the app. Each part is the text, or the reason why there is none.
 pub(super) struct Recommendation {
@@ -20,142 +19,64 @@ pub(super) struct Recommendation {
     pub(super) manifest: Result<String, String>,
 }
 
-/// One setting of the service, in both of its forms.
-struct Setting {
-    /// Empty if `byz run` reads the setting only from a manifest.
-    flags: Vec<String>,
-    field: Vec<&'static str>,
-    value: Value,
-}
-
-impl Setting {
-    /// `field` is a path with dots.
-    fn new(field: &'static str, value: impl Into<Value>) -> Self {
-        Self {
-            flags: Vec::new(),
-            field: field.split('.').collect(),
-            value: value.into(),
-        }
-    }
-
-    /// A field that a flag without a value sets to true.
-    fn enabled(flag: &str, field: &'static str) -> Self {
-        Self {
-            flags: vec![flag.to_owned()],
-            ..Self::new(field, true)
-        }
-    }
-
-    /// May be repeated.
-    fn flag(mut self, name: &str, value: impl Into<String>) -> Self {
-        self.flags.extend([name.to_owned(), value.into()]);
-        self
-    }
-}
+/// A field of the manifest, and its value.
+type Field = (&'static str, Value);
 
 /// All that the service needs besides its defaults: what the doctor found, and what it was given.
 fn service_settings(
     arguments: &DoctorArguments,
     settings: &Settings,
     diagnosis: &Diagnosis,
-) -> Vec<Setting> {
+) -> Vec<Field> {
     let (choice, defaults) = (&diagnosis.choice, Application::new(""));
-    let state = Setting::new("spec.app.state.type", json!(StateType::from(choice.state)));
-    let mut all = vec![state.flag("--state", choice.name())];
+    let mut all = vec![("spec.app.state.type", json!(choice.state))];
     if settings.determinism != choice.state.default_determinism() {
-        let name = format!("{:?}", settings.determinism).to_lowercase();
-        let determinism = Setting::new("spec.app.determinism", json!(settings.determinism));
-        all.push(determinism.flag("--determinism", name));
+        all.push(("spec.app.determinism", json!(settings.determinism)));
     }
-    if choice.state == StateOption::Directory && !diagnosis.logs.is_empty() {
-        let patterns: Vec<_> = diagnosis.logs.iter().cloned().collect();
-        let logs = Setting::new("spec.app.state.logs", json!(patterns));
-        let patterns = patterns.into_iter();
-        all.push(patterns.fold(logs, |logs, it| logs.flag("--state-logs", it)));
+    if choice.state == StateOption::Directory {
+        all.push(("spec.app.state.logs", json!(diagnosis.logs)));
     }
     if diagnosis.is_crash_safe() || settings.is_crash_safe {
-        all.push(Setting::enabled("--crash-safe", "spec.app.state.crashSafe"));
+        all.push(("spec.app.state.crashSafe", json!(true)));
     }
     if settings.timing.agreed_timing {
-        all.push(Setting::enabled(timing::FLAG, "spec.app.agreedTiming"));
+        all.push(("spec.app.agreedTiming", json!(true)));
     }
-    let opt_outs = arguments.opt_outs.enabled();
-    all.extend(opt_outs.map(|(flag, field)| Setting::enabled(flag, field)));
-    all.extend(outbound_settings(settings));
-    if diagnosis.history.is_bounded {
-        let history = Setting::new("spec.storage.ledger.history", "Bounded");
-        all.push(history.flag("--history", "bounded"));
-    }
-    all.extend(path_settings(settings));
-    all.extend(reader_settings(&settings.readers));
-    if let Some(path) = &arguments.health_path {
-        all.push(Setting::new("spec.app.healthPath", &**path).flag("--health-path", path));
-    }
-    if let Some(host) = &arguments.host {
-        let host = host.to_ascii_lowercase();
-        all.push(Setting::new("spec.http.hosts", json!([host])).flag("--host", host));
-    }
-    if settings.max_body_bytes as u64 != Http::DEFAULT_MAX_BODY_BYTES {
-        let limit = Setting::new("spec.http.maxBodyBytes", settings.max_body_bytes);
-        all.push(limit.flag("--max-body-bytes", settings.max_body_bytes.to_string()));
-    }
-    if !arguments.drop_response_header.is_empty() {
-        let names = arguments.drop_response_header.iter();
-        let names: Value = names.map(|name| name.to_ascii_lowercase()).collect();
-        all.push(Setting::new("spec.http.dropResponseHeaders", names));
-    }
-    if json!(arguments.timeout.to_string()) != json!(defaults.timeout) {
-        let timeout = format!("{}ms", settings.timeout.as_millis());
-        all.push(Setting::new("spec.app.timeout", timeout));
-    }
-    all
-}
-
-fn path_settings(settings: &Settings) -> Vec<Setting> {
-    let (reads, unordered) = (&settings.read_paths, &settings.unordered_paths);
-    let mut all = Vec::new();
-    if !reads.is_empty() {
-        let setting = Setting::new("spec.http.readPaths", json!(reads));
-        all.push(
-            reads
-                .iter()
-                .fold(setting, |it, path| it.flag("--read-path", path)),
-        );
-    }
-    if !unordered.is_empty() {
-        all.push(Setting::new("spec.http.unorderedPaths", json!(unordered)));
-    }
-    all
-}
-
-/// Readers are never recommended unasked: the doctor sees only some of an app's caches.
-fn reader_settings(readers: &ReaderOptions) -> Vec<Setting> {
-    let (count, paths, mut all) = (readers.count, &readers.read_only_paths, Vec::new());
-    if readers.is_asked() {
-        all.push(Setting::new("spec.app.readers", count).flag("--readers", count.to_string()));
-    }
-    if !paths.is_empty() {
-        let setting = Setting::new("spec.app.readOnlyPaths", json!(paths));
-        all.push((paths.iter()).fold(setting, |it, path| it.flag("--read-only-path", path)));
-    }
-    all
-}
-
-/// Replays are blocked even if no connection was seen: other requests may make one.
-fn outbound_settings(settings: &Settings) -> Vec<Setting> {
-    let mut all = Vec::new();
+    all.extend(arguments.opt_outs.enabled().map(|it| (it, json!(true))));
+    // Replays are blocked even if no connection was seen: other requests may make one.
     if outbound::blocks_replays(settings) {
-        all.push(
-            Setting::new("spec.outbound.replays", "Block").flag("--outbound-replays", "block"),
-        );
+        all.push(("spec.outbound.replays", json!("Block")));
     }
     let ports = &settings.outbound.database_ports;
-    if !ports.is_empty() {
-        let setting = Setting::new("spec.outbound.databasePorts", json!(ports));
-        all.push(ports.iter().fold(setting, |it, port| {
-            it.flag("--database-port", port.to_string())
-        }));
+    all.push(("spec.outbound.databasePorts", json!(ports)));
+    if diagnosis.history.is_bounded {
+        all.push(("spec.storage.ledger.history", json!("Bounded")));
     }
+    all.push(("spec.http.readPaths", json!(settings.read_paths)));
+    all.push(("spec.http.unorderedPaths", json!(settings.unordered_paths)));
+    // Readers are never recommended unasked: the doctor sees only some of an app's caches.
+    let readers = &settings.readers;
+    if readers.is_asked() {
+        all.push(("spec.app.readers", json!(readers.count)));
+    }
+    all.push(("spec.app.readOnlyPaths", json!(readers.read_only_paths)));
+    if let Some(path) = &arguments.health_path {
+        all.push(("spec.app.healthPath", json!(path)));
+    }
+    if let Some(host) = &arguments.host {
+        all.push(("spec.http.hosts", json!([host.to_ascii_lowercase()])));
+    }
+    if settings.max_body_bytes as u64 != Http::DEFAULT_MAX_BODY_BYTES {
+        all.push(("spec.http.maxBodyBytes", json!(settings.max_body_bytes)));
+    }
+    let names = arguments.drop_response_header.iter();
+    let names = names.map(|name| name.to_ascii_lowercase()).collect();
+    all.push(("spec.http.dropResponseHeaders", names));
+    if json!(arguments.timeout.to_string()) != json!(defaults.timeout) {
+        let timeout = format!("{}ms", settings.timeout.as_millis());
+        all.push(("spec.app.timeout", json!(timeout)));
+    }
+    all.retain(|(_, value)| *value != json!([]));
     all
 }
 
@@ -195,22 +116,33 @@ impl Recommendation {
     }
 }
 
-fn with(mut manifest: Value, settings: &[Setting]) -> Value {
-    for Setting { field, value, .. } in settings {
-        let place = field.iter().fold(&mut manifest, |it, name| &mut it[name]);
-        place.clone_from(value);
+fn with(mut manifest: Value, fields: &[Field]) -> Value {
+    for (field, value) in fields {
+        set(&mut manifest, field, value.clone());
     }
     manifest
 }
 
+/// The options that set these fields, if each has one.
+fn options(fields: &[Field]) -> Option<Vec<String>> {
+    let mut words = Vec::new();
+    for (field, value) in fields {
+        let setting = Setting::of_field(field)?;
+        for argument in setting.arguments(value) {
+            words.push(setting.flag.to_owned());
+            words.extend(argument);
+        }
+    }
+    Some(words)
+}
+
 /// If a setting has no flag, all of them are piped in as the manifest `local`.
-fn command(arguments: &DoctorArguments, settings: &[Setting], local: &Value) -> String {
-    let (start, mut words) = if settings.iter().any(|it| it.flags.is_empty()) {
+fn command(arguments: &DoctorArguments, fields: &[Field], local: &Value) -> String {
+    let (start, mut words) = if let Some(words) = options(fields) {
+        ("byz run".to_owned(), words)
+    } else {
         let manifest = shell::line(&[local.to_string()]);
         (format!("printf %s {manifest} | byz run -f -"), Vec::new())
-    } else {
-        let flags = settings.iter().flat_map(|it| it.flags.clone());
-        ("byz run".to_owned(), flags.collect())
     };
     words.extend(arguments.project.words());
     words.push("--".to_owned());

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use byzantine_proof::Membership;
 use byzantine_resource::History;
 
-use super::additions::LastRun;
+use super::last_run::LastRun;
 use super::plan::Plan;
 use crate::error::CliError;
 use crate::files;

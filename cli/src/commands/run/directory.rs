@@ -128,7 +128,7 @@ impl Claim {
         let scan = creation::record(&plan.service, &plan.project, &path)?;
         record.write(&path)?;
         let (additions, archive) = (plan.service.additions(), plan.archive.as_deref());
-        super::additions::LastRun::write(&path, additions, archive, plan.no_schedules)?;
+        super::last_run::LastRun::write(&path, additions, archive, plan.no_schedules)?;
         for replica in 0..plan.replicas() {
             let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;

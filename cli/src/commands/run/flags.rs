@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use byzantine_resource::{ByzantineService, Problem, ResourceError, Spec, StateType};
 
 use crate::error::CliError;
+use crate::local::settings::{Condition, Form, SETTINGS, Setting};
+use crate::local::timing;
 use crate::service::data::Difference;
 
 const OWN_DETERMINISM: &str = "add --determinism own if the app uses neither the clock nor random \
@@ -32,84 +34,64 @@ pub(super) fn refusal(spec: &Spec, problems: Vec<Problem>, has_manifest: bool) -
 
 /// The error for a field that has a flag.
 fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliError> {
-    let (given, state) = (&problem.given, &spec.app.state);
-    let unchanged = |option| error(option, given, &problem.why, &problem.next_step);
-    let directory_only = |option| match state.kind {
-        StateType::Directory => unchanged(option),
-        _ => error(
-            option,
-            given,
-            "only an app whose state is a directory has this setting",
-            "add --state directory, or remove the option",
-        ),
+    let (setting, state) = (Setting::of_field(&problem.path)?, &spec.app.state);
+    let given = match setting.form {
+        Some(Form::Word) => problem.given.to_lowercase(),
+        _ => problem.given.clone(),
     };
-    Some(match problem.path.as_str() {
-        "metadata.name" => unchanged("--name"),
-        "spec.faultTolerance" => unchanged("--faults"),
-        "spec.replicas" if spec.replica_count() < spec.fewest_replicas() => too_few_replicas(spec),
-        "spec.replicas" => unchanged("--replicas"),
-        "spec.rollout.maxPause" => unchanged("--max-pause"),
-        "spec.app.healthPath" => unchanged("--health-path"),
-        path if path.starts_with("spec.app.readOnlyPaths") => read_only_path(problem),
-        "spec.app.tentativeExecution" => tentative_execution(state.kind, problem, has_manifest),
-        "spec.app.state.appliedPath" if state.applied_path.is_none() => error(
-            "--state",
-            "durable",
-            "a durable app must report the last request that it has stored",
-            "add --applied-path PATH, where the app returns {\"ordinal\": N}, or use --state memory",
-        ),
-        "spec.app.state.appliedPath" if state.kind != StateType::Durable => error(
-            "--applied-path",
-            given,
+    let (why, is_directory) = (problem.why.as_str(), state.kind == StateType::Directory);
+    let needs_directory = matches!(
+        setting.condition,
+        Some(Condition::Directory | Condition::Readers)
+    );
+    let (why, next) = match setting.flag {
+        // The flag has a check of its own, so the manifest has set the field.
+        timing::FLAG => return None,
+        "--replicas" if spec.replica_count() < spec.fewest_replicas() => {
+            return Some(too_few_replicas(spec));
+        }
+        "--tentative-execution" => return Some(tentative_execution(state.kind, why, has_manifest)),
+        "--archive" => return Some(error("--history", "keep", why, "add --no-archive")),
+        "--applied-path" if state.applied_path.is_none() => {
+            let why = "a durable app must report the last request that it has stored";
+            let next = "add --applied-path PATH, where the app returns {\"ordinal\": N}, or use \
+                        --state memory";
+            return Some(error("--state", "durable", why, next));
+        }
+        "--applied-path" if state.kind != StateType::Durable => (
             "only a durable app has this path",
             "add --state durable, or remove the option",
         ),
-        "spec.app.state.appliedPath" => unchanged("--applied-path"),
-        "spec.app.state.stopGrace" => directory_only("--stop-grace"),
-        "spec.app.state.crashSafe" => directory_only("--crash-safe"),
-        path if path.starts_with("spec.app.state.logs") => directory_only("--state-logs"),
-        path if path.ends_with("/confirm-conversion]") => directory_only("--confirm-conversion"),
-        "spec.app.readers" if !has_manifest => readers(state.kind, problem),
-        "spec.app.readers" => unchanged("--readers"),
-        "spec.app.state.restartEvery" => directory_only("--restart-every"),
-        "spec.app.state.restartAtMost" => directory_only("--restart-at-most"),
-        path if path.starts_with("spec.app.state.exclude") => directory_only("--state-exclude"),
-        "spec.app.state.replay" => error(
-            "--replay",
-            &given.to_lowercase(),
-            "a stateless app is never replayed",
-            "remove the option",
+        "--read-only-path" if why.contains("determinism") => (why, OWN_DETERMINISM),
+        "--read-only-path" if why.starts_with("only readers") => {
+            (why, "add --readers N, or list only the other paths")
+        }
+        "--readers" if !has_manifest && !is_directory => (
+            why,
+            "add --state directory --crash-safe, or remove the option",
         ),
-        "spec.http.maxBodyBytes" => error(
-            "--max-body-bytes",
-            given,
+        "--readers" if !has_manifest && why.contains("acknowledged") => (
+            why,
+            "add --crash-safe if they do, which `byz doctor` tests, or remove the option",
+        ),
+        "--read-only-path" | "--readers" => (why, problem.next_step.as_str()),
+        "--replay" => ("a stateless app is never replayed", "remove the option"),
+        "--max-body-bytes" => (
             "the limit is out of range",
             "choose a size from 1 byte to 1GiB",
         ),
-        path if path.starts_with("spec.http.hosts") => unchanged("--host"),
-        _ => return explain_addition(problem),
-    })
-}
-
-fn explain_addition(problem: &Problem) -> Option<CliError> {
-    let (given, next) = (problem.given.as_str(), problem.next_step.as_str());
-    let (option, given, next) = match problem.path.as_str() {
-        "spec.app.state.exactSnapshots" => ("--exact-snapshots", given, next),
-        "spec.app.secretGeneration" => ("--secret-generation", given, next),
-        path if path.starts_with("spec.http.readPaths") => ("--read-path", given, next),
-        path if path.starts_with("spec.rollout.comparePaths") => ("--compare-path", given, next),
-        "spec.outbound.replays" => (
-            "--outbound-replays",
-            "block",
+        "--outbound-replays" => (
+            why,
             "use --outbound-replays allow; blocking needs --determinism provided and --replay strict",
         ),
-        path if path.starts_with("spec.outbound.databasePorts") => ("--database-port", given, next),
-        path if path.starts_with("spec.schedules") => ("--schedule", given, next),
-        "spec.storage.ledger.history" => ("--history", "bounded", "use --history keep"),
-        "spec.storage.ledger.archive" => ("--history", "keep", "add --no-archive"),
-        _ => return None,
+        "--history" => (why, "use --history keep"),
+        _ if needs_directory && !is_directory => (
+            "only an app whose state is a directory has this setting",
+            "add --state directory, or remove the option",
+        ),
+        _ => (why, problem.next_step.as_str()),
     };
-    Some(error(option, given, &problem.why, next))
+    Some(error(setting.flag, &given, why, next))
 }
 
 fn error(option: &'static str, given: &str, why: &str, next: &str) -> CliError {
@@ -121,27 +103,7 @@ fn error(option: &'static str, given: &str, why: &str, next: &str) -> CliError {
     }
 }
 
-fn read_only_path(problem: &Problem) -> CliError {
-    let next = match problem.why.as_str() {
-        why if why.contains("determinism") => OWN_DETERMINISM,
-        why if why.starts_with("only readers") => "add --readers N, or list only the other paths",
-        _ => &problem.next_step,
-    };
-    error("--read-only-path", &problem.given, &problem.why, next)
-}
-
-fn readers(state: StateType, problem: &Problem) -> CliError {
-    let next = match state {
-        StateType::Directory if problem.why.contains("acknowledged") => {
-            "add --crash-safe if they do, which `byz doctor` tests, or remove the option"
-        }
-        StateType::Directory => &problem.next_step,
-        _ => "add --state directory --crash-safe, or remove the option",
-    };
-    error("--readers", &problem.given, &problem.why, next)
-}
-
-fn tentative_execution(state: StateType, problem: &Problem, has_manifest: bool) -> CliError {
+fn tentative_execution(state: StateType, why: &str, has_manifest: bool) -> CliError {
     let next = match state {
         StateType::None => OWN_DETERMINISM,
         _ if has_manifest => {
@@ -150,7 +112,7 @@ fn tentative_execution(state: StateType, problem: &Problem, has_manifest: bool) 
         _ => "use --state none if the app is stateless, or remove the option",
     };
     CliError::Usage {
-        problem: format!("--tentative-execution: {}", problem.why),
+        problem: format!("--tentative-execution: {why}"),
         next,
     }
 }
@@ -176,25 +138,18 @@ fn too_few_replicas(spec: &Spec) -> CliError {
 
 /// Rewrites a changed field, with its earlier and its current value, as the flag that sets it.
 pub(super) fn changed(difference: Difference) -> Difference {
-    let flag = match difference.setting.as_str() {
-        "name" => "--name",
-        "replicas" => "--replicas",
-        "faultTolerance" => "--faults",
-        "state" => "--state",
-        "restartEvery" => "--restart-every",
-        "restartAtMost" => "--restart-at-most",
-        "secretGeneration" => "--secret-generation",
-        "determinism" => "--determinism",
-        "http.maxBodyBytes" => "--max-body-bytes",
-        "http.clientSignatures" => "--client-signatures",
-        "http.publicLedger" => "--public-ledger",
-        "http.hosts (--host)" => "--host",
-        _ => return difference,
+    // The record names a setting by the end of its path.
+    let end = match difference.setting.as_str() {
+        "state" => ".state.type".to_owned(),
+        name => format!(".{}", name.trim_end_matches(" (--host)")),
+    };
+    let Some(Setting { flag, .. }) = SETTINGS.iter().find(|it| it.field.ends_with(&end)) else {
+        return difference;
     };
     let [earlier, now] =
         [difference.earlier, difference.now].map(|value| value.trim_matches('"').to_lowercase());
     Difference {
-        setting: flag.to_owned(),
+        setting: (*flag).to_owned(),
         earlier,
         now,
     }

@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
-use byzantine_resource::{
-    Application, ByzantineService, CONFIRM_CONVERSION_ANNOTATION, Determinism, DurationText,
-    History, Http, Replay, StateType,
-};
+use byzantine_resource::{Application, ByzantineService, Determinism, History, StateType};
 use byzantine_switch::Settings;
 
-use super::additions::LastRun;
-use super::options::{LOCAL_IMAGE, ReplayOption, ServiceOptions, name_of};
-use super::{ChangeArguments, RunArguments, creation, flags, restart};
+use super::last_run::LastRun;
+use super::options::{LOCAL_IMAGE, name_of};
+use super::restart::{self, Remembered};
+use super::{RunArguments, creation, flags};
 use crate::error::CliError;
 use crate::files::paths::DEFAULT_PARENT;
 use crate::host::app::AppError;
@@ -21,7 +19,7 @@ use crate::host::app::opt_outs::OptOuts;
 use crate::host::executable;
 use crate::host::project::ProjectArguments;
 use crate::local::{manifest, timing};
-use crate::service::data::{PORT_STEP, ServiceRecord, Size, gateway_port};
+use crate::service::data::{PORT_STEP, Size, gateway_port};
 
 const INEXACT_SNAPSHOTS: &str = "a snapshot lacks the random numbers that a runtime has drawn \
     ahead, as for randomUUID() and Math.random(), so a replay from it can differ. A ledger that \
@@ -65,48 +63,42 @@ impl Plan {
         let directory = data_directory(given, manifest.as_ref())?;
         restart::warn_of_second_service(given, &directory);
         let last = LastRun::read(&directory, given.fresh)?;
-        let arguments = &restart::complete(given, &directory, &last.additions);
+        let remembered = Remembered::read(given, &directory, &last);
         let (mut service, words) = match manifest.zip(given.file.as_ref()) {
-            Some((service, file)) => from_manifest(service, file, arguments)?,
-            None => from_command(arguments)?,
+            Some((service, file)) => from_manifest(service, file, given)?,
+            None => from_command(given)?,
         };
-        override_sizes(&mut service, &arguments.service);
-        if let Some(path) = &arguments.service.health_path {
-            service.spec.app.health_path = Some(path.clone());
+        given.apply(&mut service);
+        remembered.complete(&mut service);
+        let mut timing = given.service.timing;
+        if given.file.is_none() {
+            timing.agreed_timing = service.view().app.agreed_timing.is_some();
+            // Locally the app's own directory takes the place of a volume.
+            let state = &mut service.spec.app.state;
+            state.mount_path = (state.kind == StateType::Durable).then(|| "/data".to_owned());
         }
-        if let Some(determinism) = arguments.service.determinism {
-            service.spec.app.determinism = Some(determinism.into());
-        }
-        arguments
-            .service
-            .timing
-            .check(service.spec.app.determinism())?;
-        arguments.service.timing.apply(&mut service);
-        override_requests(&mut service, &arguments.service);
-        override_directory(&mut service, &arguments.service);
-        override_switches(&mut service, &arguments.changes);
-        let archive = arguments.service.additions.apply(&mut service, last)?;
-        flags::check(&service, arguments.file.is_some())?;
+        timing.check(service.spec.app.determinism())?;
+        remembered.keep_outbound(&mut service);
+        let archive = last.next_archive(&given.service, &service)?;
+        flags::check(&service, given.file.is_some())?;
         timing::add_variable(&mut service, &directory);
-        let opt_outs = override_opt_outs(&mut service, arguments, &directory)?;
-        arguments.project.check()?;
+        OptOuts::of(&service.view().app.local).check()?;
+        remembered.keep_others(&mut service);
+        given.project.check()?;
         let beside = executable::directory();
-        let command = Template::in_project(&words, &beside, arguments.project.directory())?;
-        if !arguments.fresh && arguments.service.max_body_bytes.is_none() {
-            keep_body_limit(&mut service.spec.http, &directory);
-        }
+        let command = Template::in_project(&words, &beside, given.project.directory())?;
         let plan = Self {
-            command: command.with(opt_outs),
+            command: command.with(OptOuts::of(&service.view().app.local)),
             archive,
-            no_schedules: arguments.service.additions.no_schedules,
+            no_schedules: given.service.no_schedules,
             directory: std::path::absolute(&directory).unwrap_or(directory),
-            project: arguments.project.clone(),
-            has_manifest: arguments.file.is_some(),
-            fresh: arguments.fresh,
-            port: arguments.service.port,
-            faults: faults(arguments, service.spec.replica_count())?,
-            log_level: arguments.log_level.clone(),
-            consent: arguments.changes.consent(),
+            project: given.project.clone(),
+            has_manifest: given.file.is_some(),
+            fresh: given.fresh,
+            port: given.service.port,
+            faults: faults(given, service.spec.replica_count())?,
+            log_level: given.log_level.clone(),
+            consent: given.changes.consent(),
             service,
         };
         plan.check_ports(plan.replicas())?;
@@ -260,125 +252,9 @@ fn from_manifest(
 }
 
 fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let words = arguments.command.clone();
-    let program = words.first().ok_or(AppError::NothingToRun)?;
-    let name = arguments
-        .service
-        .name
-        .clone()
-        .unwrap_or_else(|| name_of(program));
-    let mut app = Application::new(LOCAL_IMAGE);
-    app.state
-        .applied_path
-        .clone_from(&arguments.service.applied_path);
-    app.state.kind = arguments
-        .service
-        .state
-        .map_or(StateType::Memory, Into::into);
-    if app.state.kind == StateType::Durable {
-        // Locally the app's own directory takes the place of a volume.
-        app.state.mount_path = Some("/data".to_owned());
-    }
-    Ok((ByzantineService::new(name, app), words))
-}
-
-fn override_sizes(service: &mut ByzantineService, options: &ServiceOptions) {
-    let spec = &mut service.spec;
-    if let Some(faults) = options.faults {
-        spec.fault_tolerance = faults;
-        // Other sizes of the manifest follow from its own f.
-        spec.replicas = None;
-        spec.consensus.reply_quorum = None;
-    }
-    if let Some(replicas) = options.replicas {
-        spec.replicas = Some(replicas);
-        spec.consensus.reply_quorum = None;
-        if options.faults.is_none() && replicas >= 4 && spec.fewest_replicas() > replicas {
-            spec.fault_tolerance = (replicas - 1) / 3;
-        }
-    }
-}
-
-fn override_requests(service: &mut ByzantineService, options: &ServiceOptions) {
-    let spec = &mut service.spec;
-    if let Some(replay) = options.replay {
-        spec.app.state.replay = Some(match replay {
-            ReplayOption::Strict => Replay::Strict,
-            ReplayOption::Report => Replay::Report,
-        });
-    }
-    spec.http.public_ledger |= options.public_ledger;
-    spec.app.tentative_execution |= options.tentative_execution;
-    if !options.read_only_paths.is_empty() {
-        let paths = &mut spec.app.read_only_paths;
-        paths.clone_from(&options.read_only_paths);
-    }
-    let state = &mut spec.app.state;
-    state.restart_every = options.restart_every.or(state.restart_every);
-    state.exclude.extend_from_slice(&options.state_exclude);
-    if !options.hosts.is_empty() {
-        let hosts = options.hosts.iter();
-        spec.http.hosts = hosts.map(|host| host.to_ascii_lowercase()).collect();
-    }
-    spec.http.client_signatures |= options.client_signatures;
-    if let Some(bytes) = options.max_body_bytes {
-        spec.http.max_body_bytes = bytes;
-    }
-}
-
-fn override_directory(service: &mut ByzantineService, options: &ServiceOptions) {
-    service.move_directory_annotations();
-    let additions = service.additions_mut();
-    if let Some(grace) = &options.stop_grace {
-        additions.stop_grace = Some(DurationText::new(grace));
-    }
-    if options.crash_safe {
-        additions.crash_safe = Some(true);
-    }
-    let patterns = options
-        .state_logs
-        .iter()
-        .flat_map(|it| it.split([',', '\n']));
-    let patterns = patterns.map(str::trim).filter(|it| !it.is_empty());
-    additions.state_logs.extend(patterns.map(str::to_owned));
-}
-
-/// Those of the last run stay, because the responses that a start replays may depend on them.
-fn override_opt_outs(
-    service: &mut ByzantineService,
-    arguments: &RunArguments,
-    directory: &Path,
-) -> Result<OptOuts, CliError> {
-    let local = &mut service.additions_mut().local;
-    let mut all = arguments.service.opt_outs.or(OptOuts::of(local));
-    all.check()?;
-    if !arguments.fresh {
-        all = all.or_recorded(directory)?;
-    }
-    all.store_in(local);
-    Ok(all)
-}
-
-fn override_switches(service: &mut ByzantineService, options: &ChangeArguments) {
-    if let Some(limit) = &options.max_pause {
-        service.spec.rollout.max_pause = DurationText::new(limit);
-    }
-    if let Some(label) = &options.confirm_conversion {
-        let annotations = &mut service.metadata.annotations;
-        annotations.insert(CONFIRM_CONVERSION_ANNOTATION.to_owned(), label.clone());
-    }
-}
-
-/// Unless its manifest sets another, an existing service keeps its body limit.
-fn keep_body_limit(http: &mut Http, directory: &Path) {
-    // An unreadable record is reported when the directory is claimed.
-    let recorded = ServiceRecord::read(directory).ok();
-    let recorded = recorded.and_then(|it| serde_json::from_str::<Http>(&it.identity.http).ok());
-    if let Some(recorded) = recorded
-        && http.max_body_bytes == Http::DEFAULT_MAX_BODY_BYTES
-    {
-        http.max_body_bytes = recorded.max_body_bytes;
-    }
+    let program = arguments.command.first().ok_or(AppError::NothingToRun)?;
+    let service = ByzantineService::new(name_of(program), Application::new(LOCAL_IMAGE));
+    Ok((service, arguments.command.clone()))
 }
 
 fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fault>, CliError> {

@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use super::additions::LastRun;
 use super::changes::{self, Changes};
+use super::last_run::LastRun;
 use super::readiness;
 use super::supervisor::Supervisor;
 use super::version::Version;

@@ -1,72 +1,150 @@
-//! A restart takes from the service's record the options without which it would be refused, and
-//! those of [`super::additions`].
-//!
-//! Every other option applies to one run. Omitting `--state-exclude` or `--replay report` must end
-//! its effect.
+//! Gives a restarted service the recorded values of the options that were omitted, by the rules in
+//! [`SETTINGS`].
 
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
-use byzantine_resource::{Additions, Application, Determinism, History, Http, State};
+use byzantine_resource::{Application, ByzantineService, Determinism, History, State, StateType};
 use clap::ValueEnum as _;
+use serde_json::{Value, json};
 
-use super::additions::HistoryOption;
-use super::options::{LOCAL_IMAGE, ServiceOptions, name_of};
+use super::last_run::LastRun;
+use super::options::{LOCAL_IMAGE, with};
 use super::{RunArguments, creation};
 use crate::files::paths::{DEFAULT_PARENT, SERVICE_FILE, SERVING_FILE};
-use crate::host::app::options::{DeterminismOption, StateOption};
-use crate::local::timing::{self, TimingOption};
+use crate::host::app::opt_outs;
+use crate::host::app::options::StateOption;
+use crate::host::app::outbound::ReplaysOption;
+use crate::local::settings::{self, Condition, Form, Restart, SETTINGS};
+use crate::local::timing::TimingOption;
 use crate::local::versions::Description;
 use crate::output;
 use crate::service::data::ServiceRecord;
 
-/// Options that are being completed.
-struct Completion {
-    options: ServiceOptions,
-    /// What has been added, as it would be typed.
-    added: Vec<String>,
+/// What a data directory remembers for a run.
+pub(super) struct Remembered<'a> {
+    given: &'a RunArguments,
+    /// The recorded settings, at their places in a manifest.
+    recorded: ByzantineService,
+    /// Whether options alone describe the service, and this run resumes it.
+    is_described: bool,
 }
 
-/// `given`, completed from the service in `directory`. Says what it has added.
-pub(super) fn complete(given: &RunArguments, directory: &Path, last: &Additions) -> RunArguments {
-    let mut all = given.clone();
-    let (Some(program), Some((record, serving))) =
-        (given.command.first(), recorded(given, directory))
-    else {
-        return all;
-    };
-    let http = serde_json::from_str(&record.identity.http).unwrap_or_default();
-    let mut fixed = Completion::of(&given.service);
-    fixed.name(&record, program);
-    fixed.state(&record, &serving.app);
-    fixed.readers(&serving);
-    fixed.public_ledger(&http);
-    fixed.additions(last, &record);
-    let mut changeable = Completion::of(&fixed.options);
-    changeable.size(&record);
-    changeable.http(http);
-    changeable.timing(&serving.app);
-    if !fixed.added.is_empty() {
-        let words = fixed.added.join(" ");
-        output::note(format_args!("using the service's recorded {words}"));
+impl<'a> Remembered<'a> {
+    /// An unreadable record gives nothing here, and is reported when the directory is claimed.
+    pub(super) fn read(given: &'a RunArguments, directory: &Path, last: &LastRun) -> Self {
+        let mut recorded = ByzantineService::new("", Application::new(LOCAL_IMAGE));
+        recorded.additions_mut().clone_from(&last.additions);
+        let mut is_described = false;
+        if let Some(record) = ServiceRecord::read(directory).ok().filter(|_| !given.fresh) {
+            recorded.spec.http = serde_json::from_str(&record.identity.http).unwrap_or_default();
+            if let Some(serving) = described_by_options(given, directory) {
+                add_serving(&mut recorded, &record, serving);
+                is_described = true;
+            }
+        }
+        Self {
+            given,
+            recorded,
+            is_described,
+        }
     }
-    let words = changeable.added.join(" ");
-    all.service = match (words.is_empty(), given.changes.reconfigure) {
-        (true, _) => fixed.options,
-        (false, true) => {
-            output::warn(format_args!(
+
+    /// Adds what only a run without a manifest gets, and says so.
+    pub(super) fn complete(&self, service: &mut ByzantineService) {
+        if !self.is_described {
+            return;
+        }
+        let words = self.recall(service, Restart::Recorded).join(" ");
+        if !words.is_empty() {
+            output::note(format_args!("using the service's recorded {words}"));
+        }
+        let mut kept = service.clone();
+        let words = self.recall(&mut kept, Restart::UntilReconfigured).join(" ");
+        match (words.is_empty(), self.given.changes.reconfigure) {
+            (true, _) => {}
+            (false, true) => output::warn(format_args!(
                 "--reconfigure removes {words} from the service, because it was not repeated"
-            ));
-            fixed.options
+            )),
+            (false, false) => {
+                output::note(format_args!(
+                    "keeping {words} (a run with --reconfigure keeps only what it repeats)"
+                ));
+                *service = kept;
+            }
         }
-        (false, false) => {
+    }
+
+    /// Adds the settings for the app's connections, and says so.
+    pub(super) fn keep_outbound(&self, service: &mut ByzantineService) {
+        let is_allowed = self.given.service.outbound.outbound_replays == Some(ReplaysOption::Allow);
+        if is_allowed || service.spec.app.determinism() != Determinism::Provided {
+            return;
+        }
+        let words = self.recall(service, Restart::UntilAllowed).join(" ");
+        if !words.is_empty() {
             output::note(format_args!(
-                "keeping {words} (a run with --reconfigure keeps only what it repeats)"
+                "using the service's recorded {words} (--outbound-replays allow ends that)"
             ));
-            changeable.options
         }
-    };
-    all
+    }
+
+    /// Adds the other settings that a run with a manifest gets too.
+    pub(super) fn keep_others(&self, service: &mut ByzantineService) {
+        for flag in self.recall(service, Restart::UntilFalse) {
+            opt_outs::note_recorded(&flag);
+        }
+        self.recall(service, Restart::Always);
+    }
+
+    /// Sets each omitted setting with this rule to its recorded value. Returns the options that have
+    /// changed the service, as they would be typed.
+    fn recall(&self, service: &mut ByzantineService, rule: Restart) -> Vec<String> {
+        let (options, recorded) = (self.given.options(), json!(self.recorded));
+        let mut typed = Vec::new();
+        for setting in SETTINGS.iter().filter(|it| it.restart == rule) {
+            let (flag, value) = (setting.flag, settings::get(&recorded, setting.field));
+            let differs = |value| json!(with(service, setting.field, value)) != json!(service);
+            let is_in_manifest = self.given.file.is_some() && differs(Value::Null);
+            let is_omitted = setting.given(&options).is_none() && !is_in_manifest;
+            let applies = setting.condition.is_none_or(|it| self.holds(it, service));
+            if !is_omitted || !applies || value == false || !differs(value.clone()) {
+                continue;
+            }
+            *service = with(service, setting.field, value.clone());
+            for argument in setting.arguments(value) {
+                match (setting.form, argument) {
+                    (Some(Form::Job), _) => {}
+                    (Some(Form::Pattern), Some(text)) => typed.push(format!("{flag} '{text}'")),
+                    (_, Some(text)) => typed.push(format!("{flag} {text}")),
+                    (_, None) => typed.push(flag.to_owned()),
+                }
+            }
+        }
+        typed
+    }
+
+    fn holds(&self, condition: Condition, service: &ByzantineService) -> bool {
+        let (given, recorded) = (&self.given.service, self.recorded.view());
+        let (state, earlier) = (service.spec.app.state.kind, recorded.app.state.kind);
+        let is_replayed = |it| matches!(it, StateType::Memory | StateType::Directory);
+        match condition {
+            Condition::Directory => state == StateType::Directory,
+            Condition::Readers => {
+                state == StateType::Directory
+                    && recorded.app.readers > 0
+                    && given.readers != Some(0)
+            }
+            Condition::SameState => {
+                state == earlier || (is_replayed(state) && is_replayed(earlier))
+            }
+            Condition::SameSize => {
+                given.faults.is_none_or(|it| it == recorded.fault_tolerance)
+                    && given
+                        .replicas
+                        .is_none_or(|it| it == recorded.replica_count())
+            }
+        }
+    }
 }
 
 /// A run that forgets a service's `-f` or `--name` gets another `directory`, and so a new service.
@@ -92,10 +170,9 @@ pub(super) fn warn_of_second_service(given: &RunArguments, directory: &Path) {
     }
 }
 
-/// The record and the serving version of a service that options alone describe. An unreadable record gives
-/// nothing here, and is reported when the directory is claimed.
-fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Description)> {
-    if given.fresh || given.file.is_some() {
+/// The serving version, if options alone describe it and this run resumes it.
+fn described_by_options(given: &RunArguments, directory: &Path) -> Option<Description> {
+    if given.file.is_some() {
         return None;
     }
     let serving = Description::read(&directory.join(SERVING_FILE)).ok()??;
@@ -103,9 +180,8 @@ fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, De
     if !serving.overrides.is_empty() || serving.app != as_options_describe(&serving.app) {
         return None;
     }
-    let record = ServiceRecord::read(directory).ok()?;
     // A corrected command line replaces a service that never served, without its mistake.
-    (!creation::is_replaceable(directory)).then_some((record, serving))
+    (!creation::is_replaceable(directory)).then_some(serving)
 }
 
 /// `app` without the fields that only a manifest can set.
@@ -125,156 +201,38 @@ fn as_options_describe(app: &Application) -> Application {
     }
 }
 
-impl Completion {
-    fn of(options: &ServiceOptions) -> Self {
-        Self {
-            options: options.clone(),
-            added: Vec::new(),
-        }
-    }
+/// Adds the settings that the service has, since the last run may have asked for a version that was
+/// refused. A value that the service would have without its option is left out.
+fn add_serving(recorded: &mut ByzantineService, record: &ServiceRecord, serving: Description) {
+    let identity = &record.identity;
+    recorded.metadata.name.clone_from(&identity.name);
 
-    fn name(&mut self, record: &ServiceRecord, program: &str) {
-        let name = &record.identity.name;
-        if self.options.name.is_none() && *name != name_of(program) {
-            self.options.name = Some(self.add("--name", name.clone()));
-        }
-    }
-
-    fn state(&mut self, record: &ServiceRecord, app: &Application) {
-        let identity = &record.identity;
-        let Ok(state) = StateOption::from_str(&identity.state, true) else {
-            return;
-        };
-        let is_replayed = |it| matches!(it, StateOption::Memory | StateOption::Directory);
-        match self.options.state {
-            Some(given) if given != state && !(is_replayed(given) && is_replayed(state)) => return,
-            None if state != StateOption::Memory => {
-                self.add("--state", identity.state.to_lowercase());
-                self.options.state = Some(state);
-            }
-            _ => {}
-        }
-        let is_directory = self.options.state == Some(StateOption::Directory);
-        let interval = identity.restart_every.filter(|_| is_directory);
-        let interval = interval.filter(|it| *it != State::DEFAULT_RESTART_EVERY);
-        if let (None, Some(calls)) = (self.options.restart_every, interval) {
-            self.options.restart_every = Some(self.add("--restart-every", calls));
-        }
-        if let (None, Some(path)) = (&self.options.applied_path, &app.state.applied_path) {
-            self.options.applied_path = Some(self.add("--applied-path", path.clone()));
-        }
-        let is_usual = identity.determinism == state.default_determinism();
-        if self.options.determinism.is_none() && !is_usual {
-            let (option, word) = match identity.determinism {
-                Determinism::Own => (DeterminismOption::Own, "own"),
-                Determinism::Provided => (DeterminismOption::Provided, "provided"),
-            };
-            self.add("--determinism", word);
-            self.options.determinism = Some(option);
-        }
-    }
-
-    /// Readers stay, with all that they need, until `--readers 0` or another state type ends them.
-    fn readers(&mut self, serving: &Description) {
-        let is_directory = self.options.state == Some(StateOption::Directory);
-        let given = self.options.additions.readers;
-        if serving.readers == 0 || given == Some(0) || !is_directory {
-            return;
-        }
-        if !self.options.crash_safe {
-            self.added.push("--crash-safe".to_owned());
-            self.options.crash_safe = true;
-        }
-        if given.is_none() {
-            self.options.additions.readers = Some(self.add("--readers", serving.readers));
-        }
-        if self.options.read_only_paths.is_empty() {
-            let paths = &serving.app.read_only_paths;
-            for path in paths {
-                self.add("--read-only-path", format_args!("'{path}'"));
-            }
-            self.options.read_only_paths.clone_from(paths);
-        }
-    }
-
-    fn public_ledger(&mut self, http: &Http) {
-        if http.public_ledger && !self.options.public_ledger {
-            self.added.push("--public-ledger".to_owned());
-            self.options.public_ledger = true;
-        }
-    }
-
-    /// The last run may have asked for a version that was refused, so the record has the serving one.
-    fn additions(&mut self, last: &Additions, record: &ServiceRecord) {
-        let mut given = self.options.additions.clone();
+    let additions = recorded.additions_mut();
+    additions.restart_at_most = identity.restart_at_most;
+    additions.secret_generation = identity.secret_generation;
+    (additions.readers, additions.crash_safe) = (serving.readers, Some(serving.readers > 0));
+    additions.agreed_timing = Some(serving.app.env.contains(&TimingOption::variable()));
+    if additions.archive.is_some() {
         // Without its manifest, a service must not delete what that manifest archives.
-        if given.history.is_none() && last.history == History::Bounded && last.archive.is_none() {
-            self.add("--history", "bounded");
-            given.history = Some(HistoryOption::Bounded);
-        }
-        if given.restart_at_most.is_none() && self.options.state == Some(StateOption::Directory) {
-            let calls = record.identity.restart_at_most;
-            given.restart_at_most = calls.map(|it| self.add("--restart-at-most", it));
-        }
-        let generation = record.identity.secret_generation;
-        if given.secret_generation.is_none() && generation > 0 {
-            given.secret_generation = Some(self.add("--secret-generation", generation));
-        }
-        if given.compare_paths.is_empty() {
-            let paths = last.compare_paths.iter().cloned();
-            given.compare_paths = paths.map(|it| self.add("--compare-path", it)).collect();
-        }
-        if given.reads.read_paths.is_empty() && !given.no_read_paths {
-            for path in &last.read_paths {
-                self.add("--read-path", format_args!("'{path}'"));
-            }
-            given.reads.read_paths.clone_from(&last.read_paths);
-        }
-        if given.schedules.is_empty() && !given.no_schedules {
-            // They are not announced, since `byz reconfigure` may have replaced them.
-            given.schedules.clone_from(&last.schedules);
-        }
-        self.options.additions = given;
+        additions.history = History::Keep;
     }
 
-    /// A given number that differs asks for another size, and gets nothing added.
-    fn size(&mut self, record: &ServiceRecord) {
-        let size = record.requested_size.unwrap_or(record.identity.size());
-        let (Ok(faults), Ok(replicas)) = (size.faults.try_into(), size.replicas.try_into()) else {
-            return;
-        };
-        let agrees = |given: Option<u32>, recorded| given.is_none_or(|it| it == recorded);
-        if !agrees(self.options.faults, faults) || !agrees(self.options.replicas, replicas) {
-            return;
-        }
-        if self.options.faults.is_none() && faults != 1 {
-            self.options.faults = Some(self.add("--faults", faults));
-        }
-        if self.options.replicas.is_none() && replicas != 3 * faults + 1 {
-            self.options.replicas = Some(self.add("--replicas", replicas));
-        }
-    }
+    let app = &mut recorded.spec.app;
+    let state = StateOption::from_str(&identity.state, true);
+    app.state.kind = state.map_or(StateType::Memory, Into::into);
+    app.state.restart_every = identity
+        .restart_every
+        .filter(|it| *it != State::DEFAULT_RESTART_EVERY);
+    app.state.applied_path = serving.app.state.applied_path;
+    app.determinism = Some(identity.determinism).filter(|it| *it != app.determinism());
+    app.read_only_paths = serving.app.read_only_paths;
 
-    fn http(&mut self, http: Http) {
-        if self.options.hosts.is_empty() {
-            let hosts = http.hosts.into_iter();
-            self.options.hosts = hosts.map(|host| self.add("--host", host)).collect();
-        }
-        if http.client_signatures && !self.options.client_signatures {
-            self.added.push("--client-signatures".to_owned());
-            self.options.client_signatures = true;
-        }
-    }
-
-    fn timing(&mut self, app: &Application) {
-        if app.env.contains(&TimingOption::variable()) && !self.options.timing.agreed_timing {
-            self.added.push(timing::FLAG.to_owned());
-            self.options.timing.agreed_timing = true;
-        }
-    }
-
-    fn add<T: Display>(&mut self, flag: &str, value: T) -> T {
-        self.added.push(format!("{flag} {value}"));
-        value
+    let (spec, size) = (
+        &mut recorded.spec,
+        record.requested_size.unwrap_or(identity.size()),
+    );
+    if let (Ok(faults), Ok(replicas)) = (size.faults.try_into(), size.replicas.try_into()) {
+        spec.fault_tolerance = faults;
+        spec.replicas = Some(replicas).filter(|it| *it != spec.fewest_replicas());
     }
 }

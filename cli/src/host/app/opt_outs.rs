@@ -5,7 +5,7 @@ use std::path::Path;
 
 use byzantine_resource::{Additions, LocalApp};
 use clap::Args;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::AppError;
 use crate::files::{self, FileError, paths::LAST_RUN_FILE};
@@ -26,7 +26,8 @@ const NAMES: [[&str; 3]; 3] = [
 ];
 
 /// The options for the three booleans of `spec.app.local`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct OptOuts {
     /// Let each replica's app see its real port, instead of one that is the same for all; a service
     /// keeps this until --own-ports=false
@@ -79,27 +80,18 @@ impl OptOuts {
     /// These, completed from the service in `directory`. Says what it has added.
     pub(crate) fn or_recorded(self, directory: &Path) -> Result<Self, FileError> {
         let all = self.or(Self::recorded(directory)?);
-        for (flag, _) in all
-            .enabled()
-            .filter(|it| !self.enabled().any(|own| own == *it))
-        {
-            crate::output::note(format_args!(
-                "using the service's recorded {flag} ({flag}=false ends that)"
-            ));
+        for (i, [flag, ..]) in NAMES.into_iter().enumerate() {
+            if all.values()[i] != self.values()[i] {
+                note_recorded(flag);
+            }
         }
         Ok(all)
     }
 
-    pub(crate) const fn store_in(self, local: &mut LocalApp) {
-        local.own_ports = self.own_ports;
-        local.own_pids = self.own_pids;
-        local.shared_home = self.shared_home;
-    }
-
-    /// The flag and the field of each that is turned on.
-    pub(crate) fn enabled(self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// The field of each that is turned on.
+    pub(crate) fn enabled(self) -> impl Iterator<Item = &'static str> {
         let all = NAMES.into_iter().zip(self.values());
-        all.filter_map(|([flag, field, _], value)| value?.then_some((flag, field)))
+        all.filter_map(|([_, field, _], value)| value?.then_some(field))
     }
 
     /// Refuses one that is turned off while its variable turns it on.
@@ -145,6 +137,13 @@ impl OptOuts {
             shared_home,
         }
     }
+}
+
+/// Says that `flag` is turned on because the last run had it.
+pub(crate) fn note_recorded(flag: &str) {
+    crate::output::note(format_args!(
+        "using the service's recorded {flag} ({flag}=false ends that)"
+    ));
 }
 
 fn is_set(variable: &str) -> bool {

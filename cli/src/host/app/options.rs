@@ -2,9 +2,10 @@
 
 use byzantine_resource::{Application, Determinism, StateType};
 use clap::ValueEnum;
+use serde::Serialize;
 
 /// `--state`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 pub(crate) enum StateOption {
     /// The app is stateless
     None,
@@ -17,7 +18,7 @@ pub(crate) enum StateOption {
 }
 
 /// `--determinism`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 pub(crate) enum DeterminismOption {
     /// A preloaded library provides agreed values; the app gets one request at a time
     Provided,

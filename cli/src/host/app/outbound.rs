@@ -2,9 +2,11 @@
 
 use byzantine_resource::{Outbound, OutboundReplays};
 use clap::{Args, ValueEnum};
+use serde::Serialize;
 
 /// The options for `spec.outbound`.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Args, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct OutboundOptions {
     /// Whether the app can connect to other services while it starts and while calls are replayed
     /// [default: as the service last ran, or else allow; block in `byz doctor`]
@@ -13,11 +15,12 @@ pub(crate) struct OutboundOptions {
     /// The port of a replica's own database, from 1 to 65535, which is neither reported nor blocked;
     /// may be repeated
     #[arg(long = "database-port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[serde(rename = "database-port")]
     pub(crate) database_ports: Vec<u16>,
 }
 
 /// `--outbound-replays`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 pub(crate) enum ReplaysOption {
     /// A replay repeats the app's calls to other services
     Allow,

@@ -2,14 +2,16 @@
 
 use byzantine_resource::format::Format;
 use clap::Args;
+use serde::Serialize;
 
 /// The option for `spec.http.readPaths`.
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Clone, Default, Args, Serialize)]
 pub(crate) struct ReadPathOptions {
     /// A path at which a POST only reads, such as /graphql or '/**/git-upload-pack', so that a
     /// differing response in a replay is only reported; may be repeated, and replaces the manifest's
     /// readPaths
     #[arg(long = "read-path", value_name = "PATTERN", value_parser = pattern)]
+    #[serde(rename = "read-path")]
     pub(crate) read_paths: Vec<String>,
 }
 
