@@ -114,6 +114,22 @@ pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), FileErro
     byzantine_files::write_atomically(path, bytes).map_err(write_error(path))
 }
 
+/// Writes a JSON file whole or not at all.
+#[cfg(target_os = "linux")]
+pub(crate) fn write_record(path: &Path, record: &impl serde::Serialize) -> Result<(), FileError> {
+    let text = serde_json::to_vec_pretty(record).map_err(|it| write_error(path)(it.into()))?;
+    write_atomically(path, &text)
+}
+
+/// Creates a directory and its missing parents, so that only their owner can read them.
+#[cfg(target_os = "linux")]
+pub(crate) fn create_private(path: &Path) -> Result<(), FileError> {
+    let mut builder = fs::DirBuilder::new();
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    let created = builder.recursive(true).create(path);
+    created.map_err(write_error(path))
+}
+
 /// Writes and syncs a file that only its owner can read, in place of one that a crash left behind.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     remove(path)?;

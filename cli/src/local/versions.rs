@@ -4,8 +4,6 @@
 //! an interrupted switch can continue.
 
 use std::collections::BTreeMap;
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use byzantine_config::ReaderPaths;
@@ -66,17 +64,8 @@ impl Description {
 
     /// The variables may be secret, so only the owner can read the directory.
     pub(crate) fn write(&self, path: &Path) -> Result<(), FileError> {
-        let directory = path.with_file_name("");
-        let created = DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&directory);
-        created.map_err(|source| FileError::Write {
-            path: directory,
-            source,
-        })?;
-        let text = serde_json::to_vec_pretty(self).expect("a manifest is always valid JSON");
-        files::write_atomically(path, &text)
+        files::create_private(&path.with_file_name(""))?;
+        files::write_record(path, self)
     }
 }
 

@@ -11,7 +11,6 @@ use clap::Args;
 use super::Audited;
 use crate::error::CliError;
 use crate::files;
-use crate::files::FileError;
 
 /// More than a checkpoint with sixteen signatures.
 const MAX_NOTE_BYTES: u64 = 16 * 1024;
@@ -172,9 +171,6 @@ fn write(directory: &Path, evidence: &Evidence) -> Result<PathBuf, CliError> {
     let text = evidence.to_text();
     let digest = Digest::of(text.as_bytes()).to_string();
     let path = directory.join(format!("{}-{}.evidence", evidence.kind(), &digest[..12]));
-    fs::create_dir_all(directory).map_err(|source| FileError::Write {
-        path: directory.to_owned(),
-        source,
-    })?;
+    fs::create_dir_all(directory).map_err(files::write_error(directory))?;
     Ok(files::write_atomically(&path, text.as_bytes()).map(|()| path)?)
 }

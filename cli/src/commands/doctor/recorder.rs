@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::io::BufRead as _;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Request, Response, StatusCode, header};
@@ -28,6 +28,7 @@ use crate::error::CliError;
 use crate::host::project::ProjectCopy;
 use crate::local::exchange::{Exchange, Recorded};
 use crate::output;
+use crate::output::instant::now_ms;
 
 /// Further clients wait.
 const MAX_CONNECTIONS: usize = 32;
@@ -81,7 +82,7 @@ impl Recorder {
 
     /// A recording without requests that starts now, or clients would take their cookies for expired.
     pub(super) fn blank(&self) -> Recording {
-        Recording::new(self.address.clone(), now() / 1000 * 1000)
+        Recording::new(self.address.clone(), now_ms() / 1000 * 1000)
     }
 
     /// Adds to the `recording` until the user ends it or it is full, and saves it.
@@ -126,11 +127,6 @@ impl Recorder {
         subject.stop().await;
         save(recording, &self.file)
     }
-}
-
-fn now() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    u64::try_from(now.unwrap_or_default().as_millis()).unwrap_or_default()
 }
 
 fn answer(back: oneshot::Sender<Reply>, reply: Reply) {
@@ -215,7 +211,7 @@ async fn serve(
         );
         return Ok(());
     };
-    let time = now().max(recording.times().pop().unwrap_or(recording.start));
+    let time = now_ms().max(recording.times().pop().unwrap_or(recording.start));
     let outcome = subject.send_with(&exchange, &settings.host, time).await?;
     if outcome.is_omitted() {
         output::note(format_args!("  {exchange}: {outcome}"));

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_config::{App, AppState, Determinism as Files, StateKind};
+use byzantine_config::{App, AppState, Determinism as Files};
 use byzantine_determinism::{OutboundPolicy, Secret};
 use byzantine_proof::Digest;
-use byzantine_resource::Determinism;
+use byzantine_resource::{Determinism, StateType};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::executor::SoloApp;
 
@@ -13,7 +13,6 @@ use super::settings::Settings;
 use crate::error::CliError;
 use crate::files;
 use crate::host::app::launch::Preload;
-use crate::host::app::options::StateOption;
 use crate::host::app::renewal::renew_instance;
 use crate::local::exchange;
 
@@ -61,12 +60,7 @@ pub(super) fn open(
             start: settings.time(0),
         }),
         state: AppState {
-            kind: match settings.state {
-                StateOption::None => StateKind::None,
-                StateOption::Memory => StateKind::Memory,
-                StateOption::Directory => StateKind::Directory,
-                StateOption::Durable => StateKind::Durable,
-            },
+            kind: StateType::from(settings.state).into(),
             ..AppState::default()
         },
         version: None,

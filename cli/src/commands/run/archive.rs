@@ -1,9 +1,9 @@
 //! The directories to which the sidecars write the entries that they delete.
 
 use std::ffi::OsString;
-use std::fs::{self, DirBuilder};
+use std::fs::{self};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Membership;
@@ -97,7 +97,7 @@ fn writer_file(archive: &Path, first: &Membership) -> PathBuf {
 /// Marks `--archive`, so that no project includes it.
 pub(super) fn mark(plan: &Plan) -> Result<(), CliError> {
     if let Some(directory) = given(plan) {
-        create(directory)?;
+        files::create_private(directory)?;
         let text = b"byz run --archive writes pruned ledger entries here.\n";
         files::write_atomically(&directory.join(ARCHIVE_MARK), text)?;
     }
@@ -114,7 +114,8 @@ pub(super) fn prepare(plan: &Plan, replica: usize) -> Result<Option<PathBuf>, Cl
         None => return Ok(None),
     };
     let own = ReplicaDirectory::of(&parent, replica).0;
-    create(&own)?;
+    // Entries hold requests and responses.
+    files::create_private(&own)?;
     Ok(Some(own))
 }
 
@@ -122,13 +123,4 @@ pub(super) fn prepare(plan: &Plan, replica: usize) -> Result<Option<PathBuf>, Cl
 fn given(plan: &Plan) -> Option<&Path> {
     let is_bounded = plan.service.view().storage.ledger.history == History::Bounded;
     plan.archive.as_deref().filter(|_| is_bounded)
-}
-
-/// Entries hold requests and responses, so only the owner may read them.
-fn create(directory: &Path) -> Result<(), CliError> {
-    let created = DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory);
-    Ok(created.map_err(files::write_error(directory))?)
 }

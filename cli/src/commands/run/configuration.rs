@@ -47,10 +47,7 @@ pub(super) fn write(
     // The app may start before its sidecar.
     let inputs = Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
     inputs.watching_outbound(config)?.forget_outbound()?;
-    let path = home.configuration();
-    let text = serde_json::to_vec_pretty(&file);
-    let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
-    Ok(files::write_atomically(&path, &text)?)
+    Ok(files::write_record(&home.configuration(), &file)?)
 }
 
 fn reader(place: &Place, has_page: bool) -> Reader {

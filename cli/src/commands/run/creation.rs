@@ -14,9 +14,7 @@ use byzantine_sidecar::config::StateDirectory;
 use super::legacy;
 use super::responses::{self, LEDGER_FILE};
 use crate::error::CliError;
-use crate::files::FileError;
-use crate::files::paths::LOCK_FILE;
-use crate::files::paths::{ReplicaDirectory, SERVICE_FILE};
+use crate::files::paths::{LOCK_FILE, ReplicaDirectory, SERVICE_FILE};
 use crate::host::project::{Base, ProjectArguments, Scan};
 use crate::{files, output};
 
@@ -136,10 +134,7 @@ pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
         let mut names = names.iter();
         names.try_for_each(|name| fs::rename(directory.join(name), retired.join(name)))
     };
-    move_all().map_err(|source| FileError::Write {
-        path: retired.clone(),
-        source,
-    })?;
+    move_all().map_err(files::write_error(&retired))?;
     output::note(format_args!(
         "the previous service never became ready and is replaced; its files are in {}",
         retired.display()

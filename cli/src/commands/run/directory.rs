@@ -4,7 +4,6 @@ use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
@@ -17,12 +16,11 @@ use super::plan::Plan;
 use super::sealing::{self, SECRET_FILE};
 use crate::client::epochs::acceptance;
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::paths::LOCK_FILE;
-use crate::files::paths::{RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
+use crate::files::paths::{LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
+use crate::files::{self, write_error};
 use crate::host::project::{Base, ProjectCopy, Scan};
 use crate::local::reconfiguration::Local;
+use crate::output::instant::now_ms;
 use crate::service::data::{Identity, ServiceRecord};
 use crate::service::membership;
 
@@ -120,7 +118,7 @@ impl Claim {
         let mut record = known.unwrap_or_else(|| ServiceRecord {
             identity: identity(plan),
             port: plan.port,
-            created: ServiceRecord::read(&path).map_or_else(|_| now(), |it| it.created),
+            created: ServiceRecord::read(&path).map_or_else(|_| now_ms(), |it| it.created),
             requested_size: None,
         });
         record.port = plan.port;
@@ -256,35 +254,22 @@ fn check_quorum(path: &Path) -> Result<(), CliError> {
 }
 
 fn create(path: &Path) -> Result<(), CliError> {
-    Ok(fs::create_dir_all(path).map_err(|source| FileError::Write {
-        path: path.to_owned(),
-        source,
-    })?)
+    Ok(fs::create_dir_all(path).map_err(write_error(path))?)
 }
 
 /// Keys, requests and answers lie there: nobody else on this machine may read them.
 fn make_private(path: &Path) -> Result<(), CliError> {
     let owner = fs::Permissions::from_mode(0o700);
-    Ok(
-        fs::set_permissions(path, owner).map_err(|source| FileError::Write {
-            path: path.to_owned(),
-            source,
-        })?,
-    )
+    Ok(fs::set_permissions(path, owner).map_err(write_error(path))?)
 }
 
 /// Removes everything but the lock.
 fn clear(path: &Path) -> Result<(), CliError> {
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        move |source| FileError::Write { path, source }
-    };
-    for entry in fs::read_dir(path).map_err(failed(path))? {
-        let entry = entry.map_err(failed(path))?.path();
-        if entry.ends_with(LOCK_FILE) {
-            continue;
+    for entry in fs::read_dir(path).map_err(write_error(path))? {
+        let entry = entry.map_err(write_error(path))?.path();
+        if !entry.ends_with(LOCK_FILE) {
+            files::remove_all(&entry)?;
         }
-        files::remove_all(&entry)?;
     }
     Ok(())
 }
@@ -327,13 +312,6 @@ fn identity(plan: &Plan) -> Identity {
         http: serde_json::to_string(&*spec.http).unwrap_or_default(),
         command: plan.command.words().to_vec(),
     }
-}
-
-fn now() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| {
-        u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-    })
 }
 
 /// Makes the secret with the service. Never later: with another one, apps that are fed their
@@ -385,18 +363,14 @@ fn membership(plan: &Plan, path: &Path) -> Result<Membership, CliError> {
 }
 
 fn member(path: &Path, replica: usize) -> Result<Member, CliError> {
-    let directory = ReplicaDirectory(path.join(format!("replica-{replica}")));
+    let directory = ReplicaDirectory::of(path, replica).keys();
     let id = ReplicaId(u8::try_from(replica).unwrap_or(u8::MAX));
-    if directory.keys().exists() {
-        if let Ok(keys) = Keystore::load(&directory.keys()) {
+    if directory.exists() {
+        if let Ok(keys) = Keystore::load(&directory) {
             return Ok(keys.member(id));
         }
         // A first start was cut short: no membership names these keys yet.
-        let failed = |source| FileError::Write {
-            path: directory.keys(),
-            source,
-        };
-        fs::remove_dir_all(directory.keys()).map_err(failed)?;
+        fs::remove_dir_all(&directory).map_err(write_error(&directory))?;
     }
-    Ok(Keystore::generate(&directory.keys())?.member(id))
+    Ok(Keystore::generate(&directory)?.member(id))
 }

@@ -100,10 +100,7 @@ impl LastRun {
     }
 
     pub(super) fn store(&self, directory: &Path) -> Result<(), CliError> {
-        let path = directory.join(LAST_RUN_FILE);
-        let text = serde_json::to_vec_pretty(self);
-        let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
-        Ok(files::write_atomically(&path, &text)?)
+        Ok(files::write_record(&directory.join(LAST_RUN_FILE), self)?)
     }
 }
 

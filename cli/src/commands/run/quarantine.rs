@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::error::CliError;
-use crate::files::FileError;
-use crate::files::remove_all;
+use crate::files::{remove_all, write_error};
 
 /// How many are kept besides the first, which holds the original data.
 const NEWEST_KEPT: usize = 2;
@@ -20,8 +19,8 @@ pub(super) fn quarantine(data: &Path, now: SystemTime) -> Result<PathBuf, CliErr
     let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let free = numbers(data)?.last().map_or(0, |it| it.saturating_add(1));
     let aside = numbered(data, seconds.max(free));
-    fs::rename(data, &aside).map_err(failed(&aside))?;
-    fs::create_dir(data).map_err(failed(data))?;
+    fs::rename(data, &aside).map_err(write_error(&aside))?;
+    fs::create_dir(data).map_err(write_error(data))?;
     Ok(aside)
 }
 
@@ -46,8 +45,8 @@ fn numbered(data: &Path, number: u64) -> PathBuf {
 fn numbers(data: &Path) -> Result<Vec<u64>, CliError> {
     let parent = data.parent().unwrap_or(data);
     let mut found = Vec::new();
-    for entry in fs::read_dir(parent).map_err(failed(parent))? {
-        let path = entry.map_err(failed(parent))?.path();
+    for entry in fs::read_dir(parent).map_err(write_error(parent))? {
+        let path = entry.map_err(write_error(parent))?.path();
         found.extend(number_of(&path).filter(|it| numbered(data, *it) == path));
     }
     found.sort_unstable();
@@ -57,16 +56,6 @@ fn numbers(data: &Path) -> Result<Vec<u64>, CliError> {
 fn number_of(path: &Path) -> Option<u64> {
     let extension = path.extension()?.to_str()?;
     extension.strip_prefix("differs-")?.parse().ok()
-}
-
-fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> CliError {
-    move |source| {
-        FileError::Write {
-            path: path.to_owned(),
-            source,
-        }
-        .into()
-    }
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ use super::pid_namespace::{self, Init};
 use super::process::{is_orderly, was_killed};
 use super::wrappers;
 use crate::files;
-use crate::files::FileError;
+use crate::files::write_error;
 use crate::host::project::home::{self, Home};
 use crate::host::project::{Mounts, ReadOnlyView, enter_namespace};
 use crate::output;
@@ -233,10 +233,7 @@ fn start(arguments: &GuardArguments) -> Result<Child, AppError> {
     let mut command = app_command(arguments);
     command.stdin(Stdio::null());
     if let Some(lock) = &arguments.lock {
-        let input = control::locked_input(lock).map_err(|source| FileError::Write {
-            path: lock.clone(),
-            source,
-        })?;
+        let input = control::locked_input(lock).map_err(write_error(lock))?;
         command.stdin(input);
         outlive_termination().map_err(|source| AppError::Runtime { source })?;
     }

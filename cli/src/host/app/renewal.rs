@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::AppError;
-use crate::files::{self, FileError};
+use crate::files;
 
 /// Where an app's temporary files are, beside its page.
 pub(crate) const TEMPORARY: &str = "tmp";
@@ -15,11 +15,7 @@ pub(crate) fn renew_instance(instance: &Path) -> Result<(), AppError> {
     let temporary = instance.with_file_name(TEMPORARY);
     // The first has none to remove; what cannot be removed cannot be made anew either.
     let _ = std::fs::remove_dir_all(&temporary);
-    let made = std::fs::create_dir(&temporary);
-    made.map_err(|source| FileError::Write {
-        path: temporary,
-        source,
-    })?;
+    std::fs::create_dir(&temporary).map_err(files::write_error(&temporary))?;
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();

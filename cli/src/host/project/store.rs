@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::{self, BufRead as _, BufReader, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use sha2::{Digest as _, Sha256};
@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use super::progress::Progress;
 use super::scan::Found;
 use super::tree::{Content, Entry, Tree};
-use crate::files::{FileError, read_error, remove_all, write_error};
+use crate::files::{FileError, create_private, read_error, remove_all, write_error};
 
 /// A directory of files, each named by its SHA-256.
 pub(super) struct Store(PathBuf);
@@ -26,9 +26,7 @@ pub(super) struct Placement<'a> {
 
 impl Store {
     pub(super) fn open(directory: PathBuf) -> Result<Self, FileError> {
-        let mut builder = DirBuilder::new();
-        let created = builder.recursive(true).mode(0o700).create(&directory);
-        created.map_err(write_error(&directory))?;
+        create_private(&directory)?;
         Ok(Self(directory))
     }
 
