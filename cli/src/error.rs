@@ -158,28 +158,21 @@ pub(crate) enum CliError {
         suggestion: u16,
     },
     #[error(
-        "{} holds the data of another service: {what} was {theirs}, now it is {ours}\n  next: \
+        "{} holds the data of another service: {change}\n  next: \
          use the earlier value, choose another directory with --data, or delete its data with \
          --fresh",
         .directory.display()
     )]
-    ForeignData {
-        directory: PathBuf,
-        what: String,
-        theirs: String,
-        ours: String,
-    },
+    ForeignData { directory: PathBuf, change: String },
     #[error(
-        "{} holds a service with other settings: {what} was {theirs}, now it is {ours}\n  next: \
+        "{} holds a service with other settings: {change}\n  next: \
          add {flag} to change the service, use the earlier value, or choose another directory \
          with --data",
         .directory.display()
     )]
     ChangedService {
         directory: PathBuf,
-        what: String,
-        theirs: String,
-        ours: String,
+        change: String,
         flag: &'static str,
     },
     #[error("cannot reconfigure: {why}\n  next: {next}")]

@@ -1,7 +1,7 @@
 //! The directories to which the sidecars write the entries that they delete.
 
 use std::ffi::OsString;
-use std::fs::{self};
+use std::fs;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};

@@ -17,7 +17,7 @@ use crate::local::reconfiguration::Local;
 use crate::local::versions;
 use crate::output;
 use crate::output::prompt;
-use crate::service::data::{Difference, Identity, ServiceRecord, Size};
+use crate::service::data::{Identity, ServiceRecord, Size};
 use crate::service::membership;
 
 /// How long a question waits, so that an unattended terminal does not hold up a start.
@@ -133,44 +133,22 @@ pub(super) fn wants_switch(plan: &Plan, edits: &str) -> bool {
 
 /// The settings that the service has, with each field that differs between two runs changed.
 pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpSettings {
-    fn update<T: PartialEq>(setting: &mut T, before: &T, now: T) {
-        if *before != now {
-            *setting = now;
-        }
-    }
     let [old, new] = [before, now].map(|http| settings(http, current.behavior));
     let mut next = current.clone();
     next.behavior = byzantine_behavior::adopted(current.behavior, now.behavior);
-    update(
-        &mut next.max_body_bytes,
-        &old.max_body_bytes,
-        new.max_body_bytes,
-    );
-    update(
-        &mut next.key_retention_ms,
-        &old.key_retention_ms,
-        new.key_retention_ms,
-    );
-    update(
-        &mut next.drop_request_headers,
-        &old.drop_request_headers,
-        new.drop_request_headers,
-    );
-    update(
-        &mut next.drop_response_headers,
-        &old.drop_response_headers,
-        new.drop_response_headers,
-    );
-    update(
-        &mut next.client_signatures,
-        &old.client_signatures,
-        new.client_signatures,
-    );
     if !current.has(Feature::ClientHost) && next.has(Feature::ClientHost) {
         // They were ignored so far.
         next.hosts.clone_from(&new.hosts);
     }
-    update(&mut next.hosts, &old.hosts, new.hosts);
+    macro_rules! update {
+        ($($field:ident),*) => {$(
+            if old.$field != new.$field {
+                next.$field = new.$field;
+            }
+        )*};
+    }
+    update!(max_body_bytes, key_retention_ms, hosts, client_signatures);
+    update!(drop_request_headers, drop_response_headers);
     next
 }
 
@@ -183,15 +161,9 @@ pub(super) fn recorded_http(record: &ServiceRecord) -> Http {
 pub(super) fn check_same(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
     match difference(plan, theirs, ours) {
         None => Ok(()),
-        Some(Difference {
-            setting: what,
-            earlier: theirs,
-            now: ours,
-        }) => Err(CliError::ForeignData {
+        Some(change) => Err(CliError::ForeignData {
             directory: plan.directory.clone(),
-            what,
-            theirs,
-            ours,
+            change,
         }),
     }
 }
@@ -228,16 +200,11 @@ fn consent(
     flag: &'static str,
     given: Option<bool>,
 ) -> Result<(), CliError> {
-    let Some(Difference {
-        setting: what,
-        earlier: theirs,
-        now: ours,
-    }) = difference(plan, theirs, ours)
-    else {
+    let Some(change) = difference(plan, theirs, ours) else {
         return Ok(());
     };
     let ask = || {
-        let question = format!("{what} was {theirs}, now it is {ours}. Change the service?");
+        let question = format!("{change}. Change the service?");
         let answer = prompt::confirm(&question, Some(PROMPT_TIMEOUT));
         answer.inspect(|_| output::note(format_args!("({flag} changes it without asking)")))
     };
@@ -246,20 +213,16 @@ fn consent(
     }
     Err(CliError::ChangedService {
         directory: plan.directory.clone(),
-        what,
-        theirs,
-        ours,
+        change,
         flag,
     })
 }
 
-fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<Difference> {
-    let field = theirs.first_difference(ours)?;
-    Some(if plan.has_manifest {
-        field
-    } else {
-        flags::changed(field)
-    })
+fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<String> {
+    Some(flags::changed(
+        &theirs.first_difference(ours)?,
+        plan.has_manifest,
+    ))
 }
 
 /// Added hosts need no consent, and neither does a higher body limit: every

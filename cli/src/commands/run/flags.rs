@@ -136,21 +136,19 @@ fn too_few_replicas(spec: &Spec) -> CliError {
     }
 }
 
-/// Rewrites a changed field, with its earlier and its current value, as the flag that sets it.
-pub(super) fn changed(difference: Difference) -> Difference {
+/// Describes a changed setting, with its earlier and its current value.
+pub(super) fn changed(difference: &Difference, has_manifest: bool) -> String {
+    let (name, earlier, now) = (&difference.setting, &difference.earlier, &difference.now);
     // The record names a setting by the end of its path.
-    let end = match difference.setting.as_str() {
+    let end = match name.as_str() {
         "state" => ".state.type".to_owned(),
         name => format!(".{}", name.trim_end_matches(" (--host)")),
     };
-    let Some(Setting { flag, .. }) = SETTINGS.iter().find(|it| it.field.ends_with(&end)) else {
-        return difference;
-    };
-    let [earlier, now] =
-        [difference.earlier, difference.now].map(|value| value.trim_matches('"').to_lowercase());
-    Difference {
-        setting: (*flag).to_owned(),
-        earlier,
-        now,
+    match SETTINGS.iter().find(|it| it.field.ends_with(&end)) {
+        Some(Setting { flag, .. }) if !has_manifest => {
+            let [earlier, now] = [earlier, now].map(|it| it.trim_matches('"').to_lowercase());
+            format!("{flag} was {earlier}, now it is {now}")
+        }
+        _ => format!("{name} was {earlier}, now it is {now}"),
     }
 }

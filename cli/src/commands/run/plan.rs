@@ -64,10 +64,7 @@ impl Plan {
         restart::warn_of_second_service(given, &directory);
         let last = LastRun::read(&directory, given.fresh)?;
         let remembered = Remembered::read(given, &directory, &last);
-        let (mut service, words) = match manifest.zip(given.file.as_ref()) {
-            Some((service, file)) => from_manifest(service, file, given)?,
-            None => from_command(given)?,
-        };
+        let (mut service, words) = service_and_command(given, manifest)?;
         given.apply(&mut service);
         remembered.complete(&mut service);
         let mut timing = given.service.timing;
@@ -229,32 +226,31 @@ fn data_directory(
     Ok(Path::new(DEFAULT_PARENT).join(name.ok_or(AppError::NothingToRun)?))
 }
 
-fn from_manifest(
-    service: ByzantineService,
-    file: &Path,
-    arguments: &RunArguments,
+/// The service of the manifest, or else a default one, and the app's command.
+fn service_and_command(
+    given: &RunArguments,
+    manifest: Option<ByzantineService>,
 ) -> Result<(ByzantineService, Vec<String>), CliError> {
+    let Some((service, file)) = manifest.zip(given.file.as_ref()) else {
+        let program = given.command.first().ok_or(AppError::NothingToRun)?;
+        let service = ByzantineService::new(name_of(program), Application::new(LOCAL_IMAGE));
+        return Ok((service, given.command.clone()));
+    };
     service.warnings().iter().for_each(crate::output::warn);
-    if let Some(given) = arguments.service.state {
+    if let Some(state) = given.service.state {
         return Err(CliError::Option {
             option: "--state",
-            given: format!("{given:?}").to_lowercase(),
+            given: format!("{state:?}").to_lowercase(),
             why: "the manifest sets the state type".to_owned(),
             next: "change spec.app.state in the manifest, or remove the option".to_owned(),
         });
     }
-    let words = if arguments.command.is_empty() {
+    let words = if given.command.is_empty() {
         manifest::local_command(&service, file)?
     } else {
-        arguments.command.clone()
+        given.command.clone()
     };
     Ok((service, words))
-}
-
-fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let program = arguments.command.first().ok_or(AppError::NothingToRun)?;
-    let service = ByzantineService::new(name_of(program), Application::new(LOCAL_IMAGE));
-    Ok((service, arguments.command.clone()))
 }
 
 fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fault>, CliError> {

@@ -151,50 +151,33 @@ fn conflicts(fields: &Additions, annotations: &Annotations) -> Vec<Problem> {
     let list = |field: &[String], is_equal: bool| {
         (!field.is_empty() && !is_equal).then(|| format!("{field:?}"))
     };
-    let crash_safe = fields
+    let mut problems = Vec::new();
+    let mut conflict = |field: &str, name: &str, given: Option<String>| {
+        if let Some((given, value)) = given.zip(annotations.get(name)) {
+            let value = excerpt(value);
+            let why = format!("the annotation {name} is the same setting, and says \"{value}\"");
+            let next = "remove the annotation, which the field replaces";
+            problems.push(Problem::new(format!("spec.app.{field}"), given, why, next));
+        }
+    };
+    let command = &fields.local.command;
+    let command = list(command, *command == earlier.local.command);
+    conflict("local.command", LOCAL_COMMAND_ANNOTATION, command);
+    let given = fields
         .crash_safe
         .filter(|it| Some(*it) != earlier.crash_safe);
-    let (command, logs) = (&fields.local.command, &fields.state_logs);
+    let given = given.map(|it| it.to_string());
+    conflict("state.crashSafe", CRASH_SAFE_ANNOTATION, given);
+    let logs = list(&fields.state_logs, fields.state_logs == earlier.state_logs);
+    conflict("state.logs", STATE_LOGS_ANNOTATION, logs);
+    let time = duration(fields.quiet_time.as_ref(), earlier.quiet_time.as_ref());
+    conflict("state.quietTime", QUIET_TIME_ANNOTATION, time);
+    let grace = duration(fields.stop_grace.as_ref(), earlier.stop_grace.as_ref());
+    conflict("state.stopGrace", STOP_GRACE_ANNOTATION, grace);
     let has_same_paths = fields.has_writable_paths(&earlier.writable_paths);
-    let differences = [
-        (
-            "local.command",
-            LOCAL_COMMAND_ANNOTATION,
-            list(command, *command == earlier.local.command),
-        ),
-        (
-            "state.crashSafe",
-            CRASH_SAFE_ANNOTATION,
-            crash_safe.map(|it| it.to_string()),
-        ),
-        (
-            "state.logs",
-            STATE_LOGS_ANNOTATION,
-            list(logs, *logs == earlier.state_logs),
-        ),
-        (
-            "state.quietTime",
-            QUIET_TIME_ANNOTATION,
-            duration(fields.quiet_time.as_ref(), earlier.quiet_time.as_ref()),
-        ),
-        (
-            "state.stopGrace",
-            STOP_GRACE_ANNOTATION,
-            duration(fields.stop_grace.as_ref(), earlier.stop_grace.as_ref()),
-        ),
-        (
-            "writablePaths",
-            WRITABLE_PATHS_ANNOTATION,
-            list(&fields.writable_paths, has_same_paths),
-        ),
-    ];
-    let conflicts = differences.into_iter().filter_map(|(field, name, given)| {
-        let value = excerpt(annotations.get(name)?);
-        let why = format!("the annotation {name} is the same setting, and says \"{value}\"");
-        let next = "remove the annotation, which the field replaces";
-        Some(Problem::new(format!("spec.app.{field}"), given?, why, next))
-    });
-    conflicts.collect()
+    let paths = list(&fields.writable_paths, has_same_paths);
+    conflict("writablePaths", WRITABLE_PATHS_ANNOTATION, paths);
+    problems
 }
 
 fn invalid_values(annotations: &Annotations, state: StateType) -> Vec<Problem> {

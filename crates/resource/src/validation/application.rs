@@ -9,6 +9,7 @@ use crate::outbound::{Outbound, OutboundReplays};
 use crate::service::OWN_PORTS;
 use crate::spec::Spec;
 use crate::state_logs::{self, MAX_PATTERNS};
+use crate::text::DurationText;
 use crate::whole_spec::Additions;
 
 const OWN_DETERMINISM: &str =
@@ -63,9 +64,31 @@ pub(super) fn check_timing(findings: &mut Findings, spec: &Spec, additions: &Add
 
 /// How the app is stopped, and what its snapshots hold.
 pub(super) fn check_snapshots(findings: &mut Findings, state: &State, additions: &Additions) {
-    directory_settings(findings, state.kind, additions);
+    let logs = well_formed(&additions.state_logs, "pattern", MAX_PATTERNS);
+    let problem = state_logs::problem(&path("logs"), &logs, state.kind);
+    findings.problems.extend(problem);
+    let is_directory = state.kind == StateType::Directory;
+    let crash_safe = (additions.crash_safe == Some(true)).then_some("true");
+    let [quiet_time, stop_grace] = [&additions.quiet_time, &additions.stop_grace];
+    for (field, given) in [
+        ("crashSafe", crash_safe),
+        ("quietTime", quiet_time.as_ref().map(DurationText::as_str)),
+        ("stopGrace", stop_grace.as_ref().map(DurationText::as_str)),
+    ] {
+        if let Some(given) = given.filter(|_| !is_directory) {
+            let why = "only an app whose state is a directory has this setting";
+            findings.add(path(field), given, why, "remove it, or choose Directory");
+        }
+    }
+    let due = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
     if let Some(most) = additions.restart_at_most {
-        restart_at_most(findings, state, most);
+        let field = "restartAtMost";
+        if !is_directory {
+            does_not_apply(findings, state, field, &most.to_string(), "Directory");
+        } else if most < due {
+            let why = format!("a restart point is due only after {due} calls");
+            findings.add(path(field), most, why, format!("choose at least {due}"));
+        }
     }
     if additions.exact_snapshots && state.snapshot_path.is_none() {
         let why = "it describes the snapshots at app.state.snapshotPath, which is not set";
@@ -181,7 +204,6 @@ fn launcher(findings: &mut Findings, app: &Application) {
 
 /// Fields that only `Directory` state has, and those that it replaces.
 fn directory(findings: &mut Findings, state: &State) {
-    let path = |field: &str| format!("spec.app.state.{field}");
     if state.kind == StateType::Directory {
         if let Some(given) = &state.snapshot_path {
             let why = "the snapshots of a Directory app are taken from its files";
@@ -201,46 +223,20 @@ fn directory(findings: &mut Findings, state: &State) {
         ("restartEvery", state.restart_every.map(|it| it.to_string())),
     ] {
         if let Some(given) = given {
-            let why = format!("it does not apply to state of type {:?}", state.kind);
-            findings.add(path(field), given, why, "remove it, or choose Directory");
+            does_not_apply(findings, state, field, &given, "Directory");
         }
     }
 }
 
-fn directory_settings(findings: &mut Findings, state: StateType, additions: &Additions) {
-    let logs = well_formed(&additions.state_logs, "pattern", MAX_PATTERNS);
-    let problem = state_logs::problem("spec.app.state.logs", &logs, state);
-    findings.problems.extend(problem);
-    let crash_safe = additions.crash_safe.filter(|it| *it);
-    for (field, given) in [
-        ("crashSafe", crash_safe.map(|it| it.to_string())),
-        (
-            "quietTime",
-            additions.quiet_time.as_ref().map(ToString::to_string),
-        ),
-        (
-            "stopGrace",
-            additions.stop_grace.as_ref().map(ToString::to_string),
-        ),
-    ] {
-        if let Some(given) = given.filter(|_| state != StateType::Directory) {
-            let why = "only an app whose state is a directory has this setting";
-            let next = "remove it, or choose Directory";
-            findings.add(format!("spec.app.state.{field}"), given, why, next);
-        }
-    }
+/// Reports a field of `spec.app.state` that only the `other` state type has.
+fn does_not_apply(findings: &mut Findings, state: &State, field: &str, given: &str, other: &str) {
+    let why = format!("it does not apply to state of type {:?}", state.kind);
+    let next = format!("remove it, or choose {other}");
+    findings.add(path(field), given, why, next);
 }
 
-fn restart_at_most(findings: &mut Findings, state: &State, most: u64) {
-    let path = "spec.app.state.restartAtMost";
-    let due = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
-    if state.kind != StateType::Directory {
-        let why = format!("it does not apply to state of type {:?}", state.kind);
-        findings.add(path, most, why, "remove it, or choose Directory");
-    } else if most < due {
-        let why = format!("a restart point is due only after {due} calls");
-        findings.add(path, most, why, format!("choose at least {due}"));
-    }
+fn path(field: &str) -> String {
+    format!("spec.app.state.{field}")
 }
 
 /// Refuses a pattern that matches every file, unless a later one makes an exception.
@@ -277,7 +273,6 @@ fn check_private_paths(findings: &mut Findings, spec: &Spec) {
 }
 
 fn state(findings: &mut Findings, state: &State) {
-    let path = |field: &str| format!("spec.app.state.{field}");
     let durable = state.kind == StateType::Durable;
     if durable && state.applied_path.is_none() {
         let why = "a Durable app must report the last request that it applied";
@@ -307,13 +302,7 @@ fn state(findings: &mut Findings, state: &State) {
         ("mountPath", &state.mount_path, !durable, "Durable"),
     ] {
         if let Some(given) = given.as_ref().filter(|_| useless) {
-            let why = format!("it does not apply to state of type {:?}", state.kind);
-            findings.add(
-                path(field),
-                given,
-                why,
-                format!("remove it, or choose {other}"),
-            );
+            does_not_apply(findings, state, field, given, other);
         }
     }
 }
