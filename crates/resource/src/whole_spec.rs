@@ -395,6 +395,19 @@ mod tests {
     }
 
     #[test]
+    fn the_view_has_every_addition() {
+        let spec = Spec::new(Application::new("a"));
+        let view = format!("{:?}", SpecView::of(&spec, &Additions::default())).replace('_', "");
+        for path in PATHS.iter() {
+            let name = path.rsplit('.').next().unwrap().to_lowercase();
+            assert!(
+                view.contains(&format!(", {name}: ")),
+                "add {path} to `views!`"
+            );
+        }
+    }
+
+    #[test]
     fn a_spec_without_additions_keeps_its_bytes() {
         let ledger = json!({"history": "Keep", "archive": null});
         let given = json!({"app": {"image": "a"}, "storage": {"ledger": ledger}});
