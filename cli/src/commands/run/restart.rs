@@ -218,14 +218,14 @@ fn add_serving(recorded: &mut ByzantineService, record: &ServiceRecord, serving:
     }
 
     let app = &mut recorded.spec.app;
+    *app = serving.app;
     let state = StateOption::from_str(&identity.state, true);
     app.state.kind = state.map_or(StateType::Memory, Into::into);
     app.state.restart_every = identity
         .restart_every
         .filter(|it| *it != State::DEFAULT_RESTART_EVERY);
-    app.state.applied_path = serving.app.state.applied_path;
+    app.determinism = None;
     app.determinism = Some(identity.determinism).filter(|it| *it != app.determinism());
-    app.read_only_paths = serving.app.read_only_paths;
 
     let (spec, size) = (
         &mut recorded.spec,
