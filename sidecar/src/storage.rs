@@ -18,6 +18,7 @@ pub mod ledger_copy;
 pub mod point_orders;
 pub(crate) mod quarantine;
 pub(crate) mod reader_record;
+mod record;
 pub mod replay_settings;
 pub(crate) mod restart_record;
 pub(crate) mod scrub;

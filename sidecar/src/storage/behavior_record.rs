@@ -12,6 +12,7 @@ use byzantine_config::Config;
 use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::storage::directory::{self, VOTE_MARK};
+use crate::storage::record::shared;
 
 /// The name of both records.
 const RECORD: &str = "behavior";
@@ -54,8 +55,7 @@ impl Behavior {
     /// # Errors
     /// [`SidecarError::BehaviorRecord`].
     pub fn configured(config: &Config) -> Result<Self, SidecarError> {
-        let service = config.app.secret.parent().unwrap_or(Path::new("."));
-        Self::of_replica(service, &config.keys, &config.data)
+        Self::of_replica(shared(config), &config.keys, &config.data)
     }
 
     fn of_replica(service: &Path, keys: &Path, data: &Path) -> Result<Self, SidecarError> {

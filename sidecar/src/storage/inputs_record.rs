@@ -4,15 +4,14 @@
 //! Whoever creates a service may write the start time beside the secret. Each replica pins it
 //! beside its keys, and from then on only the pin counts.
 
-use std::io::{self, ErrorKind, Read as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use byzantine_config::{Config, Seal};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
 use crate::error::SidecarError;
-use crate::storage::directory::{self, VOTE_MARK};
+use crate::storage::record::{self, shared};
 
 /// The start time in milliseconds since 1970, beside the secret and beside the keys.
 const START: &str = "start";
@@ -28,7 +27,8 @@ const MAX_RECORD_BYTES: u64 = 128;
 
 /// Replaces the configuration's start time with the one that counts. Changes nothing on disk.
 pub(crate) fn apply(mut config: Config) -> Result<Config, SidecarError> {
-    let start = start_of(shared(&config), &config.keys, &config.data)?;
+    let meaning = "a time in milliseconds since 1970";
+    let start = record::pinned_number(&config, START, MAX_RECORD_BYTES, meaning)?;
     if let Some((determinism, start)) = config.app.determinism.as_mut().zip(start) {
         determinism.start = start;
     }
@@ -73,21 +73,6 @@ fn is_sealed(config: &Config) -> bool {
     Seal::of_label(config.app.label()).is_some()
 }
 
-fn start_of(shared: &Path, keys: &Path, data: &Path) -> Result<Option<u64>, SidecarError> {
-    if let Some(pinned) = read_start(keys)? {
-        return Ok(Some(pinned));
-    }
-    // Releases that pinned nothing used the configuration, whatever lies beside the secret now.
-    if keys.join(VOTE_MARK).exists() || directory::behavior(data).is_some() {
-        return Ok(None);
-    }
-    read_start(shared)
-}
-
-fn shared(config: &Config) -> &Path {
-    config.app.secret.parent().unwrap_or(Path::new("."))
-}
-
 /// Identifies a secret without revealing it or anything that is derived from it.
 fn fingerprint(secret: &Path) -> Result<String, SidecarError> {
     let purpose = Digest::of(b"byzantine secret fingerprint");
@@ -95,37 +80,15 @@ fn fingerprint(secret: &Path) -> Result<String, SidecarError> {
     Ok(Digest::of(&seed).to_string())
 }
 
-fn read_start(directory: &Path) -> Result<Option<u64>, SidecarError> {
-    let path = directory.join(START);
-    let parse = |text: String| {
-        text.parse().map_err(|_| {
-            let why = format!("it says {text:?}, which is not a time in milliseconds since 1970");
-            unusable(path.clone(), io::Error::new(ErrorKind::InvalidData, why))
-        })
-    };
-    read(&path)?.map(parse).transpose()
-}
-
 fn read(path: &Path) -> Result<Option<String>, SidecarError> {
-    let mut text = String::new();
-    let file = std::fs::File::open(path);
-    match file.and_then(|it| it.take(MAX_RECORD_BYTES).read_to_string(&mut text)) {
-        Ok(_) => Ok(Some(text.trim_start_matches('\u{feff}').trim().to_owned())),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(unusable(path.to_owned(), source)),
-    }
+    record::read(path, MAX_RECORD_BYTES)
 }
 
 fn keep(path: &Path, text: &str) -> Result<(), SidecarError> {
     if read(path)?.as_deref() == Some(text) {
         return Ok(());
     }
-    let written = byzantine_files::write_atomically(path, format!("{text}\n").as_bytes());
-    written.map_err(|source| unusable(path.to_owned(), source))
-}
-
-fn unusable(path: PathBuf, source: io::Error) -> SidecarError {
-    SidecarError::InputsRecord { path, source }
+    record::write(path, text)
 }
 
 #[cfg(test)]

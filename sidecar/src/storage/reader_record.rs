@@ -7,7 +7,8 @@ use std::path::Path;
 
 use byzantine_config::{Config, ReaderPaths};
 
-use super::restart_record::{pin_in_version, read, write};
+use super::record::{read, write};
+use super::restart_record::pin_in_version;
 use crate::config::ConfigError;
 use crate::error::SidecarError;
 

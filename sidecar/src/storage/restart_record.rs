@@ -4,13 +4,10 @@
 //! replica pins it beside its keys, and from then on only the pin counts. Each app version also
 //! records the rule that it runs with, unless that is the exact one.
 
-use std::io::{self, ErrorKind, Read as _};
-use std::path::Path;
-
 use byzantine_config::Config;
 
-use super::directory::{self, VOTE_MARK};
 use super::directory_snapshots::STORE;
+use super::record::{pinned_number, read, write};
 use super::versions::{self, OUTCOMES};
 use crate::config::{ConfigError, StateDirectory};
 use crate::error::SidecarError;
@@ -77,45 +74,7 @@ pub(super) fn pin_in_version(
 }
 
 pub(super) fn default_of(config: &Config) -> Result<Option<u64>, SidecarError> {
-    if let Some(pinned) = read_default(&config.keys)? {
-        return Ok(Some(pinned));
-    }
-    // It has run without a default, whatever lies beside the secret now.
-    if config.keys.join(VOTE_MARK).exists() || directory::behavior(&config.data).is_some() {
-        return Ok(None);
-    }
-    read_default(config.app.secret.parent().unwrap_or(Path::new(".")))
-}
-
-fn read_default(directory: &Path) -> Result<Option<u64>, SidecarError> {
-    let path = directory.join(DEFAULT);
-    let parse = |text: String| {
-        text.parse().map_err(|_| {
-            let why = format!("it says {text:?}, which is not a number of calls");
-            unusable(&path, io::Error::new(ErrorKind::InvalidData, why))
-        })
-    };
-    read(&path, MAX_RECORD_BYTES)?.map(parse).transpose()
-}
-
-pub(super) fn read(path: &Path, limit: u64) -> Result<Option<String>, SidecarError> {
-    let mut text = String::new();
-    let file = std::fs::File::open(path);
-    match file.and_then(|it| it.take(limit).read_to_string(&mut text)) {
-        Ok(_) => Ok(Some(text.trim_start_matches('\u{feff}').trim().to_owned())),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(unusable(path, source)),
-    }
-}
-
-pub(super) fn write(path: &Path, text: &str) -> Result<(), SidecarError> {
-    let written = byzantine_files::write_atomically(path, format!("{text}\n").as_bytes());
-    written.map_err(|source| unusable(path, source))
-}
-
-fn unusable(path: &Path, source: io::Error) -> SidecarError {
-    let path = path.to_owned();
-    SidecarError::InputsRecord { path, source }
+    pinned_number(config, DEFAULT, MAX_RECORD_BYTES, "a number of calls")
 }
 
 #[cfg(test)]
