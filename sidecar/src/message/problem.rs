@@ -17,8 +17,10 @@ pub const PROBLEM_MEDIA_TYPE: &str = "application/problem+json";
 const MAX_DETAIL: usize = 600;
 
 /// What can go wrong between a client and its certified answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, strum::IntoStaticStr)]
 #[cfg_attr(test, derive(strum::VariantArray))]
+// The name of a variant is the last segment of the problem's `type` URL.
+#[strum(serialize_all = "kebab-case")]
 pub enum ProblemKind {
     /// 400: the bytes are no unambiguous HTTP request.
     MalformedRequest,
@@ -112,56 +114,37 @@ impl ProblemKind {
         }
     }
 
-    /// The last segment of the problem's `type` URL, and its title.
-    fn name_and_title(self) -> (&'static str, &'static str) {
+    fn title(self) -> &'static str {
         match self {
-            Self::MalformedRequest => ("malformed-request", "The request is malformed"),
-            Self::InvalidTarget => ("invalid-target", "The request target is not canonical"),
-            Self::InvalidHeader => ("invalid-header", "A header field cannot be forwarded"),
-            Self::ContentDigestMismatch => (
-                "content-digest-mismatch",
-                "The body does not match its Content-Digest",
-            ),
-            Self::InvalidIdempotencyKey => (
-                "invalid-idempotency-key",
-                "The Idempotency-Key is malformed",
-            ),
-            Self::KeyEndsTooLate => (
-                "key-ends-too-late",
-                "This Idempotency-Key expires too far ahead",
-            ),
-            Self::CrossOrigin => ("cross-origin", "A page of another origin sent this request"),
-            Self::NotFound => ("not-found", "There is no such page"),
-            Self::MethodNotAllowed => ("method-not-allowed", "This page can only be read"),
-            Self::SlowRequest => ("slow-request", "The request did not arrive in time"),
-            Self::BodyTooLarge => ("body-too-large", "The body is too large"),
-            Self::ForeignHost => ("foreign-host", "This gateway does not serve that host"),
-            Self::KeyReused => (
-                "key-reused",
-                "This Idempotency-Key was used with another request",
-            ),
-            Self::KeyEnded => ("key-ended", "This Idempotency-Key has ended"),
-            Self::KeyGone => ("key-gone", "This Idempotency-Key is too old"),
-            Self::HeadersTooLarge => ("headers-too-large", "The header section is too large"),
-            Self::NotOrderable => ("not-orderable", "This request cannot be ordered"),
-            Self::UnusableAnswer => (
-                "unusable-answer",
-                "The application's response cannot be certified",
-            ),
-            Self::ReplicasDiffer => ("replicas-differ", "The replicas' answers differ"),
-            Self::EventStream => ("event-stream", "An event stream cannot be certified"),
-            Self::NoResponse => ("no-response", "The application did not respond"),
-            Self::ApplicationError => (
-                "application-error",
-                "The application responded with an error",
-            ),
-            Self::Unverified => ("unverified", "No gateway gave a verified response"),
-            Self::NotAccepted => ("not-accepted", "This gateway did not accept the request"),
-            Self::Paused => ("paused", "The service is paused for an upgrade"),
-            Self::InvalidSignature => ("invalid-signature", "The client signature is not valid"),
-            Self::SignaturesDisabled => ("signatures-disabled", "Client signatures are off"),
-            Self::Unsent => ("unsent", "The gateway has no memory to send the response"),
-            Self::Undecided => ("undecided", "The response is not certified yet"),
+            Self::MalformedRequest => "The request is malformed",
+            Self::InvalidTarget => "The request target is not canonical",
+            Self::InvalidHeader => "A header field cannot be forwarded",
+            Self::ContentDigestMismatch => "The body does not match its Content-Digest",
+            Self::InvalidIdempotencyKey => "The Idempotency-Key is malformed",
+            Self::KeyEndsTooLate => "This Idempotency-Key expires too far ahead",
+            Self::CrossOrigin => "A page of another origin sent this request",
+            Self::NotFound => "There is no such page",
+            Self::MethodNotAllowed => "This page can only be read",
+            Self::SlowRequest => "The request did not arrive in time",
+            Self::BodyTooLarge => "The body is too large",
+            Self::ForeignHost => "This gateway does not serve that host",
+            Self::KeyReused => "This Idempotency-Key was used with another request",
+            Self::KeyEnded => "This Idempotency-Key has ended",
+            Self::KeyGone => "This Idempotency-Key is too old",
+            Self::HeadersTooLarge => "The header section is too large",
+            Self::NotOrderable => "This request cannot be ordered",
+            Self::UnusableAnswer => "The application's response cannot be certified",
+            Self::ReplicasDiffer => "The replicas' answers differ",
+            Self::EventStream => "An event stream cannot be certified",
+            Self::NoResponse => "The application did not respond",
+            Self::ApplicationError => "The application responded with an error",
+            Self::Unverified => "No gateway gave a verified response",
+            Self::NotAccepted => "This gateway did not accept the request",
+            Self::Paused => "The service is paused for an upgrade",
+            Self::InvalidSignature => "The client signature is not valid",
+            Self::SignaturesDisabled => "Client signatures are off",
+            Self::Unsent => "The gateway has no memory to send the response",
+            Self::Undecided => "The response is not certified yet",
         }
     }
 
@@ -276,11 +259,10 @@ impl Problem {
 
     /// The document in JSON.
     pub fn to_json(&self) -> Bytes {
-        let (name, title) = self.kind.name_and_title();
         let kind = LaterKind {
             status: self.kind.status(),
-            name,
-            title,
+            name: self.kind.into(),
+            title: self.kind.title(),
             next_step: self.kind.next_step(),
         };
         kind.to_json(&self.detail)

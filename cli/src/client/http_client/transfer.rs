@@ -16,10 +16,12 @@ use crate::client::pace::{Direction, Pace, Stalled};
 use crate::files::spool::{Body, Spool, SpoolError};
 
 /// Why an exchange ended early.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum TransferError {
-    Transport(TransportError),
-    Spool(SpoolError),
+    #[error(transparent)]
+    Transport(#[from] TransportError),
+    #[error(transparent)]
+    Spool(#[from] SpoolError),
 }
 
 /// The body of a response that has not been read yet.
@@ -165,20 +167,8 @@ impl hyper::body::Body for Upload {
     }
 }
 
-impl From<TransportError> for TransferError {
-    fn from(error: TransportError) -> Self {
-        Self::Transport(error)
-    }
-}
-
 impl From<Stalled> for TransferError {
     fn from(stalled: Stalled) -> Self {
         Self::Transport(TransportError(stalled.to_string()))
-    }
-}
-
-impl From<SpoolError> for TransferError {
-    fn from(error: SpoolError) -> Self {
-        Self::Spool(error)
     }
 }

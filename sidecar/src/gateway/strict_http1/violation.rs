@@ -10,7 +10,9 @@ use crate::message::problem::{Problem, ProblemKind};
 pub(in crate::gateway) const REFUSED_METHOD: &str = "BYZANTINE-REFUSED";
 
 /// A shape that two HTTP implementations may read differently, or that takes too much.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[cfg_attr(test, derive(strum::VariantArray))]
+#[strum(serialize_all = "kebab-case")]
 pub(in crate::gateway) enum Violation {
     /// A line that does not end in CR LF, or a CR elsewhere.
     LineEnding,
@@ -39,38 +41,6 @@ pub(in crate::gateway) enum Violation {
 }
 
 impl Violation {
-    const ALL: [Self; 12] = [
-        Self::LineEnding,
-        Self::Byte,
-        Self::RequestLine,
-        Self::FieldLine,
-        Self::Folding,
-        Self::Host,
-        Self::ContentLength,
-        Self::TransferEncoding,
-        Self::TwoLengths,
-        Self::Chunk,
-        Self::TooLarge,
-        Self::Slow,
-    ];
-
-    fn code(self) -> &'static str {
-        match self {
-            Self::LineEnding => "/line-ending",
-            Self::Byte => "/byte",
-            Self::RequestLine => "/request-line",
-            Self::FieldLine => "/field-line",
-            Self::Folding => "/folding",
-            Self::Host => "/host",
-            Self::ContentLength => "/content-length",
-            Self::TransferEncoding => "/transfer-encoding",
-            Self::TwoLengths => "/two-lengths",
-            Self::Chunk => "/chunk",
-            Self::TooLarge => "/too-large",
-            Self::Slow => "/slow",
-        }
-    }
-
     /// What is wrong, for the client.
     pub(in crate::gateway) fn detail(self) -> &'static str {
         match self {
@@ -95,16 +65,14 @@ impl Violation {
 
     /// The bytes that stand for the refused request.
     pub(in crate::gateway) fn request(self) -> Vec<u8> {
-        let target = self.code();
-        let line = format!("{REFUSED_METHOD} {target} HTTP/1.1\r\n");
+        let name = <&str>::from(self);
+        let line = format!("{REFUSED_METHOD} /{name} HTTP/1.1\r\n");
         format!("{line}host: refused\r\nconnection: close\r\n\r\n").into_bytes()
     }
 
     /// The problem document for the target of such a request.
     pub(in crate::gateway) fn problem(target: &str) -> Problem {
-        let found = Self::ALL
-            .into_iter()
-            .find(|violation| violation.code() == target);
+        let found = target.strip_prefix('/').and_then(|name| name.parse().ok());
         let violation = found.unwrap_or(Self::RequestLine);
         let kind = match violation {
             Self::TooLarge => ProblemKind::HeadersTooLarge,
@@ -117,15 +85,18 @@ impl Violation {
 
 #[cfg(test)]
 mod tests {
+    use strum::VariantArray as _;
+
     use super::*;
 
     #[test]
     fn each_comes_back_as_its_own_problem() {
-        for violation in Violation::ALL {
-            let problem = Violation::problem(violation.code());
+        for &violation in Violation::VARIANTS {
+            let target = format!("/{}", <&str>::from(violation));
+            let problem = Violation::problem(&target);
             assert_eq!(problem.detail, violation.detail());
             let request = String::from_utf8(violation.request()).unwrap();
-            assert!(request.contains(violation.code()) && request.ends_with("\r\n\r\n"));
+            assert!(request.contains(&target) && request.ends_with("\r\n\r\n"));
         }
         assert_eq!(Violation::problem("/x").kind, ProblemKind::MalformedRequest);
     }

@@ -60,7 +60,7 @@ fn page() -> String {
     page += PROBLEMS;
     for &kind in ProblemKind::VARIANTS {
         let (status, next) = (kind.status().as_u16(), kind.next_step());
-        let (name, title) = kind.name_and_title();
+        let (name, title) = (<&str>::from(kind), kind.title());
         let certified = if is_certified(kind) { "yes" } else { "no" };
         writeln!(
             page,
