@@ -8,7 +8,6 @@ use rustls::pki_types::pem::PemObject as _;
 
 use crate::error::CliError;
 use crate::files;
-use crate::files::FileError;
 use crate::files::pasted;
 
 /// What precedes the seed: a sequence of 46 bytes, version 0, the algorithm Ed25519, and the heads
@@ -41,11 +40,7 @@ pub(crate) fn generate(path: &Path) -> Result<SecretKey, CliError> {
             problem: format!("{} exists, and a key is never overwritten", path.display()),
             next: "name a new file, or add --show to print the public key of this one",
         },
-        _ => FileError::Write {
-            path: path.to_owned(),
-            source,
-        }
-        .into(),
+        _ => files::write_error(path)(source).into(),
     })?;
     Ok(SecretKey::from_seed(&seed))
 }

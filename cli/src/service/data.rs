@@ -268,10 +268,7 @@ pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
 /// Takes a data directory for this process, as long as the returned file is open.
 pub(crate) fn lock(path: &Path) -> Result<File, CliError> {
     let file = path.join(LOCK_FILE);
-    let failed = |source| FileError::Write {
-        path: file.clone(),
-        source,
-    };
+    let failed = &files::write_error(&file);
     let lock = File::create(&file).map_err(failed)?;
     match lock.try_lock() {
         Ok(()) => Ok(lock),

@@ -16,10 +16,7 @@ const SHARED_MODE: u32 = 0o666;
 
 /// Listens at `path`, replacing the socket of an earlier process.
 pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
+    byzantine_files::ignore_missing(fs::remove_file(path))?;
     let (_directory, short) = shortened(path)?;
     let listener = UnixListener::bind(short)?;
     fs::set_permissions(path, Permissions::from_mode(SHARED_MODE))?;

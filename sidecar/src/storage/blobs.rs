@@ -560,10 +560,7 @@ impl BlobStore {
         } else {
             fs::remove_file(path)
         };
-        match removed {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
+        byzantine_files::ignore_missing(removed)
     }
 
     fn is_here(&self, state: &State, blob: &Blob) -> bool {

@@ -481,7 +481,7 @@ fn is_part(path: &Path) -> bool {
     path.extension().is_some_and(|name| name == PART)
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> SnapshotError {
+pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> SnapshotError {
     move |source| SnapshotError::File {
         path: path.to_owned(),
         source,

@@ -13,7 +13,7 @@ use byzantine_config::Config;
 use byzantine_proof::{Chain, Configuration, Handover, INITIAL_VERSION};
 
 use super::directory_snapshots::{self, DirectorySnapshots};
-use super::snapshots::Snapshots;
+use super::snapshots::{Snapshots, failed};
 use crate::config::StateDirectory;
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
@@ -174,11 +174,7 @@ impl Versions {
             .ancestors()
             .filter(|it| it.starts_with(&self.data) && it.exists());
         for path in inside {
-            let synced = byzantine_files::sync_directory(path);
-            synced.map_err(|source| SnapshotError::File {
-                path: path.to_owned(),
-                source,
-            })?;
+            byzantine_files::sync_directory(path).map_err(failed(path))?;
         }
         Ok(())
     }

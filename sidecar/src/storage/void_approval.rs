@@ -34,9 +34,6 @@ impl VoidApproval {
     }
 
     pub(crate) fn withdraw(&self) -> io::Result<()> {
-        match std::fs::remove_file(&self.file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        }
+        byzantine_files::ignore_missing(std::fs::remove_file(&self.file))
     }
 }

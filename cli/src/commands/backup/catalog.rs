@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::failure;
 use crate::error::CliError;
-use crate::files::FileError;
+use crate::files::write_error;
 use crate::{files, output};
 
 pub(super) const FORMAT: &str = "byzantine-backup/1";
@@ -225,6 +225,5 @@ impl Folder {
 }
 
 pub(super) fn unwritable(path: &Path, source: io::Error) -> CliError {
-    let path = path.to_owned();
-    FileError::Write { path, source }.into()
+    write_error(path)(source).into()
 }

@@ -11,8 +11,8 @@ use clap::Args;
 use crate::client::Certified;
 use crate::client::explanation;
 use crate::error::CliError;
-use crate::files::FileError;
 use crate::files::spool::{self, Body};
+use crate::files::write_error;
 use crate::output::{self, OutputFormat};
 
 /// curl's exit code for `--fail`.
@@ -68,7 +68,7 @@ impl ReportOptions {
         }
         let paths = [&self.output_file, &self.dump_header];
         let mut paths = paths.into_iter().filter_map(|path| file(path.as_deref()));
-        paths.try_for_each(|path| check_writable(path).map_err(write_error(path)))
+        Ok(paths.try_for_each(|path| check_writable(path).map_err(write_error(path)))?)
     }
 
     /// `head_request` implies `--include`.
@@ -145,7 +145,7 @@ enum Sink<'a> {
 impl Sink<'_> {
     fn write(&mut self, bytes: &[u8]) -> Result<(), CliError> {
         match self {
-            Self::File(file, path) => return file.write_all(bytes).map_err(write_error(path)),
+            Self::File(file, path) => file.write_all(bytes).map_err(write_error(path))?,
             Self::Raw => output::print_bytes(bytes),
             Self::Escaped => output::print_certified(bytes),
         }
@@ -156,11 +156,6 @@ impl Sink<'_> {
 /// `-` is standard output.
 fn file(path: Option<&Path>) -> Option<&Path> {
     path.filter(|path| *path != Path::new("-"))
-}
-
-fn write_error(path: &Path) -> impl FnOnce(std::io::Error) -> CliError {
-    let path = path.to_owned();
-    |source| FileError::Write { path, source }.into()
 }
 
 /// Changes nothing. Pipes and devices are not opened, because a reader would see the end of input.

@@ -19,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
 use crate::error::CliError;
-use crate::files::FileError;
+use crate::files::write_error;
 use crate::host::project::RecordedBase;
 use crate::service::membership;
 use gateway::Gateway;
@@ -116,10 +116,7 @@ impl Source {
 
     /// Writes a large body to `path`, and checks it against its name.
     pub(super) async fn fetch(&self, body: &Blob, path: &Path) -> Result<(), Stop> {
-        let failed = |source| {
-            let path = path.to_owned();
-            Stop::from(FileError::Write { path, source })
-        };
+        let failed = &write_error(path);
         let mut file = Hashed(File::create(path).map_err(failed)?, Sha256::new());
         match self {
             Self::Gateway(gateway) => {
