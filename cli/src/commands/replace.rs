@@ -12,7 +12,9 @@ use serde_json::Value;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::{resource_name, stale_for};
-use crate::kubernetes::kubectl::{Kubectl, REQUEST_TIMEOUT, RESOURCE, failure, items, name_of};
+use crate::kubernetes::kubectl::{
+    Kubectl, REQUEST_TIMEOUT, RESOURCE, failure, has_condition, items, name_of,
+};
 use crate::output::prompt;
 use crate::{output, signals};
 use request::{Replica, Request};
@@ -118,10 +120,9 @@ impl ReplaceArguments {
             return Ok(());
         };
         let is_other = |node: &Value| {
-            let mut conditions = items(&node["status"]["conditions"]);
             name_of(node) != avoided
                 && node["spec"]["unschedulable"] != true
-                && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+                && has_condition(node, "Ready")
         };
         let others: Vec<_> = items(&nodes["items"])
             .filter(|it| is_other(it))

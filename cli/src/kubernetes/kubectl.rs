@@ -254,6 +254,25 @@ pub(crate) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
+pub(crate) fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
+    object["metadata"]["annotations"][key].as_str()
+}
+
+/// Whether the condition of this type is `True`.
+pub(crate) fn has_condition(object: &Value, kind: &str) -> bool {
+    items(&object["status"]["conditions"]).any(|it| it["type"] == kind && it["status"] == "True")
+}
+
+pub(crate) fn mounts(pod: &Value, claim: &str) -> bool {
+    items(&pod["spec"]["volumes"]).any(|it| it["persistentVolumeClaim"]["claimName"] == claim)
+}
+
+/// A replica's incarnation in a list of members or overrides; 1 if it has none.
+pub(crate) fn incarnation_in(list: &Value, ordinal: usize) -> u64 {
+    let own = items(list).find(|it| it["ordinal"] == ordinal);
+    own.and_then(|it| it["incarnation"].as_u64()).unwrap_or(1)
+}
+
 /// The incarnation of a replica that the members have admitted. A first member's is recorded as 0.
 pub(crate) fn admitted_incarnation(resource: &Value, ordinal: usize) -> u64 {
     let text = resource["status"]["configuration"]["text"].as_str();

@@ -13,7 +13,7 @@ use super::failure;
 use super::placement::keep_to_architecture;
 use super::source::RECORD;
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, items, name_of, wait_for};
+use crate::kubernetes::kubectl::{Kubectl, annotation, items, name_of, wait_for};
 use crate::output;
 
 /// Marks these pods, with the service's name.
@@ -80,7 +80,7 @@ impl<'a> CopyPods<'a> {
             .iter()
             .flat_map(|it| &it.volumes)
             .map(|it| &it.claim);
-        let mut records = claims.filter_map(|it| it["metadata"]["annotations"][RECORD].as_str());
+        let mut records = claims.filter_map(|it| annotation(it, RECORD));
         if spread && let Some(Ok(record)) = records.next().map(serde_json::from_str) {
             keep_to_architecture(self.kubectl, &mut pods, &record).await;
         }

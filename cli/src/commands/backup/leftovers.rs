@@ -7,7 +7,7 @@ use super::catalog::{Catalog, SECRET_FILE};
 use super::source::RECORD;
 use super::{RESOURCE, SERVICE_LABEL, failure};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, items, name_of};
+use crate::kubernetes::kubectl::{Kubectl, annotation, has_condition, name_of};
 
 pub(super) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<(), CliError> {
     let (name, namespace) = (catalog.name.as_str(), kubectl.confirmed_namespace());
@@ -47,7 +47,7 @@ pub(super) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
             "this {name} is not the service of the backup; check --namespace and --context, or \
              choose another namespace"
         ),
-        _ if is_ready(&resource) => format!(
+        _ if has_condition(&resource, "Ready") => format!(
             "this {name} is ready, and may hold newer data than the backup; check --namespace and \
              --context, and whether it needs a restore"
         ),
@@ -69,15 +69,10 @@ pub(super) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
 fn is_of_backup(resource: &Value, others: &[Value], genesis: &str) -> Option<bool> {
     let status = resource["status"]["membership"]["genesis"].as_str();
     let records = others.iter();
-    let records = records.filter_map(|it| it["metadata"]["annotations"][RECORD].as_str());
+    let records = records.filter_map(|it| annotation(it, RECORD));
     let matches = records.map(|it| !genesis.is_empty() && it.contains(genesis));
     let matches = matches.chain(status.map(|it| it == genesis));
     matches.reduce(|all, it| all && it)
-}
-
-fn is_ready(resource: &Value) -> bool {
-    items(&resource["status"]["conditions"])
-        .any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 /// An object as `KIND/NAME`.

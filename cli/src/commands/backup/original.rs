@@ -10,7 +10,7 @@ use super::save::{BACKUP_MARK, activity};
 use super::source::RECORD;
 use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, items, name_of};
+use crate::kubernetes::kubectl::{Kubectl, annotation, items, name_of};
 use crate::output;
 
 const CLAIMS: &str = "persistentvolumeclaims";
@@ -159,8 +159,4 @@ async fn find(kubectl: &Kubectl, catalog: &Catalog, kind: &str, selector: &str) 
 
 fn namespace_of(object: &Value) -> &str {
     object["metadata"]["namespace"].as_str().unwrap_or_default()
-}
-
-fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
-    object["metadata"]["annotations"][key].as_str()
 }

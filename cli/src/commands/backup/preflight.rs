@@ -9,7 +9,9 @@ use serde_json::Value;
 use super::catalog::Replica;
 use super::{SERVICE_LABEL, failure};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, KubectlError, REPLICA_LABEL, items, name_of};
+use crate::kubernetes::kubectl::{
+    Kubectl, KubectlError, REPLICA_LABEL, has_condition, items, mounts, name_of,
+};
 
 /// How long a node may take to run a program in a pod.
 const EXEC_TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,11 +33,7 @@ impl Pods {
     /// A claim that is being deleted lasts only as long as its pod.
     pub(super) fn check_claims(&self, claims: &[Value]) -> Result<(), CliError> {
         for claim in claims.iter().filter(|it| is_going(it)).map(name_of) {
-            let mounts = |pod: &&Value| {
-                let mut volumes = items(&pod["spec"]["volumes"]);
-                volumes.any(|it| it["persistentVolumeClaim"]["claimName"] == claim)
-            };
-            if let Some(pod) = self.0.iter().find(mounts).map(name_of) {
+            if let Some(pod) = self.0.iter().find(|it| mounts(it, claim)).map(name_of) {
                 return Err(failure(
                     format_args!(
                         "claim {claim} is being deleted, and stopping pod {pod} would release its volume"
@@ -125,7 +123,11 @@ fn check_pod(
 
 /// A pod's node, if that is not ready.
 pub(super) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str> {
-    let is_down = |node: &&str| nodes.iter().any(|it| name_of(it) == *node && !is_ready(it));
+    let is_down = |node: &&str| {
+        nodes
+            .iter()
+            .any(|it| name_of(it) == *node && !has_condition(it, "Ready"))
+    };
     pod["spec"]["nodeName"].as_str().filter(is_down)
 }
 
@@ -195,10 +197,6 @@ fn tolerates(toleration: &Value, taint: &Value) -> bool {
     let has_value =
         toleration["operator"] == "Exists" || text(toleration, "value") == text(taint, "value");
     covers("key") && covers("effect") && has_value
-}
-
-fn is_ready(node: &Value) -> bool {
-    items(&node["status"]["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 pub(super) fn is_going(object: &Value) -> bool {

@@ -16,7 +16,7 @@ use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_own
 use crate::commands::snapshot;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::resource_name;
-use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, items, name_of, wait_for};
+use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, has_condition, items, name_of, wait_for};
 use crate::output;
 use crate::service::target::Replicas;
 
@@ -292,9 +292,7 @@ impl Backup<'_> {
 
 /// Whether the service has restart points, and the quorum to take one.
 fn serves_a_directory(resource: &Value) -> bool {
-    let is_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
-    resource["spec"]["app"]["state"]["type"] == "Directory"
-        && items(&resource["status"]["conditions"]).any(is_ready)
+    resource["spec"]["app"]["state"]["type"] == "Directory" && has_condition(resource, "Ready")
 }
 
 /// What shows that a replica may still write to its volumes.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::error::CliError;
-use crate::kubernetes::kubectl::STOPPED;
+use crate::kubernetes::kubectl::{STOPPED, incarnation_in};
 use crate::kubernetes::kubectl::{admitted_incarnation, failure, items, name_of};
 
 /// A member that runs in this cluster.
@@ -65,9 +65,7 @@ impl<'a> Replica<'a> {
 
     /// The incarnation in the spec.
     fn wanted(&self) -> u64 {
-        let own =
-            items(&self.resource["spec"]["overrides"]).find(|it| it["ordinal"] == self.ordinal);
-        own.and_then(|it| it["incarnation"].as_u64()).unwrap_or(1)
+        incarnation_in(&self.resource["spec"]["overrides"], self.ordinal as usize)
     }
 
     /// The incarnation of its volume.

@@ -4,7 +4,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::kubernetes::kubectl::{
-    Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, items, name_of,
+    Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, has_condition, items, name_of,
 };
 
 pub(super) struct Sighting {
@@ -71,7 +71,5 @@ fn is_running(pod: &Value) -> bool {
 }
 
 fn is_ready(pod: &Value) -> bool {
-    let mut conditions = items(&pod["status"]["conditions"]);
-    pod["metadata"]["deletionTimestamp"].is_null()
-        && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+    pod["metadata"]["deletionTimestamp"].is_null() && has_condition(pod, "Ready")
 }

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::super::source::{POD_FIELDS, RECORD, newest_revision, only};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, SERVICE_LABEL, failure, items, name_of};
+use crate::kubernetes::kubectl::{
+    Kubectl, REPLICA_LABEL, SERVICE_LABEL, annotation, failure, incarnation_in, items, name_of,
+};
 
 /// The name of the blueprint in an online backup.
 pub(crate) const BLUEPRINT_FILE: &str = "replicas.json";
@@ -53,7 +55,7 @@ impl Blueprint {
         let genesis = &resource["status"]["membership"]["genesis"];
         let records = claims
             .iter()
-            .filter_map(|it| it["metadata"]["annotations"][RECORD].as_str())
+            .filter_map(|it| annotation(it, RECORD))
             .filter_map(|it| serde_json::from_str::<Value>(it).ok())
             .filter(|it| it["status"]["membership"]["genesis"] == *genesis);
         let newest = records.max_by_key(|it| it["status"]["configuration"]["number"].as_u64());
@@ -98,8 +100,7 @@ impl Blueprint {
 
     /// The incarnation of a replica's last volume that the operator knew.
     pub(super) fn incarnation(&self, ordinal: usize) -> u64 {
-        let own = items(&self.record["status"]["members"]).find(|it| it["ordinal"] == ordinal);
-        own.and_then(|it| it["incarnation"].as_u64()).unwrap_or(1)
+        incarnation_in(&self.record["status"]["members"], ordinal)
     }
 
     /// The digests of earlier recoveries.
@@ -180,6 +181,5 @@ pub(super) fn ledger_claim(service: &str, ordinal: usize, incarnation: u64) -> S
 
 /// The incarnation that a replica has in the spec.
 pub(super) fn wanted_incarnation(resource: &Value, ordinal: usize) -> u64 {
-    let own = items(&resource["spec"]["overrides"]).find(|it| it["ordinal"] == ordinal);
-    own.and_then(|it| it["incarnation"].as_u64()).unwrap_or(1)
+    incarnation_in(&resource["spec"]["overrides"], ordinal)
 }

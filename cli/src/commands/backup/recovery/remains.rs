@@ -12,7 +12,8 @@ use super::blueprint::{Blueprint, INCARNATION, ledger_claim, wanted_incarnation}
 use super::workshop::Layout;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
-    REPLICA_LABEL, SERVICE_LABEL, STOPPED, admitted_incarnation, failure, items, name_of,
+    REPLICA_LABEL, SERVICE_LABEL, STOPPED, admitted_incarnation, failure, has_condition, items,
+    mounts, name_of,
 };
 use crate::output;
 
@@ -122,7 +123,6 @@ pub(super) fn ordinal_of(object: &Value) -> Option<usize> {
 
 fn check_resource(resource: &Value) -> Result<(), CliError> {
     let (name, status) = (name_of(resource), &resource["status"]);
-    let serves = |it: &Value| it["type"] == "QuorumAvailable" && it["status"] == "True";
     let (why, next) = if items(&resource["spec"]["members"]).next().is_some() {
         (
             "has members elsewhere",
@@ -133,7 +133,7 @@ fn check_resource(resource: &Value) -> Result<(), CliError> {
             "has no membership",
             "see its condition Ready; without volumes, restore an online backup with --backup",
         )
-    } else if items(&status["conditions"]).any(serves) {
+    } else if has_condition(resource, "QuorumAvailable") {
         (
             "is serving, so the quorum is not lost",
             "replace lost replicas with `byz replace`",
@@ -212,12 +212,8 @@ async fn barriers(
     let (nodes, volumes) = (nodes.unwrap_or_default(), volumes.unwrap_or_default());
     let (nodes, pods): (Vec<_>, _) = (items(&nodes["items"]).collect(), replica_pods(task).await?);
     let barrier = |(ordinal, claim): (usize, String)| {
-        let mounts = |pod: &&Value| {
-            let mut volumes = items(&pod["spec"]["volumes"]);
-            volumes.any(|it| it["persistentVolumeClaim"]["claimName"] == claim)
-        };
-        let mut holders = pods.iter().map(|(_, pod)| pod).filter(mounts);
-        let down = holders.find_map(|pod| preflight::dead_node(pod, &nodes));
+        let mut holders = pods.iter().filter(|(_, pod)| mounts(pod, &claim));
+        let down = holders.find_map(|(_, pod)| preflight::dead_node(pod, &nodes));
         let down = down.map(|it| format!("its node {it} is not ready"));
         let tolerations = &blueprint.templates()[ordinal].pod["tolerations"];
         let volume = preflight::volume_of(&volumes, kubectl.confirmed_namespace(), &claim);
