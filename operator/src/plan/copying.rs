@@ -39,7 +39,7 @@ pub(super) fn network(observed: &Observed, record: &Record) -> Vec<Action> {
     let mut actions = Vec::new();
     if wanted.iter().all(|it| it.kind != Kind::NetworkPolicy) {
         let name = seed::name(&service.name_any());
-        actions.extend(delete(observed, Kind::NetworkPolicy, &name));
+        actions.extend(objects::delete_owned(observed, Kind::NetworkPolicy, &name));
     }
     actions.extend(wanted.into_iter().filter_map(|it| apply(observed, it)));
     actions
@@ -58,7 +58,7 @@ pub(super) fn keep(observed: &Observed, set: Object) -> Vec<Action> {
 /// Deletes the `StatefulSet` of the pod on the Deployment's volume.
 pub(super) fn removal(observed: &Observed) -> Vec<Action> {
     let name = seed::name(&observed.service.name_any());
-    Vec::from_iter(delete(observed, Kind::StatefulSet, &name))
+    Vec::from_iter(objects::delete_owned(observed, Kind::StatefulSet, &name))
 }
 
 /// The outcome of the `copy` command with that name.
@@ -101,11 +101,6 @@ fn failure(container: &Value) -> Option<String> {
     Some(quoted(
         words.or(ended["reason"].as_str()).unwrap_or_default(),
     ))
-}
-
-pub(super) fn delete(observed: &Observed, kind: Kind, name: &str) -> Option<Action> {
-    let existing = observed.object(kind, name)?;
-    (observed.owns(existing) && !existing.is_going()).then(|| objects::delete(kind, existing))
 }
 
 fn apply(observed: &Observed, object: Object) -> Option<Action> {

@@ -149,10 +149,8 @@ pub(super) fn change(object: Object, existing: &Existing) -> Option<Action> {
 /// The network policy of a service that no longer wants one.
 fn unwanted_policy(observed: &Observed) -> Option<Action> {
     let name = observed.service.name_any();
-    let existing = observed.object(Kind::NetworkPolicy, &name)?;
     let unwanted = !observed.service.spec.network_policy.enabled;
-    (unwanted && observed.owns(existing) && !existing.is_going())
-        .then(|| delete(Kind::NetworkPolicy, existing))
+    delete_owned(observed, Kind::NetworkPolicy, &name).filter(|_| unwanted)
 }
 
 /// Deletes the Services of single gateways once the spec lists none.
@@ -161,10 +159,14 @@ pub(super) fn unwanted_gateways(situation: &Situation<'_>) -> Vec<Action> {
     if !observed.service.spec.service.gateways.is_empty() {
         return Vec::new();
     }
-    let service = |ordinal| observed.object(Kind::Service, &names::gateway(&name, ordinal));
-    let unwanted = situation.local().filter_map(service);
-    let unwanted = unwanted.filter(|it| observed.owns(it) && !it.is_going());
-    unwanted.map(|it| delete(Kind::Service, it)).collect()
+    let deletion = |it| delete_owned(observed, Kind::Service, &names::gateway(&name, it));
+    situation.local().filter_map(deletion).collect()
+}
+
+/// Deletes an object of the service, unless it is absent or being deleted already.
+pub(super) fn delete_owned(observed: &Observed, kind: Kind, name: &str) -> Option<Action> {
+    let existing = observed.object(kind, name)?;
+    (observed.owns(existing) && !existing.is_going()).then(|| delete(kind, existing))
 }
 
 pub(super) fn delete(kind: Kind, existing: &Existing) -> Action {

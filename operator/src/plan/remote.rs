@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::objects::delete;
+use super::objects::delete_owned;
 use crate::action::Action;
 use crate::facts::count;
 use crate::names;
@@ -56,10 +56,8 @@ pub(super) fn unused_services(situation: &Situation<'_>) -> Vec<Action> {
     if observed.service.spec.is_distributed() {
         return Vec::new();
     }
-    let service = |ordinal| observed.object(Kind::Service, &names::external_peer(&name, ordinal));
-    let unused = situation.local().filter_map(service);
-    let unused = unused.filter(|it| observed.owns(it) && !it.is_going());
-    unused.map(|it| delete(Kind::Service, it)).collect()
+    let deletion = |it| delete_owned(observed, Kind::Service, &names::external_peer(&name, it));
+    situation.local().filter_map(deletion).collect()
 }
 
 /// How many remote members the local sidecars have seen execute a sequence after `start`.

@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt as _;
 use serde_json::json;
 
-use super::{copying, objects};
+use super::objects;
 use crate::action::Action;
 use crate::ledgers::newest_ledger;
 use crate::names;
@@ -72,7 +72,7 @@ pub(super) fn retention(observed: &Observed) -> Option<Action> {
     }
     let name = names::secret_warning(&subject.name());
     if !is_retained(observed) {
-        return copying::delete(observed, Kind::ConfigMap, &name);
+        return objects::delete_owned(observed, Kind::ConfigMap, &name);
     }
     let mut claims = observed.all(Kind::PersistentVolumeClaim);
     let is_due = observed.object(Kind::ConfigMap, &name).is_none()

@@ -20,6 +20,7 @@ use crate::names;
 use crate::object::Kind;
 use crate::observed::Observed;
 use crate::plan::copying::{self, Outcome};
+use crate::plan::objects::delete_owned;
 use crate::plan::{STEADY, finish, follow};
 use crate::render::{seed, seed_pods};
 use crate::report::{VersionPhase, quoted};
@@ -33,7 +34,7 @@ pub(super) fn released(observed: &Observed) -> Plan {
     let kinds = [Kind::StatefulSet, Kind::Service, Kind::NetworkPolicy];
     let all = kinds.map(|kind| observed.all(kind).map(move |it| (kind, it.name())));
     let all = all.into_iter().flatten();
-    let actions = all.filter_map(|(kind, name)| copying::delete(observed, kind, name));
+    let actions = all.filter_map(|(kind, name)| delete_owned(observed, kind, name));
     let message = "the Deployment has its data and its Services back. Next: delete this resource";
     let activity = Activity::Working(message.to_owned());
     let status = assess::in_transit(observed, observed.status(), Stage::Released, activity);
