@@ -4,7 +4,7 @@ mod events;
 mod readiness;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
@@ -22,6 +22,7 @@ use crate::crd::ByzantineService;
 use crate::enrolment::Authority;
 use crate::environment::Environment;
 use crate::error::OperatorError;
+use crate::lock::lock;
 use crate::metrics::{Metrics, ServiceFigures};
 use crate::names;
 use crate::object::Kind;
@@ -94,12 +95,12 @@ impl Context {
 
     /// Takes what is remembered of a service.
     fn memory_of(&self, service: &Watched) -> Memory {
-        let memory = self.memories().remove(&ObjectRef::from_obj(service));
+        let memory = lock(&self.memories).remove(&ObjectRef::from_obj(service));
         memory.unwrap_or_default()
     }
 
     fn remember(&self, service: &Watched, memory: Memory) {
-        let mut memories = self.memories();
+        let mut memories = lock(&self.memories);
         if memory != Memory::default() && memories.len() < MAX_MEMORIES {
             memories.insert(ObjectRef::from_obj(service), memory);
         }
@@ -107,14 +108,9 @@ impl Context {
 
     /// Drops all that is kept about a deleted service.
     fn forget(&self, namespace: &str, name: &str) {
-        self.memories()
-            .remove(&ObjectRef::new(name).within(namespace));
+        lock(&self.memories).remove(&ObjectRef::new(name).within(namespace));
         self.cluster.listings().forget(namespace, name);
         self.metrics.remove_service(namespace, name);
-    }
-
-    fn memories(&self) -> MutexGuard<'_, Memories> {
-        self.memories.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -292,7 +288,7 @@ fn after_failure(service: Arc<Watched>, error: &OperatorError, context: Arc<Cont
         return Again::requeue(AFTER_CONFLICT);
     }
     tracing::warn!(service = %service.name_any(), %error, "reconciliation failed; retrying");
-    let memories = context.memories();
+    let memories = lock(&context.memories);
     let memory = memories.get(&ObjectRef::from_obj(service.as_ref()));
     Again::requeue(pause(memory.map_or(1, |memory| memory.failures)))
 }

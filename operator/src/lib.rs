@@ -21,6 +21,7 @@ pub mod fleet;
 pub mod health;
 mod ledgers;
 mod listener;
+mod lock;
 pub mod membership;
 pub mod metrics;
 pub mod names;

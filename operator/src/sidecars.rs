@@ -4,7 +4,7 @@
 //! the background, so that its service does not occupy the reconciles that others need.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::Deserialize;
 
+use crate::lock::lock;
 use crate::names;
 use crate::report::{MAX_REPORT_BYTES, Report};
 
@@ -75,7 +76,7 @@ impl Sidecars {
 
     /// Like `report`, with the JSON members that [`Report`] lacks.
     pub(crate) async fn answer(&self, address: &str) -> Option<Answer> {
-        if !self.silent().contains(address) {
+        if !lock(&self.silent).contains(address) {
             return self.read_and_remember(address).await;
         }
         let (sidecars, address) = (self.clone(), address.to_owned());
@@ -89,7 +90,7 @@ impl Sidecars {
     async fn read_and_remember(&self, address: &str) -> Option<Answer> {
         let began = Instant::now();
         let report = self.read(address).await;
-        let mut silent = self.silent();
+        let mut silent = lock(&self.silent);
         if report.is_some() || began.elapsed() < PAGE_TIMEOUT {
             silent.remove(address);
         } else {
@@ -99,10 +100,6 @@ impl Sidecars {
             silent.insert(address.to_owned());
         }
         report
-    }
-
-    fn silent(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn read(&self, address: &str) -> Option<Answer> {

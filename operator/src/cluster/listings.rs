@@ -4,9 +4,10 @@
 //! no LIST request. A listing only confirms that nothing has to be written: writes rest on new reads.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use crate::lock::lock;
 use crate::object::{Existing, Kind};
 use crate::observed::Objects;
 
@@ -44,14 +45,14 @@ struct Listing {
 impl Listings {
     /// Whether the next observation of a service may use a listing.
     pub fn has(&self, namespace: &str, name: &str) -> bool {
-        let entries = self.entries();
+        let entries = lock(&self.0);
         let listing = entries.by_service.get(&key(namespace, name));
         listing.is_some_and(|it| it.objects.is_some())
     }
 
     /// Discards a service's listing, also one that is being made.
     pub fn forget(&self, namespace: &str, name: &str) {
-        let mut entries = self.entries();
+        let mut entries = lock(&self.0);
         if let Some(listing) = entries.by_service.remove(&key(namespace, name)) {
             entries.bytes -= listing.bytes();
         }
@@ -59,7 +60,7 @@ impl Listings {
 
     /// Discards all listings.
     pub fn clear(&self) {
-        *self.entries() = Entries::default();
+        *lock(&self.0) = Entries::default();
     }
 
     /// The current listing of a service, or else the result of `list`.
@@ -70,19 +71,15 @@ impl Listings {
         list: impl Future<Output = Result<Objects, E>>,
     ) -> Result<Objects, E> {
         let key = key(namespace, name);
-        let known = self.entries().by_service.get(&key).and_then(Listing::read);
+        let known = lock(&self.0).by_service.get(&key).and_then(Listing::read);
         if let Some(objects) = known {
             return Ok(objects);
         }
         self.forget(namespace, name);
-        self.entries().begin(key.clone());
+        lock(&self.0).begin(key.clone());
         let objects = list.await?;
-        self.entries().finish(&key, &objects);
+        lock(&self.0).finish(&key, &objects);
         Ok(objects)
-    }
-
-    fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -166,7 +163,7 @@ mod tests {
         listings.forget("n", "other");
         assert!(!lists(&listings, || ()));
         listings.forget("n", "a");
-        assert_eq!(listings.entries().bytes, 0);
+        assert_eq!(lock(&listings.0).bytes, 0);
         assert!(lists(&listings, || ()));
     }
 
@@ -180,7 +177,7 @@ mod tests {
     #[test]
     fn nothing_is_kept_beyond_the_limit() {
         let listings = Listings::default();
-        listings.entries().bytes = MAX_BYTES;
+        lock(&listings.0).bytes = MAX_BYTES;
         assert!(lists(&listings, || ()));
         assert!(!listings.has("n", "a"));
     }

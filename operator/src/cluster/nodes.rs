@@ -2,12 +2,13 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use k8s_openapi::api::core::v1::Node;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 
+use crate::lock::lock;
 use crate::names::ARCHITECTURE_LABEL;
 use crate::observed::{Architectures, Observed};
 
@@ -53,7 +54,7 @@ impl Nodes {
     }
 
     async fn place(&self, client: &Client, pod: String, node: &str) -> kube::Result<Place> {
-        let known = self.known().get(&pod).cloned();
+        let known = lock(&self.0).get(&pod).cloned();
         if let Some(place) = known {
             return Ok(place);
         }
@@ -63,16 +64,12 @@ impl Nodes {
             zone: label(ZONE_LABEL),
             architecture: label(ARCHITECTURE_LABEL),
         };
-        let mut known = self.known();
+        let mut known = lock(&self.0);
         if known.len() >= MAX_PODS {
             known.clear();
         }
         known.insert(pod, place.clone());
         Ok(place)
-    }
-
-    fn known(&self) -> MutexGuard<'_, BTreeMap<String, Place>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -4,13 +4,14 @@
 //! replica or cause. So each text has its own recorder.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder};
 
 use crate::action::Note;
+use crate::lock::lock;
 use crate::names;
 
 /// The most texts that are remembered. When there are more, merging starts over.
@@ -52,10 +53,7 @@ impl Events {
     }
 
     fn recorder(&self, text: &str) -> Recorder {
-        let mut recorders = self
-            .recorders
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut recorders = lock(&self.recorders);
         if recorders.len() >= MAX_TEXTS {
             recorders.clear();
         }

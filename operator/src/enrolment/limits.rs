@@ -2,8 +2,10 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
+
+use crate::lock::lock;
 
 /// Connections of one address at a time; all replicas of a node may share one.
 const CONNECTIONS_PER_ADDRESS: usize = 64;
@@ -77,7 +79,7 @@ pub(super) struct Permit {
 impl Clients {
     /// Lets a connection in, if its address has not too many already.
     pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Permit> {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         evict_idle(&mut all);
         if all.len() >= MAX_ADDRESSES && !all.contains_key(&address) {
             return None;
@@ -93,11 +95,6 @@ impl Clients {
         let clients = Arc::clone(self);
         Some(Permit { clients, address })
     }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, ClientUsage>> {
-        // Counts are whole whoever panicked while they were locked.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 fn evict_idle(all: &mut HashMap<IpAddr, ClientUsage>) {
@@ -110,7 +107,7 @@ fn evict_idle(all: &mut HashMap<IpAddr, ClientUsage>) {
 impl Permit {
     /// Whether one more request is not too many.
     pub(super) fn allows_request(&self) -> bool {
-        let mut all = self.clients.lock();
+        let mut all = lock(&self.clients.0);
         all.get_mut(&self.address)
             .is_none_or(|client| client.requests.take(Instant::now()))
     }
@@ -118,7 +115,7 @@ impl Permit {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        if let Some(client) = self.clients.lock().get_mut(&self.address) {
+        if let Some(client) = lock(&self.clients.0).get_mut(&self.address) {
             client.connections -= 1;
         }
     }
@@ -171,6 +168,6 @@ mod tests {
             let [.., a, b] = u32::try_from(number).unwrap().to_be_bytes();
             assert!(clients.admit(IpAddr::from([10, 0, a, b])).is_some());
         }
-        assert!(clients.lock().len() <= MAX_ADDRESSES);
+        assert!(lock(&clients.0).len() <= MAX_ADDRESSES);
     }
 }

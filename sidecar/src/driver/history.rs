@@ -1,7 +1,7 @@
 //! All app calls: those in the ledger, and those handed to the executor that are not there yet.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::{Execution, Judgement, Sequence};
 
@@ -16,6 +16,7 @@ const MAX_FETCHED: usize = 4096;
 /// core's window.
 pub struct CallHistory {
     ledger: Arc<Ledger>,
+    /// Each change is a single push or pop.
     recent: Mutex<VecDeque<Execution>>,
     fetched: Mutex<Fetched>,
 }
@@ -62,13 +63,13 @@ impl CallHistory {
         let called = |it: &Judgement| matches!(it, Judgement::Call(_));
         calls.items.retain(|item| called(&item.judgement));
         if !calls.items.is_empty() {
-            self.lock().push_back(calls);
+            lock(&self.recent).push_back(calls);
         }
     }
 
     /// Forgets what the ledger has now.
     pub(super) fn certified(&self, sequence: Sequence) {
-        let mut recent = self.lock();
+        let mut recent = lock(&self.recent);
         while recent
             .front()
             .is_some_and(|first| first.sequence <= sequence)
@@ -79,24 +80,19 @@ impl CallHistory {
 
     /// Forgets all that is not in the ledger: it will be handed over anew.
     pub(super) fn start_over(&self) {
-        self.lock().clear();
+        lock(&self.recent).clear();
     }
 
     /// Calls handed over and not in the ledger yet.
     pub(super) fn uncertified(&self) -> usize {
-        self.lock().len()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Execution>> {
-        // Each change is a single push or pop.
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.recent).len()
     }
 }
 
 impl History for CallHistory {
     fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>, LedgerError> {
         // In this order: what leaves the recent ones is in the ledger before it does.
-        let recent = self.lock().clone();
+        let recent = lock(&self.recent).clone();
         let mut calls = self.ledger.calls_from(sequence, limit)?;
         let last = calls.last().map(|call| call.sequence);
         let later = |call: &Execution| call.sequence >= sequence && Some(call.sequence) > last;
@@ -111,7 +107,7 @@ impl History for CallHistory {
 
     fn call_ranges(&self, sequence: Sequence, limit: usize) -> Result<Vec<CallRange>, LedgerError> {
         // In the same order, for the same reason.
-        let recent: Vec<_> = self.lock().iter().filter_map(call_range).collect();
+        let recent: Vec<_> = lock(&self.recent).iter().filter_map(call_range).collect();
         let mut ranges = self.ledger.call_ranges_from(sequence, limit)?;
         let next = ranges.last().map_or(sequence, |(last, ..)| last.next());
         ranges.extend(recent.into_iter().filter(|(at, ..)| *at >= next));
