@@ -166,8 +166,13 @@ pub(crate) fn is_watched() -> bool {
 /// The first items of a list on one line, and how many more there are.
 pub(crate) fn summary(items: &[impl Display]) -> String {
     const SHOWN: usize = 8;
-    let shown: Vec<String> = items.iter().take(SHOWN).map(ToString::to_string).collect();
-    match items.len().saturating_sub(SHOWN) {
+    abridged(items, SHOWN)
+}
+
+/// Like [`summary`], with at most `limit` items.
+pub(crate) fn abridged(items: &[impl Display], limit: usize) -> String {
+    let shown: Vec<String> = items.iter().take(limit).map(ToString::to_string).collect();
+    match items.len().saturating_sub(limit) {
         0 => shown.join(", "),
         more => format!("{} and {more} more", shown.join(", ")),
     }

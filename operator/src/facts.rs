@@ -44,12 +44,8 @@ impl<'a> Facts<'a> {
 
     /// View and primary.
     pub fn view(&self) -> Option<(u64, u32)> {
-        let mut counts: BTreeMap<(u64, u32), u32> = BTreeMap::new();
-        for report in self.members() {
-            *counts.entry((report.view, report.primary)).or_default() += 1;
-        }
-        let enough = counts.into_iter().filter(|(_, count)| *count > self.faults);
-        enough.map(|(view, _)| view).max()
+        let reported = self.named(|report| BTreeSet::from([(report.view, report.primary)]));
+        reported.last().copied()
     }
 
     /// The behavior version of the service. Sidecars that report none run version 1.
@@ -196,8 +192,8 @@ impl<'a> Facts<'a> {
         count(saying) > self.faults || is_alone && self.members().next().is_some()
     }
 
-    fn named(&self, names: impl Fn(&Report) -> BTreeSet<u32>) -> BTreeSet<u32> {
-        let mut counts: BTreeMap<u32, u32> = BTreeMap::new();
+    fn named<T: Ord>(&self, names: impl Fn(&Report) -> BTreeSet<T>) -> BTreeSet<T> {
+        let mut counts: BTreeMap<T, u32> = BTreeMap::new();
         for name in self.members().flat_map(names) {
             *counts.entry(name).or_default() += 1;
         }

@@ -16,7 +16,7 @@ use crate::crd::adoption::AdoptionStage as Stage;
 use crate::names;
 use crate::object::Kind;
 use crate::observed::Observed;
-use crate::render::{Subject, seed, seed_pods};
+use crate::render::{seed, seed_pods};
 use crate::resolve::{Resolved, resolve};
 
 const GO_BACK: &str = "set spec.workloadRef.release to true to start the Deployment again";
@@ -191,13 +191,6 @@ impl Adoption<'_> {
         }
     }
 
-    fn subject(&self) -> Subject<'_> {
-        Subject {
-            service: &self.observed.service,
-            settings: &self.observed.settings,
-        }
-    }
-
     /// Records the next stage.
     fn advance(&self, stage: Stage, change: impl FnOnce(&mut Record)) -> Plan {
         let mut record = self.record.clone();
@@ -249,7 +242,7 @@ impl Adoption<'_> {
         }
         let set = self
             .origin()
-            .map(|it| seed_pods::reader(self.subject(), it, runs));
+            .map(|it| seed_pods::reader(self.observed.subject(), it, runs));
         set.map_or_else(Vec::new, |it| copying::keep(self.observed, it))
     }
 

@@ -9,7 +9,7 @@ use crate::adoption::Record;
 use crate::object::{Existing, Kind, Object};
 use crate::observed::Observed;
 use crate::pod::PodView;
-use crate::render::{Subject, seed, seed_pods};
+use crate::render::{seed, seed_pods};
 use crate::report::quoted;
 use crate::template::items;
 
@@ -30,15 +30,12 @@ pub(super) fn pod_name(observed: &Observed) -> String {
 
 /// Creates or repairs the objects through which the pods reach each other.
 pub(super) fn network(observed: &Observed, record: &Record) -> Vec<Action> {
-    let (service, settings) = (&observed.service, &observed.settings);
-    let wanted = record
-        .volume
-        .as_ref()
-        .map(|_| seed_pods::network(Subject { service, settings }));
+    let volume = record.volume.as_ref();
+    let wanted = volume.map(|_| seed_pods::network(observed.subject()));
     let wanted = wanted.unwrap_or_default();
     let mut actions = Vec::new();
     if wanted.iter().all(|it| it.kind != Kind::NetworkPolicy) {
-        let name = seed::name(&service.name_any());
+        let name = seed::name(&observed.service.name_any());
         actions.extend(objects::delete_owned(observed, Kind::NetworkPolicy, &name));
     }
     actions.extend(wanted.into_iter().filter_map(|it| apply(observed, it)));

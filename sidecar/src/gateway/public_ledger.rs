@@ -7,10 +7,10 @@ use http::request::Parts;
 use http::{HeaderValue, Method, header};
 
 use super::budget::Charge;
-use super::well_known::PREFIX;
-use super::{Front, Gateway, RETRY_SECONDS, Served, overloaded, reply};
+use super::well_known::{PREFIX, missing, unreadable};
+use super::{Front, Gateway, Served, overloaded, reply};
 use crate::config::limits::TRANSFER_BYTES;
-use crate::message::problem::{Problem, ProblemKind};
+use crate::message::problem::Problem;
 use crate::runtime::connection_limit::Visitor;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::replay_settings::LedgerDescription;
@@ -95,19 +95,10 @@ impl Gateway {
     }
 }
 
-fn missing(detail: &str) -> Problem {
-    Problem::new(ProblemKind::NotFound, detail)
-}
-
 fn no_entry() -> Problem {
     missing("The ledger has no such sequence.")
 }
 
 fn no_body() -> Problem {
     missing("The ledger names no body with this digest and length.")
-}
-
-fn unreadable(error: &dyn std::error::Error) -> Problem {
-    let detail = format!("This replica's ledger cannot be read: {error}. Try another gateway.");
-    Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
 }

@@ -7,6 +7,7 @@ use byzantine_proof::{Chain, Digest, Policy, ReplicaId, Tile};
 use http::{HeaderValue, Method, header};
 use serde_json::json;
 
+use super::RETRY_SECONDS;
 use super::reply::{self, Reply};
 use crate::message::problem::{LaterKind, PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::storage::ledger::LedgerError;
@@ -222,11 +223,11 @@ fn expired(error: &LedgerError) -> Result<Reply, Problem> {
     Ok(reply)
 }
 
-fn missing(detail: &str) -> Problem {
+pub(super) fn missing(detail: &str) -> Problem {
     Problem::new(ProblemKind::NotFound, detail)
 }
 
-fn unreadable(error: &LedgerError) -> Problem {
+pub(super) fn unreadable(error: &dyn std::error::Error) -> Problem {
     let detail = format!("This replica's ledger cannot be read: {error}. Try another gateway.");
-    Problem::new(ProblemKind::NotAccepted, detail).retry_after(1)
+    Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
 }

@@ -12,6 +12,7 @@ use super::readers::ReaderTest;
 use super::recommendation::Recommendation;
 use super::settings::{ROUNDS, Settings};
 use crate::host::app::options::StateOption;
+use crate::output::abridged;
 
 /// The most items in one line of the text, and the most lines in one list. The JSON has all.
 const IN_A_LINE: usize = 6;
@@ -77,7 +78,7 @@ pub(super) fn text(
         lines.push("           (responses that reject the host were not compared)".to_owned());
     }
     if !diagnosis.files.is_empty() {
-        let files = in_a_line(&names(&diagnosis.files));
+        let files = abridged(&names(&diagnosis.files), IN_A_LINE);
         lines.push(format!(
             "wrote      {files} (private to each replica, {files_are} at a restart)"
         ));
@@ -191,7 +192,7 @@ fn findings(title: &str, found: &[Finding]) -> Vec<String> {
 fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
     let mut lines = Vec::new();
     if !diagnosis.differing_files.is_empty() {
-        let files = in_a_line(&names(&diagnosis.differing_files));
+        let files = abridged(&names(&diagnosis.differing_files), IN_A_LINE);
         lines.push(format!(
             "differing  {files} (with --state directory, the history is then never pruned; name \
              logs with --state-logs and disposable files with --state-exclude, but never the app's \
@@ -243,15 +244,7 @@ fn places(found: &[Finding]) -> String {
     match (places.is_empty(), found.is_empty()) {
         (true, true) => "equal".to_owned(),
         (true, false) => "incomplete: a request got no complete response".to_owned(),
-        (false, _) => format!("differs in {}", in_a_line(&places)),
-    }
-}
-
-fn in_a_line(items: &[String]) -> String {
-    let shown = items[..items.len().min(IN_A_LINE)].join(", ");
-    match items.len().saturating_sub(IN_A_LINE) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
+        (false, _) => format!("differs in {}", abridged(&places, IN_A_LINE)),
     }
 }
 

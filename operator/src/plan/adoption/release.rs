@@ -165,8 +165,12 @@ impl Adoption<'_> {
             let first = names::ledger_claim(&observed.service.name_any(), *ordinal);
             let assigned = revisions.assigned(*ordinal);
             let ledger = assigned.and_then(|it| it.revision.ledger());
-            let set =
-                seed_pods::exporter(self.subject(), *ordinal, ledger.unwrap_or(&first), export);
+            let set = seed_pods::exporter(
+                self.observed.subject(),
+                *ordinal,
+                ledger.unwrap_or(&first),
+                export,
+            );
             actions.extend(copying::keep(observed, set));
         }
         if let Some(activity) = self.writer() {
@@ -178,7 +182,7 @@ impl Adoption<'_> {
         let exists = observed
             .object(Kind::StatefulSet, &seed::name(&name))
             .is_some();
-        let set = seed_pods::writer(self.subject(), origin, export, exists);
+        let set = seed_pods::writer(self.observed.subject(), origin, export, exists);
         actions.extend(copying::keep(observed, set));
         let failed = snapshot.sources.iter().find_map(|ordinal| {
             let cause = copying::failure_in(observed, &names::replica(&name, *ordinal))?;

@@ -102,7 +102,7 @@ impl<'a> Log<'a> {
             }
         }
         if !is_whole {
-            self.ledger.begin_bodies_at(self.next);
+            self.ledger.set_first_bodies(self.next);
         }
         self.count_piece()
     }

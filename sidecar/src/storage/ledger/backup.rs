@@ -1,6 +1,5 @@
 //! Makes pruning wait for a backup, and marks where the bodies of a restored ledger begin.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard};
 
 use byzantine_consensus::Sequence;
@@ -33,11 +32,6 @@ impl Ledger {
         let held = guard.as_ref().filter(|it| !it.disk.nears_low());
         let last = held.map_or(Sequence(u64::MAX), |it| it.copied);
         (guard, last)
-    }
-
-    /// Records that what was appended below `first` came without bodies.
-    pub(crate) fn begin_bodies_at(&self, first: Sequence) {
-        self.bodies.store(first.0, Ordering::Release);
     }
 }
 

@@ -145,11 +145,7 @@ impl Source {
     }
 
     pub(super) fn base(&self, settings: &ReplaySettings) -> RecordedBase {
-        let directory = match self {
-            Self::Gateway(_) => None,
-            Self::Stopped(stopped) => stopped.service_directory(),
-        };
-        match (directory, &settings.base) {
+        match (self.service_directory(), &settings.base) {
             (Some(directory), _) => RecordedBase::Directory(directory.to_owned()),
             (None, Some(digests)) => RecordedBase::Digests(digests.clone()),
             (None, None) => RecordedBase::Unknown,
