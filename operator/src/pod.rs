@@ -4,7 +4,6 @@ mod app;
 mod output;
 mod timeline;
 
-use std::fmt;
 use std::net::SocketAddr;
 
 use byzantine_status::Cause;
@@ -53,9 +52,10 @@ pub struct PodView {
 }
 
 /// What keeps a pod from being ready.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
     /// An image does not come.
+    #[error("the image {image} of container {container} cannot be pulled ({detail})")]
     ImagePull {
         /// For which container.
         container: String,
@@ -65,11 +65,13 @@ pub enum Trouble {
         detail: String,
     },
     /// No node takes it.
+    #[error("the pod cannot be scheduled ({detail})")]
     Unschedulable {
         /// What the scheduler says.
         detail: String,
     },
     /// A container ends again and again, or cannot be made.
+    #[error("container {container} keeps failing ({detail})")]
     Crashing {
         /// Which.
         container: String,
@@ -77,18 +79,22 @@ pub enum Trouble {
         detail: String,
     },
     /// The launcher cannot start the app.
+    #[error("the launcher cannot start the app ({detail})")]
     Launcher {
         /// Its last words, with the cause.
         detail: String,
     },
     /// The app runs and does not answer its health path.
+    #[error("the app is running but fails its health check (spec.app.healthPath)")]
     AppUnhealthy,
     /// The app does not answer its health path, and the sidecar knows why.
+    #[error("the app is not healthy ({detail})")]
     AppFailing {
         /// What the sidecar says.
         detail: String,
     },
     /// The app runs, and nothing accepts connections on its port.
+    #[error("nothing listens on {address}{}", listening_instead(.others))]
     NotListening {
         /// Where the sidecar connects.
         address: SocketAddr,
@@ -96,78 +102,29 @@ pub enum Trouble {
         others: Vec<SocketAddr>,
     },
     /// The sidecar runs, and the app's container does not yet.
+    #[error("the app's container has not started yet")]
     AppNotStarted,
     /// No container runs, and the pod's status gives no cause.
+    #[error("the pod's containers have not started")]
     PodNotStarted,
     /// It cannot be scheduled until its volume claims are bound.
+    #[error("the pod is waiting for its volumes ({detail})")]
     VolumePending {
         /// What the scheduler says.
         detail: String,
     },
     /// The app is being rebuilt from the ledger.
+    #[error("the app is replaying the ledger, {percent}% done")]
     Replaying {
         /// How much of the replay is done, in steps of ten.
         percent: u64,
     },
     /// A replayed write gave another response than the certified one.
+    #[error("the app did not reproduce a certified response during replay ({detail})")]
     ReplayMismatch {
         /// The request and the difference, as the sidecar reports them.
         detail: String,
     },
-}
-
-impl fmt::Display for Trouble {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ImagePull {
-                container,
-                image,
-                detail,
-            } => write!(
-                formatter,
-                "the image {image} of container {container} cannot be pulled ({detail})"
-            ),
-            Self::Unschedulable { detail } => write!(
-                formatter,
-                "the pod cannot be scheduled \
-                ({detail})"
-            ),
-            Self::Crashing { container, detail } => {
-                write!(formatter, "container {container} keeps failing ({detail})")
-            }
-            Self::Launcher { detail } => {
-                write!(formatter, "the launcher cannot start the app ({detail})")
-            }
-            Self::AppUnhealthy => formatter.write_str(
-                "the app is running but fails its health check \
-                    (spec.app.healthPath)",
-            ),
-            Self::AppFailing { detail } => write!(formatter, "the app is not healthy ({detail})"),
-            Self::NotListening { address, others } => {
-                write!(formatter, "nothing listens on {address}")?;
-                let others: Vec<String> = others.iter().map(ToString::to_string).collect();
-                if others.is_empty() {
-                    return Ok(());
-                }
-                write!(formatter, ", but the app listens on {}", others.join(", "))
-            }
-            Self::AppNotStarted => formatter.write_str("the app's container has not started yet"),
-            Self::PodNotStarted => formatter.write_str("the pod's containers have not started"),
-            Self::VolumePending { detail } => {
-                write!(formatter, "the pod is waiting for its volumes ({detail})")
-            }
-            Self::Replaying { percent } => {
-                write!(
-                    formatter,
-                    "the app is replaying the ledger, {percent}% done"
-                )
-            }
-            Self::ReplayMismatch { detail } => write!(
-                formatter,
-                "the app did not reproduce a certified response during replay ({detail})"
-            ),
-        }
-    }
 }
 
 impl Trouble {
@@ -476,6 +433,14 @@ fn is_true(condition: &Value) -> bool {
 
 fn text<'a>(value: &'a Value, pointer: &str) -> Option<&'a str> {
     value.pointer(pointer)?.as_str()
+}
+
+fn listening_instead(others: &[SocketAddr]) -> String {
+    if others.is_empty() {
+        return String::new();
+    }
+    let others: Vec<String> = others.iter().map(ToString::to_string).collect();
+    format!(", but the app listens on {}", others.join(", "))
 }
 
 #[cfg(test)]

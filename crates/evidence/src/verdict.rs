@@ -22,13 +22,17 @@ pub struct Verdict {
 }
 
 /// What no correct replica, or no service with at most f faulty ones, ever signs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the sentence of a verdict says it")]
 pub enum Offense {
+    #[error("signed two batches for view {view}, sequence {sequence}")]
     TwoBatches { view: View, sequence: Sequence },
+    #[error("signed two results for sequence {sequence}")]
     TwoResults { sequence: Sequence },
+    #[error("cosigned two logs that end at sequence {sequence}")]
     TwoLogs { sequence: Sequence },
+    #[error("certified a log of {shorter} leaves, and one of {longer} that does not extend it")]
     Fork { shorter: u64, longer: u64 },
 }
 
@@ -64,30 +68,6 @@ impl fmt::Display for Verdict {
             0 => write!(formatter, "the service {}", self.offense),
             1 => write!(formatter, "replica {numbers} {}", self.offense),
             _ => write!(formatter, "replicas {numbers} {}", self.offense),
-        }
-    }
-}
-
-impl fmt::Display for Offense {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TwoBatches { view, sequence } => write!(
-                formatter,
-                "signed two batches for view {view}, sequence {sequence}"
-            ),
-            Self::TwoResults { sequence } => {
-                write!(formatter, "signed two results for sequence {sequence}")
-            }
-            Self::TwoLogs { sequence } => {
-                write!(
-                    formatter,
-                    "cosigned two logs that end at sequence {sequence}"
-                )
-            }
-            Self::Fork { shorter, longer } => write!(
-                formatter,
-                "certified a log of {shorter} leaves, and one of {longer} that does not extend it"
-            ),
         }
     }
 }

@@ -98,10 +98,9 @@ impl Gateway {
         let uri = parse_url(&format!("{}/.well-known/byzantine/{page}", self.address))?;
         let mut pauses = PAUSES.into_iter();
         loop {
-            let (status, body) = self.exchange(&uri, longest).await.map_err(|it| match it {
-                TransferError::Transport(error) => unavailable(format!("{uri}: {error}")),
-                TransferError::Spool(error) => unavailable(format!("{uri}: {error}")),
-            })?;
+            let exchanged = self.exchange(&uri, longest).await;
+            let (status, body) =
+                exchanged.map_err(|error| unavailable(format!("{uri}: {error}")))?;
             match (status, pauses.next()) {
                 (StatusCode::OK, _) => return Ok(Some(body)),
                 (StatusCode::NOT_FOUND, _) => return Ok(None),
