@@ -398,3 +398,19 @@ fn the_step_against_the_cause_of_one_replica_names_that_replica() {
     let expected = "next: for replica 2: free disk space, or enlarge the volumes";
     assert_eq!(steps(&text), [expected], "{text}");
 }
+
+#[test]
+fn verbose_has_the_values_and_the_advice_that_the_short_page_leaves_out() {
+    let sample = |kind| samples().into_iter().find(|it| it.kind() == kind).unwrap();
+    let text = status_with(" --verbose", 1, |it| having(&sample("not-listening"), it));
+    assert!(text.contains("replica 3: 127.0.0.1:8080"), "{text}");
+    // With six replicas, f+1 have stopped while a quorum serves.
+    let text = status_with(" --verbose", 0, |status| {
+        (status.members, status.quorum) = (6, 2);
+        match status.replica {
+            0 | 1 => having(&sample("stopped-at-write"), status),
+            _ => json!(status),
+        }
+    });
+    assert_eq!(text.matches("`byz void 12.3").count(), 1, "{text}");
+}

@@ -3,7 +3,7 @@
 use byzantine_status::{Cause, Status, WholeStatus, without_advice};
 
 use super::findings::{Finding, merged};
-use super::verdict::FREE_SPACE;
+use super::verdict::{FREE_SPACE, Verdict};
 use super::{configuration, operator};
 use crate::output;
 use crate::service::admin::{claimed, mismatch, points};
@@ -45,7 +45,7 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
         Cause::VotesLost { .. } => ("this replica lost its votes and abstains", None),
         Cause::CutOff { .. } => (
             "too few replicas are connected to it",
-            Some("repair the network"),
+            Some("start the other replicas, or repair the network"),
         ),
         Cause::DiskFull => ("the disk is nearly full", Some(FREE_SPACE)),
         Cause::AppVolumeFull => ("the app's volume is nearly full", Some(FREE_SPACE)),
@@ -68,7 +68,7 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
 
 /// The replicas' reasons, with each cause restated so that it is listed once.
 fn own_reports(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
-    let (mut plain, mut advised) = (Vec::new(), Vec::new());
+    let (mut plain, mut advised, mut values) = (Vec::new(), Vec::new(), Vec::new());
     for answer in answers.iter().flatten() {
         let (replica, causes) = (answer.status.replica, answer.causes());
         for mut text in reasons(&answer.status) {
@@ -77,6 +77,8 @@ fn own_reports(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
                 let words = cause.to_string();
                 if let Some((fact, step)) = restated(cause).filter(|_| text.contains(&words)) {
                     (text, advice) = (text.replace(&words, fact), advice.or(step));
+                    values
+                        .extend(value(cause).map(|it| (fact, format!("replica {replica}: {it}"))));
                 }
             }
             match advice {
@@ -88,7 +90,22 @@ fn own_reports(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
         }
     }
     let advised = merged(advised).into_iter().map(Finding::vouched);
-    merged(plain).into_iter().chain(advised).collect()
+    let mut findings: Vec<_> = merged(plain).into_iter().chain(advised).collect();
+    for (fact, line) in values {
+        if let Some(finding) = findings.iter_mut().rfind(|it| it.text.contains(fact)) {
+            finding.details.push(line);
+        }
+    }
+    findings
+}
+
+/// What the restated words leave out, for `--verbose`.
+fn value(cause: &Cause) -> Option<String> {
+    match cause {
+        Cause::NotListening { address } => Some(output::quoted(address)),
+        Cause::VotesLost { until } => until.map(|it| format!("until sequence {it} is certified")),
+        _ => None,
+    }
 }
 
 /// What a replica reports, apart from what has a section of its own.
@@ -129,7 +146,9 @@ pub(super) fn replays(
     statuses: &[Option<Status>],
 ) -> Vec<Finding> {
     // The next step then covers what these replicas advise.
-    let is_voidable = claimed(answers, Cause::stopped_write).is_some();
+    let is_voidable = claimed(answers, Cause::stopped_write).is_some()
+        && Verdict::of(answers) == Verdict::AppsFail
+        && last_copies::replicas(statuses).is_empty();
     of_each(statuses, |status @ Status { app, .. }| {
         let why = if is_voidable {
             without_advice(&app.detail)
