@@ -6,8 +6,9 @@ pub const LATEST: u32 = Version::ALL[Version::ALL.len() - 1].number;
 /// The latest version that every sidecar with behavior versions has.
 pub const COMMON: u32 = 2;
 
-/// The latest version of each release that its number identifies.
-const RELEASES: [(&str, u32); 3] = [
+/// The latest version that is safe for each release number. Three releases are 0.1.0.
+const RELEASES: [(&str, u32); 4] = [
+    ("0.1.0", COMMON),
     ("0.2.0", 3),
     ("0.3.0", 7),
     (env!("CARGO_PKG_VERSION"), LATEST),

@@ -1,6 +1,6 @@
 //! The behavior version with which the operator creates a service.
 
-use byzantine_behavior::{COMMON, Feature, LATEST, of_release};
+use byzantine_behavior::{COMMON, Feature, LATEST, adopted, of_release};
 
 use crate::problem::Problem;
 use crate::spec::Spec;
@@ -12,10 +12,8 @@ impl Spec {
         let Some(image) = self.sidecar.image.as_deref() else {
             return Some(LATEST);
         };
-        let name = image.split('@').next()?.rsplit('/').next()?;
-        let released = name.strip_prefix("sidecar:").and_then(of_release);
         // The operators of other clusters may know other images, and all must decide alike.
-        let known = released.or((Some(image) == default).then_some(LATEST));
+        let known = released(image).or((Some(image) == default).then_some(LATEST));
         known.filter(|_| self.members.is_empty())
     }
 
@@ -31,15 +29,35 @@ impl Spec {
     pub fn behavior_warning(&self, version: u32) -> Option<Problem> {
         let image = self.sidecar.image.as_ref()?;
         let why = format!(
-            "with a sidecar image that the operator does not recognize, a new service gets behavior \
-             version {COMMON}, which can lose writes when a Directory app fails to stop"
+            "spec.sidecar.image without spec.http.behavior can leave a service at behavior version \
+             {version}, which can lose writes when a Directory app fails to stop"
         );
+        let place = if self.members.is_empty() {
+            ""
+        } else {
+            " in every cluster"
+        };
         let next_step = format!(
-            "set spec.http.behavior to {LATEST} if the image is of this release, or else to the \
-             version of its release; an existing service then adopts the HTTP rules, but keeps its \
-             handling of failed stops"
+            "set spec.http.behavior{place} to {LATEST} if the image is of this release, or else to \
+             the version of its release. An existing service keeps its handling of failed stops \
+             even then; see FallbackBehavior in docs/runbook.md"
         );
         let is_fallback = self.http.behavior.is_none() && !Feature::CleanStops.is_in(version);
         is_fallback.then(|| Problem::new("spec.sidecar.image", image, why, next_step))
     }
+
+    /// A warning if the sidecars would refuse the version that the spec names.
+    pub(crate) fn unsupported_behavior(&self) -> Option<Problem> {
+        let (has, wanted) = (released(self.sidecar.image.as_ref()?)?, self.http.behavior?);
+        let why = format!("the release in spec.sidecar.image has only the versions up to {has}");
+        let next_step = format!("upgrade that image first, or set spec.http.behavior to {has}");
+        let problem = Problem::new("spec.http.behavior", wanted.to_string(), why, next_step);
+        (adopted(has, Some(wanted)) != has).then_some(problem)
+    }
+}
+
+/// The latest version of the release that an image's name and tag identify.
+fn released(image: &str) -> Option<u32> {
+    let name = image.split('@').next()?.rsplit('/').next()?;
+    name.strip_prefix("sidecar:").and_then(of_release)
 }

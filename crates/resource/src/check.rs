@@ -201,6 +201,7 @@ impl<'a> Inspection<'a> {
                 Severity::Warning,
                 spec.behavior_warning(spec.first_behavior(None)),
             );
+            self.extend(Severity::Warning, spec.unsupported_behavior());
             let metadata = &service.metadata;
             if !names.insert((metadata.namespace.clone(), metadata.name.clone())) {
                 let cause = "an earlier service in this file has the same name and namespace";

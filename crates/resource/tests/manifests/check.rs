@@ -252,4 +252,7 @@ fn a_sidecar_image_of_an_unknown_release_is_a_warning_until_a_version_is_named()
     assert!(advice.contains("spec.http.behavior"), "{advice}");
     assert_eq!(found(&manifest("sidecar:latest", "behavior: 7")), [""; 0]);
     assert_eq!(found(&manifest("byzantine/sidecar:0.3.0", "")), [""; 0]);
+    assert_eq!(found(&manifest("sidecar:0.2.0", "behavior: 3")), [""; 0]);
+    let too_late = manifest("sidecar:0.2.0", "behavior: 4");
+    assert_eq!(found(&too_late), ["7:10 Warning spec.http.behavior"]);
 }

@@ -38,6 +38,7 @@ fn a_new_service_gets_the_latest_version_that_its_image_is_known_to_have() {
         ),
         ("sidecar:dev", Some("sidecar:0.2.0"), None, 3),
         ("sidecar:0.2.0", Some("sidecar:0.2.0"), None, 3),
+        ("sidecar:0.1.0", Some("sidecar:0.1.0"), None, 2),
         ("sidecar:dev", Some("mirror.example/sidecar:dev"), None, 2),
         ("sidecar:dev", Some("sidecar:9.0.0"), None, 2),
         ("sidecar:dev", Some("our-sidecar:0.3.0"), None, 2),
