@@ -398,6 +398,9 @@ impl DirectorySnapshots {
                 stored = staging.put(digest, bytes);
             }
         })?;
+        if point.sequence != kept::NO_POINT.sequence {
+            roots.check_depth(&listing)?;
+        }
         if let Some(warning) = omitted.warning() {
             self.warn(Topic::Metadata, warning);
         }

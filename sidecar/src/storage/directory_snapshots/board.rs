@@ -39,7 +39,7 @@ pub(crate) struct Facts {
     pub(crate) last_call: u64,
     /// The call at which the last replay has differed.
     pub(crate) differs_at: Option<u64>,
-    /// Whether a restore waits, because there is no space to keep the files.
+    /// Whether a restore waits, because the files cannot be copied.
     pub(crate) lacks_space: bool,
     /// The kept files or the snapshot that the administrator has approved.
     pub(crate) approved: Option<Digest>,
@@ -179,11 +179,11 @@ impl Peers {
         Some(Skips::new(stances, (weak_quorum, quorum)))
     }
 
-    /// Rule 84: whether this replica may replace files that it has no space to keep. The first f+1
-    /// members try their replays, and the others follow once so many serve.
+    /// Rule 84: whether this replica may replace files that it cannot copy. The first f+1 members
+    /// try their replays, and the others follow once so many serve. An only member never may.
     pub(crate) fn allows_loss_of_files(&self) -> bool {
-        self.seat.is_none_or(|(replica, weak_quorum, _)| {
-            usize::from(replica.0) < weak_quorum
+        self.seat.is_some_and(|(replica, weak_quorum, quorum)| {
+            (usize::from(replica.0) < weak_quorum && weak_quorum < quorum)
                 || self.count(|it| it.app == Condition::Serving) >= weak_quorum
         })
     }

@@ -17,7 +17,7 @@ use crate::runtime::tasks::lock;
 use crate::storage::serving_record::Extent;
 
 /// A copy belongs to no restart point, so that equal files have equal digests.
-const NO_POINT: RestartPoint = RestartPoint {
+pub(super) const NO_POINT: RestartPoint = RestartPoint {
     sequence: Sequence(0),
     ordinal: 0,
     time: 0,
@@ -87,7 +87,13 @@ impl DirectorySnapshots {
         roots.forget_start();
         self.has_garbage.store(true, Ordering::Relaxed);
         let point = RestartPoint { time, ..NO_POINT };
-        let summary = self.store_roots(&mut roots, point, false)?.as_copy();
+        let mut summary = self.store_roots(&mut roots, point, false)?.as_copy();
+        if self.verify(&summary).is_err() {
+            // It shared a corrupt chunk with a snapshot. That chunk is gone now, and is stored again.
+            roots.forget_start();
+            summary = self.store_roots(&mut roots, point, false)?.as_copy();
+            self.verify(&summary)?;
+        }
         // The directories were emptied or replaced since the app served.
         let is_file = |it: &Node| !matches!(it, Node::Removed | Node::Directory { .. });
         let listing = self.listing(&summary)?;
@@ -105,6 +111,33 @@ impl DirectorySnapshots {
             is_crash_safe,
         };
         lock(&self.copies).kept.set(Some(kept))
+    }
+
+    /// The last call in the newest snapshot that can be restored. It reads all of that one's content,
+    /// and gives up the newer ones that are corrupt.
+    pub(crate) fn newest_verified(&self) -> Option<u64> {
+        loop {
+            let summary = self.newest_summary()?;
+            match self.verify(&summary) {
+                Ok(()) => return Some(summary.point.ordinal),
+                Err(error @ SnapshotError::Damaged { .. }) => {
+                    tracing::warn!(%error, ordinal = summary.point.ordinal, "a snapshot is corrupt");
+                    lock(&self.catalog).set_complete(summary.digest(), false);
+                }
+                Err(_) => return None,
+            }
+        }
+    }
+
+    /// Reads every chunk, also after an error, so that all corrupt ones are removed.
+    fn verify(&self, summary: &Summary) -> Result<(), SnapshotError> {
+        let read = |it| self.chunks.read(it).map(drop);
+        let of_listing = summary.listing.chunks.iter().map(read);
+        of_listing.fold(Ok(()), Result::and)?;
+        let listing = self.listing(summary)?;
+        let chunks = listing.contents().flat_map(|it| it.chunks.iter());
+        let read = |it| self.chunks.read(it).map(drop);
+        chunks.map(read).fold(Ok(()), Result::and)
     }
 
     pub(crate) fn kept(&self) -> Option<Kept> {
@@ -202,6 +235,44 @@ mod tests {
         replica.store.collect_garbage().unwrap();
         assert_eq!(replica.store.restore().unwrap(), Some(point(2)));
         assert_eq!(read(&replica).unwrap(), "acknowledged");
+    }
+
+    #[test]
+    fn a_copy_has_folders_that_are_too_deep_for_a_restart_point() {
+        let replica = Replica::new();
+        let deep = format!("{}notes", "d/".repeat(1500));
+        replica.write(&deep, "acknowledged");
+        assert!(replica.store.capture(point(1)).is_err());
+        let copy = keep(&replica).unwrap();
+        replica.store.restore().unwrap();
+        assert!(!replica.path("d").exists());
+        replica.store.adopt(point(2), copy.digest()).unwrap();
+        assert_eq!(replica.store.restore().unwrap(), Some(point(2)));
+        let restored = std::fs::read_to_string(replica.path(&deep));
+        assert_eq!(restored.unwrap(), "acknowledged");
+    }
+
+    #[test]
+    fn a_copy_relies_on_no_corrupt_chunk_of_a_snapshot() {
+        for is_noticed_first in [false, true] {
+            let replica = Replica::new();
+            replica.write("notes", "acknowledged");
+            replica.write("other", "too");
+            replica.capture(1);
+            assert_eq!(replica.store.newest_verified(), Some(point(1).ordinal));
+            for content in ["acknowledged", "too"] {
+                std::fs::write(replica.chunk_path(content.as_bytes()), "corrupt").unwrap();
+            }
+            if is_noticed_first {
+                assert_eq!(replica.store.newest_verified(), None);
+            }
+            let copy = keep(&replica).unwrap();
+            std::fs::remove_file(replica.path("notes")).unwrap();
+            std::fs::remove_file(replica.path("other")).unwrap();
+            replica.store.adopt(point(2), copy.digest()).unwrap();
+            assert_eq!(replica.store.restore().unwrap(), Some(point(2)));
+            assert_eq!(read(&replica).unwrap(), "acknowledged");
+        }
     }
 
     #[test]

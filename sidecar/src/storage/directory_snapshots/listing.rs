@@ -236,8 +236,9 @@ pub(super) fn has_parent(tree: &Tree, path: &[u8]) -> bool {
     parent(path).is_none_or(|parent| tree.get(parent).is_some_and(Node::is_directory))
 }
 
-pub(super) fn is_within_limits(path: &[u8]) -> bool {
-    path.len() <= DIRECTORY_PATH_BYTES && components(path).count() <= DIRECTORY_DEPTH
+/// Whether an entry is too deep for a restart point. Kept files may have it.
+pub(super) fn is_too_deep(path: &[u8]) -> bool {
+    components(path).count() > DIRECTORY_DEPTH
 }
 
 /// Whether `name` is one component of a path that leads down.
@@ -278,8 +279,8 @@ fn read_tree(rest: &mut &[u8], count: usize) -> Result<Tree, ListingError> {
 
 fn path_problem(earlier: &Tree, path: &[u8]) -> Option<&'static str> {
     let last = earlier.last_key_value();
-    if !is_within_limits(path) {
-        Some("is too long or too deep")
+    if path.len() > DIRECTORY_PATH_BYTES {
+        Some("is too long")
     } else if !components(path).all(is_name) || path == LOST_AND_FOUND {
         Some("is not a path inside its root")
     } else if last.is_some_and(|(last, _)| last.as_slice() >= path) {

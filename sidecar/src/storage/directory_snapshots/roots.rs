@@ -15,7 +15,7 @@ use super::chunks::{Chunks, Staging};
 use super::exclude::Exclude;
 use super::files::{self, Unlocked, failed};
 use super::hashes::{Hashes, hash};
-use super::listing::{FileTime, Listing, Node, Tree};
+use super::listing::{FileTime, Listing, Node, Tree, is_too_deep};
 use super::logs::Logs;
 use super::omitted::Omitted;
 use super::record::Record;
@@ -23,6 +23,7 @@ use super::scan::{describe, walk};
 use super::summary::RestartPoint;
 use super::times::Times;
 use crate::config::StateDirectory;
+use crate::config::limits::DIRECTORY_DEPTH;
 use crate::error::SnapshotError;
 
 /// All roots of one app.
@@ -145,6 +146,21 @@ impl Roots {
             }
         }
         Ok(listing)
+    }
+
+    /// Refuses a listing that earlier releases cannot have at a restart point. They leave the roots
+    /// as they are then, and a replay must do the same.
+    pub(super) fn check_depth(&self, listing: &Listing) -> Result<(), SnapshotError> {
+        let deep = self.all.iter().find_map(|root| {
+            let path = listing
+                .0
+                .get(&root.name)?
+                .keys()
+                .find(|it| is_too_deep(it))?;
+            Some(files::join(root.path.components().as_path(), path))
+        });
+        let limit = format!("is deeper than {DIRECTORY_DEPTH} levels");
+        deep.map_or(Ok(()), |path| Err(SnapshotError::Limit { path, limit }))
     }
 
     /// Stages the listed content that the store still lacks.

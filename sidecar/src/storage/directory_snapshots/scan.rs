@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::anchored_path::{Child, children, shown};
 use super::files::failed;
-use super::listing::{Content, DIRECTORY_MODE, FILE_MODE, FileTime, Node, is_within_limits};
-use crate::config::limits::{DIRECTORY_DEPTH, DIRECTORY_ENTRIES, DIRECTORY_PATH_BYTES};
+use super::listing::{Content, DIRECTORY_MODE, FILE_MODE, FileTime, Node};
+use crate::config::limits::{DIRECTORY_ENTRIES, DIRECTORY_PATH_BYTES};
 use crate::error::SnapshotError;
 
 /// Visits everything below `root`, a directory before its content. `visit` returns whether an entry
@@ -33,11 +33,8 @@ pub(super) fn walk(
                     limit,
                 });
             }
-            if !is_within_limits(&path) {
-                let limit = format!(
-                    "is deeper than {DIRECTORY_DEPTH} levels or longer than \
-                     {DIRECTORY_PATH_BYTES} bytes"
-                );
+            if path.len() > DIRECTORY_PATH_BYTES {
+                let limit = format!("is longer than {DIRECTORY_PATH_BYTES} bytes");
                 return Err(SnapshotError::Limit {
                     path: shown(&place),
                     limit,

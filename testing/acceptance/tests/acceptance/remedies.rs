@@ -241,6 +241,31 @@ async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots()
     notes.succeeds("byz snapshot --data DIR").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folder_that_is_too_deep_for_a_snapshot_does_not_cost_the_files() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.write("/deep").await;
+    notes.settle().await;
+    let command = notes.lose_all_apps().await;
+    notes.succeeds(&format!("{command} --yes")).await;
+    notes.has(6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrupt_snapshot_does_not_cost_the_files() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.stop().await;
+    for replica in notes.service.replicas() {
+        let directory = notes.service.replica_directory(replica);
+        for chunk in fs::read_dir(directory.join("ledger/directory-snapshots/chunks")).unwrap() {
+            fs::write(chunk.unwrap().path(), "corrupt").unwrap();
+        }
+    }
+    // The copy of the files has the same chunks, and so repairs the snapshot.
+    notes.service.start().await;
+    notes.has(5).await;
+}
+
 impl Notes {
     fn launch(faults: &TempDir, options: &[&str]) -> Launch {
         let command = ["python3", "-S", "app.py", faults.path().to_str().unwrap()];

@@ -17,16 +17,30 @@ use crate::storage::directory_snapshots::{RestartPoint, Summary};
 use crate::storage::disk_space::is_full;
 use crate::storage::serving_record::{Extent, Held};
 
-const NO_SPACE: &str = "There is no space to keep the app's files before they are restored, so this \
-    replica waits until the replays of other replicas have succeeded. Free space on the ledger's \
-    volume. To restore without a copy, start it once with `byz run --replay report` \
-    (spec.app.state.replay: Report).";
+/// Why a restore waits, and what ends that.
+fn waiting_for_copy(error: &SnapshotError) -> String {
+    let (what, step) = match error {
+        SnapshotError::File { source, .. } if is_full(source) => (
+            "There is no space to keep the app's files before they are restored".to_owned(),
+            "Free space on the ledger's volume",
+        ),
+        _ => (
+            format!("The app's files cannot be copied before they are restored ({error})"),
+            "Correct that, or move the named file out of the app's directories",
+        ),
+    };
+    format!(
+        "{what}, so this replica waits until the replays of other replicas have succeeded. {step}. \
+         To restore without a copy, start it once with `byz run --replay report` \
+         (spec.app.state.replay: Report)."
+    )
+}
 
 impl RestartPoints {
     /// Copies the files if no snapshot has all their writes. `due` is the last call in the ledger.
     pub(super) async fn keep_files(&self, app: &mut Caller, health: &Health, due: u64) {
         let held = app.serving().held();
-        let Some(extent) = self.worth_keeping(held, due) else {
+        let Some(extent) = self.worth_keeping(held, due).await else {
             return;
         };
         health.rebuilding("Keeping a copy of the app's files.");
@@ -38,8 +52,7 @@ impl RestartPoints {
             else {
                 break;
             };
-            let waits = matches!(&error, SnapshotError::File { source, .. } if is_full(source))
-                && self.is_replay_strict
+            let waits = self.is_replay_strict
                 && held != Held::Unknown
                 && !board.peers.borrow().allows_loss_of_files();
             if !waits {
@@ -47,7 +60,7 @@ impl RestartPoints {
                 break;
             }
             board.post(|it| it.lacks_space = true);
-            health.unhealthy(NO_SPACE);
+            health.unhealthy(waiting_for_copy(&error));
             tokio::time::sleep(RESTORE_PAUSE).await;
         }
         board.post(|it| it.lacks_space = false);
@@ -63,7 +76,8 @@ impl RestartPoints {
         let Some(_stopped) = self.stop(at, app).await else {
             return false;
         };
-        if let Some(extent) = self.worth_keeping(app.serving().held(), at.ordinal) {
+        let held = app.serving().held();
+        if let Some(extent) = self.worth_keeping(held, at.ordinal).await {
             let (store, is_crash_safe) = (Arc::clone(&self.store), self.stops.is_crash_safe());
             if let Err(error) =
                 run_blocking(move || store.keep(extent, at.time, is_crash_safe)).await
@@ -80,16 +94,23 @@ impl RestartPoints {
         facts.approved.is_some() && facts.tried.is_none_or(|(_, is_up)| is_up)
     }
 
-    fn worth_keeping(&self, held: Held, due: u64) -> Option<Extent> {
-        let (kept, newest) = (self.store.kept(), self.newest().unwrap_or(0));
-        match held {
-            Held::Unfinished => None,
-            Held::Unknown => (kept.is_none() && due > newest).then(Extent::default),
+    async fn worth_keeping(&self, held: Held, due: u64) -> Option<Extent> {
+        let kept = self.store.kept();
+        let (extent, last) = match held {
+            Held::Unfinished => return None,
+            Held::Unknown => (kept.is_none().then(Extent::default)?, Some(due)),
             Held::Served(extent) => {
                 let is_worse = extent.is_outvoted && kept.is_some_and(|it| !it.extent.is_outvoted);
-                (extent.begun.is_none_or(|it| it > newest) && !is_worse).then_some(extent)
+                ((!is_worse).then_some(extent)?, extent.begun)
             }
+        };
+        let is_beyond = |snapshot: Option<u64>| last.is_none_or(|it| it > snapshot.unwrap_or(0));
+        if is_beyond(self.newest()) {
+            return Some(extent);
         }
+        // Only a snapshot that can be restored takes the place of a copy.
+        let store = Arc::clone(&self.store);
+        is_beyond(run_blocking(move || store.newest_verified()).await).then_some(extent)
     }
 
     /// The app has every call that is known here, up to `applied`.

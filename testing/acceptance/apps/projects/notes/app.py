@@ -2,6 +2,7 @@
 
 A POST to /dated is refused once the directory FAULTS holds the file `expired`. With `unequal`, each
 replica also writes a file of its own. With `unseeded`, the app starts only on an existing database.
+A POST to /deep also makes a folder that is too deep for a snapshot.
 """
 
 import os
@@ -37,6 +38,8 @@ class Notes(BaseHTTPRequestHandler):
             return
         if (FAULTS / "unequal").exists():
             Path("writer").write_text(os.environ["BYZANTINE_REPLICA"])
+        if self.path == "/deep":
+            os.makedirs("d/" * 131)
         DATABASE.execute("insert into notes values (?)", (self.path,))
         self.respond(200)
 
