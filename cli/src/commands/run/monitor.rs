@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_adversary::Fault;
+use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::StateType;
 use byzantine_sidecar::executor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, RebuildBackoff};
@@ -75,6 +76,8 @@ struct AppState {
     state: StateType,
     /// Present if the sidecar decides when the app starts and stops.
     control: Option<Control>,
+    /// How long a `Directory` app has to save after SIGTERM.
+    stop_grace: Duration,
     /// Rule 48: a later version's first random numbers have a key that only its sidecar can derive.
     follows_sidecar: bool,
 }
@@ -117,6 +120,9 @@ impl ProcessMonitor {
                 control: plan
                     .has_directory_state()
                     .then(|| Control::of(&run.replica(replica))),
+                stop_grace: (plan.service.view().app.state.stop_grace)
+                    .and_then(|it| it.duration())
+                    .unwrap_or(StateDirectory::default().stop_grace),
             }),
         })
     }
@@ -238,6 +244,9 @@ impl ProcessMonitor {
     }
 
     async fn stop(&self, process: Process) {
+        if self.control().is_some() && self.is_stopping_in_order() {
+            return self.stop_for_sidecar(Stop::Kill, process, None).await;
+        }
         let now = wait_for_killing(self.phase.clone());
         process.stop(self.ending, self.stop_timeout, now).await;
     }
@@ -306,23 +315,57 @@ impl ProcessMonitor {
         }
     }
 
-    /// Ends an app as its sidecar asks.
-    async fn stop_for_sidecar(&self, how: Stop, mut process: Process, session: Option<Session>) {
-        let (Stop::Terminate(grace), Some(control), Some(mut session)) =
-            (how, self.control(), session)
-        else {
+    /// Whether the replica was told to stop, but not at once.
+    fn is_stopping_in_order(&self) -> bool {
+        (Phase::StoppingSidecars..Phase::Killing).contains(&*self.phase.borrow())
+    }
+
+    /// Ends an app as its sidecar asks. The app may have writes only in its memory, so during an
+    /// orderly stop it gets SIGTERM and its whole grace period, even if the sidecar has left.
+    async fn stop_for_sidecar(
+        &self,
+        how: Stop,
+        mut process: Process,
+        mut session: Option<Session>,
+    ) {
+        let grace = match (how, &self.app) {
+            (Stop::Terminate(grace), _) => Some(grace),
+            (Stop::Kill, Some(app)) if self.is_stopping_in_order() => {
+                session = None;
+                Some(app.stop_grace)
+            }
+            (Stop::Kill, _) => None,
+        };
+        let (Some(grace), Some(control)) = (grace, self.control()) else {
             process.reap().await;
             return;
         };
-        let exit = process.terminate(grace, control.wait_for_exit());
+        let is_killed = async {
+            if let Some(open) = &mut session {
+                open.stop_wanted().await;
+                session = None;
+            }
+            if self.is_stopping_in_order() {
+                wait_for_killing(self.phase.clone()).await;
+            }
+        };
         let exit = tokio::select! {
-            exit = exit => Some(exit),
-            _ = session.stop_wanted() => None,
+            exit = process.terminate(grace, control.wait_for_exit()) => Some(exit),
+            () = is_killed => None,
         };
         process.reap().await;
         let has_exited = matches!(&exit, Some(Ok(status)) if !was_killed(status));
         let is_settled = has_exited && block_in_place(|| control.settle_files());
         let what = &self.launch.what;
+        let Some(session) = session else {
+            let how = match exit {
+                Some(Ok(Ok(status))) if !is_orderly(status) => describe_exit(&Ok(status)),
+                Some(Err(_)) => "was killed at the end of --stop-grace".to_owned(),
+                _ => return,
+            };
+            let text = format!("after SIGTERM, {what} {how}, so it may not have saved its state");
+            return self.shared.console.warn(text).await;
+        };
         match exit {
             Some(Ok(status)) if was_killed(&status) => {
                 let text = format!("{what} was killed while it shut down; restarting it");
