@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use byzantine_behavior::Feature;
-use byzantine_resource::{ByzantineService, Http};
+use byzantine_resource::{ByzantineService, Http, StateType};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateDirectory;
 
@@ -77,7 +77,11 @@ pub(super) fn record(
     if never_served(directory) {
         Base::forget(directory)?;
     }
-    Ok(Some(Scan::new(project, directory)?))
+    let mut scan = Scan::new(project, directory)?;
+    if service.spec.app.state.kind == StateType::Directory {
+        scan.keep_databases(replicas(directory).map(|it| it.0));
+    }
+    Ok(Some(scan))
 }
 
 /// Copies a lost record from a replica's pin, so that a later member gets the same rule.

@@ -4,6 +4,7 @@
 //! made from the record alone, so an edit during a run reaches no replica.
 
 mod audited;
+mod databases;
 mod restored;
 
 use std::fs;
@@ -256,6 +257,25 @@ impl Scan {
             store,
             earlier,
         })
+    }
+
+    /// Leaves out the edits of databases that a `Directory` app has written, and names them.
+    /// `replicas` are the directories of its replicas.
+    pub(crate) fn keep_databases(&mut self, replicas: impl Iterator<Item = PathBuf>) {
+        let Some(earlier) = &self.earlier else {
+            return;
+        };
+        let recorded = [earlier, self.served.as_ref().unwrap_or(earlier)].map(|it| &it.version);
+        let left_out = databases::revert_edits(&mut self.record.version, recorded, replicas);
+        if !left_out.is_empty() {
+            let paths: Vec<_> = left_out.iter().map(|it| it.display()).collect();
+            output::warn(format_args!(
+                "the replicas do not get the edits of these files, which belong to a database that \
+                 the app has written: {}\n  The service keeps its own data. To change that, send \
+                 requests, or switch to a version that migrates it when it starts.",
+                summary(&paths)
+            ));
+        }
     }
 
     /// What differs from the files with which the service was last ready.

@@ -97,6 +97,29 @@ impl Tree {
         }
     }
 
+    /// Gives `path` the entry that it has in `earlier`, with its parents, or removes it with all below it.
+    pub(super) fn revert(&mut self, path: &Path, earlier: &Self) {
+        let old = earlier.entry(path);
+        if old.is_none_or(|it| it.content != Content::Directory) {
+            let below = self.0.range(path.to_owned()..).map(|(it, _)| it);
+            let below: Vec<_> = below
+                .take_while(|it| it.starts_with(path))
+                .cloned()
+                .collect();
+            for it in &below {
+                self.0.remove(it);
+            }
+        }
+        for it in path.ancestors().filter(|_| old.is_some()) {
+            if self
+                .entry(it)
+                .is_none_or(|it| it.content != Content::Directory)
+            {
+                self.0.insert(it.to_owned(), earlier.0[it].clone());
+            }
+        }
+    }
+
     /// What differs from `earlier` in content or mode, such as `server.js (modified)`.
     pub(super) fn edits_since(&self, earlier: &Self) -> Vec<String> {
         let changed = self.entries().filter_map(|(path, entry)| {
