@@ -29,5 +29,6 @@ mod release;
 mod rollouts;
 mod security;
 mod several_operators;
+mod sidecar_image;
 mod switch;
 mod unmodified;
