@@ -28,3 +28,6 @@ pub mod version_settings;
 pub(crate) mod versions;
 pub mod void_approval;
 pub(crate) mod void_log;
+
+#[doc(hidden)]
+pub use serving_record::has_served_files;

@@ -62,6 +62,12 @@ struct Stored {
     extent: Option<Extent>,
 }
 
+/// Whether the app's directories hold the files from which the version with this label has served.
+/// `data` is the sidecar's data directory.
+pub fn has_served_files(data: &Path, label: &str) -> bool {
+    matches!(ServingRecord::open(data, label).held(), Held::Served(_))
+}
+
 impl ServingRecord {
     /// The record of the app version with this label.
     pub(crate) fn open(data: &Path, label: &str) -> Self {

@@ -12,6 +12,7 @@ use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::StateType;
 use byzantine_sidecar::executor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, RebuildBackoff};
+use byzantine_sidecar::storage::has_served_files;
 use http::Uri;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -78,6 +79,9 @@ struct AppState {
     control: Option<Control>,
     /// How long a `Directory` app has to save after SIGTERM.
     stop_grace: Duration,
+    /// Its sidecar's data directory, and the label of its version.
+    ledger: PathBuf,
+    label: String,
     /// Rule 48: a later version's first random numbers have a key that only its sidecar can derive.
     follows_sidecar: bool,
 }
@@ -120,6 +124,8 @@ impl ProcessMonitor {
                 control: plan
                     .has_directory_state()
                     .then(|| Control::of(&run.replica(replica))),
+                ledger: run.replica(replica).ledger(),
+                label: version.label.clone(),
                 stop_grace: (plan.service.view().app.state.stop_grace)
                     .and_then(|it| it.duration())
                     .unwrap_or(StateDirectory::default().stop_grace),
@@ -244,7 +250,7 @@ impl ProcessMonitor {
     }
 
     async fn stop(&self, process: Process) {
-        if self.control().is_some() && self.is_stopping_in_order() {
+        if self.must_save() {
             return self.stop_for_sidecar(Stop::Kill, process, None).await;
         }
         let now = wait_for_killing(self.phase.clone());
@@ -315,9 +321,13 @@ impl ProcessMonitor {
         }
     }
 
-    /// Whether the replica was told to stop, but not at once.
-    fn is_stopping_in_order(&self) -> bool {
+    /// Whether the replica was told to stop, but not at once, and its `Directory` app has served. The
+    /// files of one that is starting or replaying are restored again anyway.
+    fn must_save(&self) -> bool {
+        let has_served = |it: &AppState| has_served_files(&it.ledger, &it.label);
         (Phase::StoppingSidecars..Phase::Killing).contains(&*self.phase.borrow())
+            && self.control().is_some()
+            && self.app.as_ref().is_some_and(has_served)
     }
 
     /// Ends an app as its sidecar asks. The app may have writes only in its memory, so during an
@@ -330,7 +340,7 @@ impl ProcessMonitor {
     ) {
         let grace = match (how, &self.app) {
             (Stop::Terminate(grace), _) => Some(grace),
-            (Stop::Kill, Some(app)) if self.is_stopping_in_order() => {
+            (Stop::Kill, Some(app)) if self.must_save() => {
                 session = None;
                 Some(app.stop_grace)
             }
@@ -345,7 +355,7 @@ impl ProcessMonitor {
                 open.stop_wanted().await;
                 session = None;
             }
-            if self.is_stopping_in_order() {
+            if self.must_save() {
                 wait_for_killing(self.phase.clone()).await;
             }
         };

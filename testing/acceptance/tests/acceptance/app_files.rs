@@ -52,6 +52,20 @@ async fn an_app_saves_at_a_stop_without_a_restart_point() {
     service.printed("exited with code 1, so it may not").await;
 }
 
+/// The stop would exceed the harness's deadline if it waited for the grace period.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_has_not_served_gets_no_grace_period() {
+    let project = tempfile::tempdir().unwrap();
+    let launch = Launch::command(&["sh", "-c", "trap '' TERM; touch started; sleep 900"]);
+    let launch = launch.with_options(&["--state=directory", "--stop-grace=10m"]);
+    let mut service = launch.in_project(project.path()).prepare().await;
+    service.spawn();
+    let mark = service.replica_directory(0).join("app/started");
+    until("an app has started", async || mark.exists(), |it| *it).await;
+    service.stop().await;
+    assert!(!service.console().contains("may not have saved"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_in_the_project_does_not_mix_with_that_of_the_service() {
     let (project, faults) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

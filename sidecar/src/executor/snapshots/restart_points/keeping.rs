@@ -30,7 +30,7 @@ fn waiting_for_copy(error: &SnapshotError) -> String {
         ),
     };
     format!(
-        "{what}, so this replica waits until the replays of other replicas have succeeded. {step}. \
+        "{what}, so this replica waits, unless enough other replicas serve. {step}. \
          To restore without a copy, start it once with `byz run --replay report` \
          (spec.app.state.replay: Report)."
     )
