@@ -79,7 +79,7 @@ pub(super) fn record(
     }
     let mut scan = Scan::new(project, directory)?;
     if service.spec.app.state.kind == StateType::Directory {
-        scan.keep_databases(replicas(directory).map(|it| it.0));
+        scan.keep_databases(replicas(directory));
     }
     Ok(Some(scan))
 }

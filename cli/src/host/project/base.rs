@@ -11,6 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_sidecar::storage::has_served_files;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{Earlier, ProjectArguments, existing};
@@ -19,6 +20,7 @@ use super::scan::{self, Source};
 use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
 use crate::files::FileError;
+use crate::files::paths::ReplicaDirectory;
 use crate::files::{read_error, read_record, write_error};
 use crate::host::project::ProjectError;
 use crate::output::summary;
@@ -260,18 +262,21 @@ impl Scan {
     }
 
     /// Leaves out the edits of databases that a `Directory` app has written, and names them.
-    /// `replicas` are the directories of its replicas.
-    pub(crate) fn keep_databases(&mut self, replicas: impl Iterator<Item = PathBuf>) {
+    pub(crate) fn keep_databases(&mut self, replicas: impl Iterator<Item = ReplicaDirectory>) {
         let Some(earlier) = &self.earlier else {
             return;
         };
         let recorded = [earlier, self.served.as_ref().unwrap_or(earlier)].map(|it| &it.version);
+        let replicas = replicas.map(|it| {
+            let has_served = has_served_files(&it.ledger(), &it.active_label());
+            (it.0, has_served)
+        });
         let left_out = databases::revert_edits(&mut self.record.version, recorded, replicas);
         if !left_out.is_empty() {
             let paths: Vec<_> = left_out.iter().map(|it| it.display()).collect();
             output::warn(format_args!(
                 "the replicas do not get the edits of these files, which belong to a database that \
-                 the app has written: {}\n  The service keeps its own data. To change that, send \
+                 the app may have written: {}\n  The service keeps its own data. To change that, send \
                  requests, or switch to a version that migrates it when it starts.",
                 summary(&paths)
             ));

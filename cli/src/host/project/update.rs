@@ -11,7 +11,7 @@ use super::tree::{Content, Entry, Tree};
 use crate::files::{FileError, remove_all, write_error};
 
 /// What `SQLite` appends to the name of a database for the files that belong to it.
-pub(super) const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
+const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Changes the directory from `old` to `new`. Returns the paths at which the app's copy was kept.
 pub(super) fn apply(

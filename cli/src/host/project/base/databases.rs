@@ -14,48 +14,63 @@ use byzantine_sidecar::storage::directory_snapshots::is_database_name;
 
 use super::super::store::digest_of;
 use super::super::tree::{Content, Tree};
-use super::super::update::JOURNALS;
 use super::super::{DATA, PROJECT};
 
-/// A directory with one of these files is a database of `PostgreSQL`, or of `LevelDB` and its relatives.
-const MARKERS: [&[&str]; 2] = [&["PG_VERSION"], &["CURRENT", "LOCK"]];
+/// What `SQLite` and `DuckDB` append to the name of a database for the files that belong to it.
+const JOURNALS: [&str; 4] = ["-wal", "-journal", ".wal", INDEX];
+
+/// It has no data, and reading alone creates it.
+const INDEX: &str = "-shm";
+
+/// The beginnings of the names that `LevelDB` and `RocksDB` use beside those of their data files.
+const LEVELDB_NAMES: [&str; 5] = ["CURRENT", "IDENTITY", "LOCK", "LOG", "OPTIONS-"];
 
 const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
 
-/// Gives each edited path of the app's databases its earlier entry, and returns those paths.
-/// `recorded` has the last recorded tree and the last one that served; a replica has one of them.
+/// Gives each path of the app's databases the entry with which the service last served, and returns
+/// the paths that this changes. `recorded` has the tree of the last start and that of the last one
+/// that served. Each replica's directory comes with whether its app has served from those files.
 pub(super) fn revert_edits(
     project: &mut Tree,
     recorded: [&Tree; 2],
-    replicas: impl Iterator<Item = PathBuf>,
+    replicas: impl Iterator<Item = (PathBuf, bool)>,
 ) -> Vec<PathBuf> {
-    let working = |it: PathBuf| [PROJECT, DATA].map(|name| it.join(name));
-    let roots = replicas.filter_map(|it| working(it).into_iter().find(|it| it.is_dir()));
-    let roots: Vec<_> = roots.collect();
-    let content = |tree: &Tree, path| tree.entry(path).map(|it| it.content.clone());
-    let paths = project.entries().chain(recorded[0].entries());
-    let edited = paths.filter(|(path, _)| content(project, path) != content(recorded[0], path));
-    let edited: BTreeSet<_> = edited.map(|(path, _)| path.to_owned()).collect();
-    let is_data = |path: &PathBuf| match &roots[..] {
-        // After a recovery or a restore, nothing tells which ones the app has written.
-        [] => has_database_name(path),
-        _ => roots.iter().any(|it| is_written(it, path, recorded)),
-    };
-    let data: Vec<_> = edited.into_iter().filter(is_data).collect();
-    for path in &data {
-        project.revert(path, recorded[0]);
+    let [last, served] = recorded;
+    let (mut roots, mut shows_all_writes) = (Vec::new(), false);
+    for (replica, has_served) in replicas {
+        let mut places = [PROJECT, DATA].into_iter().map(|it| replica.join(it));
+        let root = places.find(|it| it.is_dir());
+        shows_all_writes |= has_served && root.is_some();
+        roots.extend(root);
     }
-    data
+    let content = |tree: &Tree, path: &Path| tree.entry(path).map(|it| it.content.clone());
+    let differs = |tree, path: &Path| content(project, path) != content(tree, path);
+    let is_data = |path: &&Path| {
+        roots.iter().any(|it| is_written(it, path, recorded))
+            // After a recovery, a restore or a failed replay, any database may have been written.
+            || (!shows_all_writes && has_database_name(path) && differs(last, path))
+    };
+    let paths = project.entries().chain(served.entries()).map(|it| it.0);
+    let data = paths.filter(|it| differs(served, it)).filter(is_data);
+    let data: BTreeSet<_> = data.map(Path::to_owned).collect();
+    for path in &data {
+        project.revert(path, served);
+    }
+    Vec::from_iter(data)
 }
 
 /// Whether a path belongs to a database that the app in `root` has written.
 fn is_written(root: &Path, path: &Path, recorded: [&Tree; 2]) -> bool {
-    let is_database = |it: &Path| {
-        let has = |name: &&str| root.join(it).join(name).is_file();
-        MARKERS.iter().any(|names| names.iter().all(has))
-    };
+    // These databases write to their directories whenever they are opened.
+    let has = |directory: &Path, name| root.join(directory).join(name).is_file();
+    let is_leveldb = |it: &Path| has(it, "CURRENT") && has(it, "LOCK");
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_of_leveldb =
+        is_database_name(&name) || LEVELDB_NAMES.iter().any(|it| name.starts_with(it));
     let mut directories = path.ancestors().filter(|it| !it.as_os_str().is_empty());
-    if directories.any(is_database) {
+    if directories.any(|it| has(it, "PG_VERSION"))
+        || (is_of_leveldb && path.parent().is_some_and(is_leveldb))
+    {
         return true;
     }
     let is_changed = |file: &Path| {
@@ -73,14 +88,16 @@ fn is_written(root: &Path, path: &Path, recorded: [&Tree; 2]) -> bool {
     let main = without_journal_suffix(path);
     let with = |suffix| PathBuf::from([main.as_os_str(), suffix].join(OsStr::new("")));
     (has_database_name(path) || is_sqlite(&root.join(main)))
-        && ["", "-wal", "-journal"]
+        && JOURNALS
             .into_iter()
+            .filter(|it| *it != INDEX)
+            .chain([""])
             .any(|it| is_changed(&with(OsStr::new(it))))
 }
 
 fn has_database_name(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    is_database_name(&name) || without_journal_suffix(path) != path
+    is_database_name(&name) || name.ends_with(".duckdb") || without_journal_suffix(path) != path
 }
 
 fn without_journal_suffix(path: &Path) -> &Path {
@@ -134,7 +151,7 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         replica.inspect(|it| write(&place.path().join(DATA), it));
         let (recorded, mut project) = (tree(recorded), tree(project));
-        let replicas = [place.path().to_owned()].into_iter();
+        let replicas = [(place.path().to_owned(), true)].into_iter();
         revert_edits(&mut project, [&recorded; 2], replicas);
         project
     }
@@ -142,7 +159,11 @@ mod tests {
     #[test]
     fn another_database_is_left_out_and_the_code_arrives() {
         let sqlite = "SQLite format 3\0own";
-        let cases: [(Files<'_>, Files<'_>); 4] = [
+        let cases: [(Files<'_>, Files<'_>); 5] = [
+            (
+                &[("a.duckdb", "own")],
+                &[("a.duckdb", "x"), ("a.duckdb.wal", "x")],
+            ),
             (
                 &[("a.db", "own")],
                 &[("a.db", "x"), ("a.db-wal", "x"), ("a.db-shm", "x")],
@@ -168,7 +189,12 @@ mod tests {
             let replica = [own, &[("app.py", "written by a stale copy")]].concat();
             let project = [other, &[("app.py", "new")]].concat();
             let taken = taken(&[("app.py", "old")], Some(&replica), &project);
-            assert_eq!(taken, tree(&[("app.py", "new")]), "{own:?}");
+            let mut files = taken
+                .entries()
+                .filter(|it| it.1.content != Content::Directory);
+            let code = tree(&[("app.py", "new")]);
+            assert_eq!(files.next(), code.entries().last(), "{own:?}");
+            assert_eq!(files.next(), None, "{own:?}");
         }
     }
 
@@ -193,6 +219,39 @@ mod tests {
             taken(&[("geo.db", "first")], Some(replica), project),
             tree(project)
         );
+    }
+
+    #[test]
+    fn code_beside_the_files_of_leveldb_is_updated() {
+        let replica = &[
+            ("db/CURRENT", "own"),
+            ("db/LOCK", ""),
+            ("db/schema.py", "old"),
+        ];
+        let project = &[("db/schema.py", "new")];
+        assert_eq!(taken(&replica[2..], Some(replica), project), tree(project));
+    }
+
+    /// The replica's files are those of a replay that has not finished.
+    fn after_a_failed_start(last: &str, replica: &str, project: &str) -> Tree {
+        let place = tempfile::tempdir().unwrap();
+        write(&place.path().join(DATA), &[("a.db", replica)]);
+        let [last, served, mut project] = [last, "served", project].map(|it| tree(&[("a.db", it)]));
+        let replicas = [(place.path().to_owned(), false)].into_iter();
+        revert_edits(&mut project, [&last, &served], replicas);
+        project
+    }
+
+    #[test]
+    fn a_failed_start_neither_admits_another_database_nor_prevents_a_return() {
+        for (last, replica, project, expected) in [
+            ("served", "served", "local", "served"),
+            ("second", "second, written", "served", "served"),
+            ("second", "second", "second", "second"),
+        ] {
+            let taken = after_a_failed_start(last, replica, project);
+            assert_eq!(taken, tree(&[("a.db", expected)]), "{last}, {project}");
+        }
     }
 
     #[test]
