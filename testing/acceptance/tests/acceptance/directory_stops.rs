@@ -152,12 +152,12 @@ async fn an_app_that_never_saves_keeps_serving_and_loses_no_write() {
     count(&service, 0..61).await;
     let skipped = snapshots(&service, 0, |it| !it.warnings.is_empty()).await;
     assert_eq!(skipped.snapshot_ordinal, None);
-    let attempts = fs::read(faults.path().join("failures-0")).unwrap();
-    assert_eq!(
-        attempts.len(),
-        4 + 3,
-        "only the first four points are tried"
-    );
+    // A quorum tries each of the first four points. A replica that lags follows its skip instead.
+    let file = |replica| faults.path().join(format!("failures-{replica}"));
+    let attempts = [0, 1, 2, 3].map(|it| fs::read(file(it)).unwrap_or_default().len());
+    assert!(attempts.iter().all(|it| *it <= 4 + 3), "{attempts:?}");
+    let total: usize = attempts.iter().sum();
+    assert!(total >= 3 * (4 + 3), "{attempts:?}");
     service.stop().await;
 
     // Replays and audits skip the same points, although the app now stops cleanly.
