@@ -104,3 +104,23 @@ impl Transfer {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stances as release 0.3.0 encodes them, each followed by its meaning. They have every variant.
+    const RELEASED: &str = include_str!("stances.hex");
+
+    #[test]
+    fn the_stances_of_the_last_release_mean_the_same_and_have_the_same_bytes() {
+        let mut lines = RELEASED.lines();
+        while let Some((bytes, meaning)) = lines.next().zip(lines.next()) {
+            let bytes = hex::decode(bytes).unwrap();
+            let stance = decode(&bytes).unwrap();
+            assert_eq!(encode(&stance), bytes);
+            assert_eq!(format!("{stance:?}"), meaning);
+        }
+        assert_eq!(RELEASED.lines().count(), 8);
+    }
+}
