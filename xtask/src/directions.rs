@@ -20,7 +20,7 @@ const MAY_LINK: &str = "
     byzantine-switch: behavior config proof resource status
     byzantine-consensus: behavior proof
     byzantine-evidence: behavior consensus proof
-    byzantine-recovery: behavior consensus proof
+    byzantine-recovery: behavior consensus proof status
     byzantine-sidecar: behavior config consensus determinism evidence files journal proof recovery status version
     byzantine-adversary: behavior sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-migration: behavior sidecar config consensus determinism evidence files journal proof recovery status version
@@ -30,10 +30,10 @@ const MAY_LINK: &str = "
     byzantine-benchmarks: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-demos: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
-    byzantine-models: behavior consensus proof recovery
+    byzantine-models: behavior consensus proof recovery status
     byzantine-test-support: behavior proof
     byzantine-operator: behavior config consensus determinism evidence resource proof status switch version
-    byzantine-simulator: behavior consensus evidence journal proof recovery
+    byzantine-simulator: behavior consensus evidence journal proof recovery status
     byzantine-e2e: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
     byzantine-fuzzing: behavior index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version

@@ -3,7 +3,7 @@
 use byzantine_proof::Digest;
 
 /// What a member says about the files that it has kept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent claims")]
 pub struct KeptCopy {
@@ -15,12 +15,20 @@ pub struct KeptCopy {
     pub finished: u64,
     /// Whether no later write was acknowledged.
     pub is_complete: bool,
-    /// Whether the app is crash-safe, and its machine has run since.
+    /// Whether the app is crash-safe or has stopped in order, and its machine has run since.
     pub is_saved: bool,
-    /// Whether an app that is not crash-safe got SIGTERM after its last write, and so could save.
+    /// Whether the app got SIGTERM after its last write, and so could save.
     pub is_terminated: bool,
     /// Whether the app had given a response that the others did not.
     pub is_outvoted: bool,
+    /// Whether the app is declared crash-safe.
+    pub is_crash_safe: bool,
+    /// Whether the files are known to have nothing of a later write than `finished`.
+    pub is_exact: bool,
+    /// Whether the app had stopped cleanly to hand them over in a switch.
+    pub is_handed_over: bool,
+    /// Whether f+1 [credible](Self::is_credible) copies agree on another content of one of its files.
+    pub is_contradicted: bool,
 }
 
 /// The files to continue from.
@@ -35,7 +43,8 @@ pub struct ChosenCopy {
     pub holders: Vec<u8>,
     /// Whether f+1 members have them. Otherwise the administrator trusts those that do.
     pub is_agreed: bool,
-    /// Whether they may lack an acknowledged write, or have a wrong one.
+    /// Whether they may lack an acknowledged write, or have a wrong one. That is never ruled out
+    /// for files that fewer than f+1 members have.
     pub may_lose: bool,
 }
 
@@ -50,7 +59,16 @@ impl KeptCopy {
             is_saved: true,
             is_terminated: false,
             is_outvoted: false,
+            is_crash_safe: false,
+            is_exact: true,
+            is_handed_over: false,
+            is_contradicted: false,
         }
+    }
+
+    /// Whether its member says that it holds every acknowledged write, unless a disk has failed it.
+    pub const fn is_credible(&self) -> bool {
+        self.is_complete && !self.is_outvoted && (self.is_saved || self.is_crash_safe)
     }
 
     /// Whether it has the same files, and says everything in their favor that the other one says.
@@ -59,23 +77,27 @@ impl KeptCopy {
             && self.finished >= other.finished
             && (self.is_complete || !other.is_complete)
             && (self.is_saved || !other.is_saved)
-            && (self.is_terminated || !other.is_terminated)
+            && (self.is_credible() || !other.is_credible())
+            && (self.is_terminated || self.is_saved || !other.is_terminated)
             && (other.is_outvoted || !self.is_outvoted)
     }
 }
 
-/// The best of the copies of distinct members: one with every acknowledged write, then one that was
-/// not outvoted, one that f+1 have, a saved one, and the one with the most calls. But killed apps that
-/// save only at SIGTERM agree on files without their writes, so one that got that signal comes before them.
+/// The best of the copies of distinct members. A credible one that f+1 have comes first, whatever a
+/// single member claims. Then one that is not contradicted, one with every acknowledged write, one
+/// that was not outvoted, and one whose app could save: killed apps that save only at SIGTERM agree on
+/// files without their writes. Then one that f+1 have, and the one with the most calls.
 ///
 /// What is said for a copy that f+1 have is said by f+1, so a faulty member cannot improve it.
 pub fn choose_copy(copies: &[KeptCopy], weak_quorum: usize) -> Option<ChosenCopy> {
     let is_agreed = |one| copies.iter().filter(|it| it.backs(one)).count() >= weak_quorum;
     let best = copies.iter().rev().max_by_key(|it| {
         let is_agreed = is_agreed(it);
-        let saving = (is_agreed && it.is_saved, it.is_terminated);
-        let fitness = (it.is_complete, !it.is_outvoted);
-        (fitness, saving, is_agreed, it.is_saved, it.finished)
+        let is_proven = is_agreed && it.is_credible();
+        let fitness = (!it.is_contradicted, it.is_complete, !it.is_outvoted);
+        let could_save = it.is_saved || it.is_crash_safe || it.is_terminated;
+        let claims = (it.is_saved, it.finished);
+        (is_proven, fitness, could_save, is_agreed, claims)
     })?;
     let holders = copies.iter().filter(|it| it.backs(best));
     Some(ChosenCopy {
@@ -83,6 +105,12 @@ pub fn choose_copy(copies: &[KeptCopy], weak_quorum: usize) -> Option<ChosenCopy
         finished: best.finished,
         holders: holders.map(|it| it.replica).collect(),
         is_agreed: is_agreed(best),
-        may_lose: !best.is_complete || best.is_outvoted || !best.is_saved,
+        may_lose: !(best.is_credible() && best.is_saved && is_agreed(best)),
     })
+}
+
+/// Whether the apps that still serve must be stopped for their files before a copy is approved: they
+/// may have a better one, or too few members have halted to sign.
+pub fn needs_serving_files(best: Option<&ChosenCopy>, halted: usize, quorum: usize) -> bool {
+    halted < quorum || best.is_none_or(|it| it.may_lose)
 }

@@ -5,12 +5,14 @@
 //! [`Rebuild`] orders restores and replays, and a [`RestartSchedule`] places restart points. The sidecar
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 //!
-//! A [`replay::Planner`] decides which calls a replay sends.
+//! A [`replay::Planner`] decides which calls a replay sends, and a [`directory::Member`] what happens
+//! to the files of a `Directory` app.
 //! [`key_expiry`] and an [`AnchorSearch`] decide where a bounded ledger begins.
 
 mod anchors;
 mod catalog;
 mod copies;
+pub mod directory;
 mod disclosure;
 mod downloader;
 mod horizon;
@@ -29,7 +31,7 @@ mod wishes;
 
 pub use anchors::AnchorSearch;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
-pub use copies::{ChosenCopy, KeptCopy, choose_copy};
+pub use copies::{ChosenCopy, KeptCopy, choose_copy, needs_serving_files};
 pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};

@@ -19,7 +19,7 @@ pub struct RestartSchedule {
 }
 
 /// The place of a restart point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct RestartPlace {
     /// The last call before it.
@@ -39,6 +39,15 @@ enum Seen {
 }
 
 impl RestartPlace {
+    /// The place after this call, in this sequence and at this agreed time.
+    pub const fn new(ordinal: u64, sequence: Sequence, time: UnixMillis) -> Self {
+        Self {
+            ordinal,
+            sequence,
+            time,
+        }
+    }
+
     /// Rule 82: the place directly after a request, which is one of the calls of this sequence.
     pub fn after_request(
         ordinal: u64,

@@ -6,14 +6,14 @@ use borsh::{BorshDeserialize, BorshSerialize};
 pub const REPAIR_INTERVAL_MS: u64 = 120_000;
 
 /// A member's statement that it wants a restart point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Wish {
     covering: u64,
     is_repair: bool,
 }
 
 /// The last restart point, whether it was taken or skipped. The default is the start of the log.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct LastPoint {
     ordinal: u64,
     time: u64,

@@ -35,7 +35,7 @@ pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};
 pub use points::{
-    FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
+    FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
 };
 pub use recovery::{RecoveryPlan, RecoveryRequest};
 pub use schedule::ScheduleStatus;

@@ -1,5 +1,7 @@
 //! Requested restart points, and the ways on for a `Directory` app whose replay differs.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The file in a sidecar's data directory that has its [`KeptFiles`] as JSON, from the time that its
@@ -23,7 +25,7 @@ pub struct PointStatus {
     /// Present while this replica's replay differs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Remedy>,
-    /// With a remedy: the kept files of this replica, and those that the others report.
+    /// Until its app serves: the kept files of this replica, and those that the others report.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<KeptFiles>,
     /// With a remedy: the others' newest snapshots, where they have the call that differs.
@@ -32,6 +34,10 @@ pub struct PointStatus {
     /// Present while this replica's administrator has approved files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<FilesApprovalStatus>,
+    /// Whether its app serves, but so many replays differ that `byz recover --from-files` may stop
+    /// it for its files.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub files_needed: bool,
 }
 
 /// The best way on for a replica whose replay differs. All but the last keep every acknowledged write.
@@ -48,7 +54,7 @@ pub enum Remedy {
     Upgrade,
     /// `byz recover --from-files`, which trusts one replica's snapshot, since too few have the same.
     TrustSnapshot,
-    /// `byz recover --from-files`, since a quorum's replays differ.
+    /// `byz recover --from-files`, since too few replicas serve to repair the others.
     KeptFiles,
     /// Too few replicas have finished their replays to tell.
     Wait,
@@ -61,6 +67,7 @@ pub enum Remedy {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent claims")]
 pub struct KeptFiles {
     /// The replica.
     pub replica: u8,
@@ -82,6 +89,26 @@ pub struct KeptFiles {
     pub terminated: bool,
     /// Whether the app had given a response that the others did not.
     pub outvoted: bool,
+    /// Of the replica's own files: whether the app ended in order after its last write.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub saved: bool,
+    /// Of its own files: how many acknowledged writes follow `finished`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lacking_writes: Option<u64>,
+    /// Of its own files: their content without times, in up to 256 groups by the digest of the path.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<u8, FileGroup>,
+}
+
+/// Some of the files of a copy; usually one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct FileGroup {
+    /// The path of the first.
+    pub path: String,
+    /// Equal paths and contents have equal digests.
+    pub digest: String,
 }
 
 /// A snapshot that another replica reports.

@@ -35,7 +35,7 @@ fn equal_copies_come_before_a_single_one_with_more_calls() {
 fn of_single_copies_the_first_saved_one_with_the_most_calls_is_trusted() {
     let unsaved = with(copy(3, 4, 9), |it| it.is_saved = false);
     let copies = [copy(0, 1, 5), copy(1, 2, 7), copy(2, 3, 7), unsaved];
-    assert_eq!(chosen(&copies), (vec![1], false, false));
+    assert_eq!(chosen(&copies), (vec![1], false, true));
     assert_eq!(chosen(&[unsaved]), (vec![3], false, true));
 }
 
@@ -45,10 +45,7 @@ fn a_single_good_copy_comes_before_equal_ones_that_lack_a_write_or_were_outvoted
     for defect in defects {
         let [one, other] = [0, 1].map(|replica| with(copy(replica, 1, 5), defect));
         assert_eq!(chosen(&[one, other]), (vec![0, 1], true, true));
-        assert_eq!(
-            chosen(&[one, other, copy(2, 2, 5)]),
-            (vec![2], false, false)
-        );
+        assert_eq!(chosen(&[one, other, copy(2, 2, 5)]), (vec![2], false, true));
     }
 }
 
@@ -59,9 +56,9 @@ fn a_member_that_repeats_a_digest_with_more_calls_stands_alone() {
     assert_eq!((agreed.finished, agreed.is_agreed), (5, true));
 
     let unsaved = with(more, |it| it.is_saved = false);
-    assert_eq!(chosen(&[copy(0, 1, 5), unsaved]), (vec![0], false, false));
+    assert_eq!(chosen(&[copy(0, 1, 5), unsaved]), (vec![0], false, true));
     let lacking = with(copy(0, 1, 5), |it| it.is_complete = false);
-    assert_eq!(chosen(&[lacking, more]), (vec![FAULTY], false, false));
+    assert_eq!(chosen(&[lacking, more]), (vec![FAULTY], false, true));
 }
 
 #[test]
@@ -98,4 +95,19 @@ fn an_app_that_could_save_outweighs_killed_ones_unless_they_are_crash_safe() {
         (copies[2].is_saved, copies[2].is_terminated) = (false, true);
         assert_eq!(choose_copy(&copies, 2).unwrap().holders[0], chosen);
     }
+}
+
+#[test]
+fn no_claim_of_one_member_outranks_equal_copies_with_every_write() {
+    // Their machines have restarted since.
+    let rebooted = |it| {
+        with(copy(it, 1, 5), |it| {
+            (it.is_saved, it.is_crash_safe) = (false, true)
+        })
+    };
+    let boasting = with(copy(FAULTY, 2, 9), |it| it.is_terminated = true);
+    assert_eq!(
+        chosen(&[rebooted(0), rebooted(1), boasting]),
+        (vec![0, 1], true, true)
+    );
 }

@@ -1,0 +1,200 @@
+//! Rules 81 to 86: the life of a `Directory` app at one member, without I/O.
+//!
+//! A [`Member`] is told [`Event`]s, and is asked for its next step with a [`View`] of its disk and of
+//! its peers. Nothing in it is stored, so a new process begins with a new one.
+//!
+//! | Question | Method | File |
+//! |---|---|---|
+//! | May the app's files be replaced? | [`Member::before_replacing`] | `custody.rs` |
+//! | Has the replay reproduced them? | [`Member::after_replaying`] | `custody.rs` |
+//! | Is a restart point passed or skipped? | [`View::passage`] | `passage.rs` |
+//! | What follows from the administrator's orders? | [`Member::duty`] | `adoption.rs` |
+//! | What does the member say and submit? | [`Member::report`], [`Member::request`] | this one |
+//! | Has a stop of the service had its last point? | [`Member::may_stop`] | `stopping.rs` |
+//! | What is the administrator advised? | [`Member::remedy`] | `remedy.rs` |
+
+mod adoption;
+mod custody;
+mod passage;
+mod remedy;
+mod stopping;
+mod view;
+
+use byzantine_proof::Digest;
+
+use crate::restarts::RestartPlace;
+use crate::wishes::{LastPoint, Wish, Wisher};
+use adoption::Adoption;
+use custody::Custody;
+use stopping::Stopping;
+
+pub use adoption::{Approval, Duty, Obstacle};
+pub use custody::{CheckStep, CopyStep, Held, Permit};
+pub use passage::Passage;
+pub use view::{Condition, Report, Seat, Statement, Stop, View};
+
+/// What has happened at a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// So many milliseconds have passed.
+    Elapsed(u64),
+    /// The last restart point that the order has reached, and its last call for the app.
+    Ordered(LastPoint, u64),
+    /// No process of the app is alive any more.
+    Stopped,
+    /// After [`CopyStep::Verify`]: the last call in the newest snapshot that can be restored.
+    Verified(Option<u64>),
+    /// After [`CopyStep::Keep`]: whether the copy is durable and verified.
+    Copied(bool),
+    /// The app starts on files whose last call is this one.
+    Started(u64),
+    /// After a [`CheckStep`] that compares: whether the app's files equal the kept ones.
+    Compared(bool),
+    /// The app has stopped at this call, and gets no more.
+    Halted(u64),
+    /// A halted app is rebuilt.
+    Resumed,
+    /// After [`Duty::Check`]: the first acknowledged write that the approved files lack.
+    Checked(Option<u64>),
+    /// Whether the app came up on the files with this digest.
+    Tried(Digest, bool),
+    /// After [`Duty::Promise`]: whether the promise is durable.
+    Promised(bool),
+    /// The log has the adoption of these files at this place.
+    Adopted(Digest, RestartPlace),
+    /// The sidecar's gateway has finished its requests after a stop signal.
+    Drained,
+    /// The sidecar waits no longer for a last restart point.
+    Left,
+}
+
+/// One member's part in the life of a `Directory` app.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Member {
+    is_crash_safe: bool,
+    last_point: LastPoint,
+    last_call: u64,
+    /// The call at which the app has halted, and for how many milliseconds.
+    halted: Option<(u64, u64)>,
+    custody: Custody,
+    adoption: Adoption,
+    stopping: Option<Stopping>,
+}
+
+impl Member {
+    /// One whose app has not started. Unless `is_strict`, its administrator accepts a changed history.
+    pub fn new(is_crash_safe: bool, is_strict: bool) -> Self {
+        Self {
+            is_crash_safe,
+            custody: Custody::new(is_crash_safe, is_strict),
+            ..Self::default()
+        }
+    }
+
+    /// Takes note of an event.
+    pub fn observe(&mut self, event: Event) {
+        match event {
+            Event::Elapsed(time) => {
+                if let Some((_, since)) = &mut self.halted {
+                    *since = since.saturating_add(time).min(remedy::STALL_MS);
+                }
+            }
+            Event::Ordered(point, call) => (self.last_point, self.last_call) = (point, call),
+            Event::Halted(call) => self.halted = Some((call, 0)),
+            Event::Resumed => self.halted = None,
+            Event::Left => self.stopping = None,
+            _ => {}
+        }
+        self.custody.observe(event);
+        self.adoption.observe(event);
+        if let Some(stopping) = &mut self.stopping {
+            stopping.observe(event);
+        }
+    }
+
+    /// The last restart point that the order has reached.
+    pub const fn last_point(&self) -> LastPoint {
+        self.last_point
+    }
+
+    /// The last call that is meant for the app.
+    pub const fn last_call(&self) -> u64 {
+        self.last_call
+    }
+
+    /// What it tells the other members.
+    pub fn report(&self, view: &View) -> Report {
+        let app = self.condition(view);
+        let is_shown = app != Condition::Serving && self.custody.shows_copy();
+        let wish = || self.wish(view).map(Statement::Wish);
+        Report {
+            app,
+            newest: view.offered,
+            stop: self.stopping.as_ref().map(Stopping::stage),
+            skips: view.skips.clone(),
+            statement: self.endorsement(view).and_then(Result::ok).or_else(wish),
+            kept: view.kept.filter(|_| is_shown),
+        }
+    }
+
+    /// The peers whose statements, with that of its own report, would make a restart point now.
+    pub fn request(&self, view: &View, own: &Report) -> Option<Vec<u8>> {
+        let seat = view.seat?;
+        let all = view.peers.iter().map(|(id, it)| (*id, it));
+        let all = all.chain([(seat.replica, own)]);
+        let signed = all.filter_map(|(id, it)| Some((id, it.statement?)));
+        if let Some(adoption @ Statement::Adoption { .. }) = own.statement {
+            let equal = signed.filter(|it| it.1 == adoption).map(|it| it.0);
+            return Some(equal.collect()).filter(|it: &Vec<u8>| it.len() >= seat.quorum);
+        }
+        let wishes = signed.filter_map(|(id, it)| Some((id, it.wish()?)));
+        let (members, wishes): (Vec<u8>, Vec<Wish>) = wishes
+            .filter(|it| it.1.covering() <= self.last_call)
+            .unzip();
+        let is_enough = view.can_request
+            && own.app == Condition::Serving
+            && self.last_call > self.last_point.ordinal()
+            && (self.last_point).yields_to(&wishes, seat.weak_quorum, view.time);
+        is_enough.then_some(members)
+    }
+
+    fn condition(&self, view: &View) -> Condition {
+        match view.app {
+            Condition::Serving => Condition::Serving,
+            Condition::Differs if self.halted.is_some() => Condition::Differs,
+            _ if self.custody.is_waiting() => Condition::Waiting,
+            _ => Condition::Starting,
+        }
+    }
+
+    /// The call at which its replay has differed.
+    pub fn differs_at(&self, view: &View) -> Option<u64> {
+        let halted = self.halted.filter(|_| view.app == Condition::Differs);
+        halted.map(|(call, _)| call)
+    }
+
+    /// Whether its files may go into a snapshot. That would make final what `replay: Report` has
+    /// given up while there is a copy.
+    fn is_settled(&self, view: &View) -> bool {
+        view.app == Condition::Serving && (view.kept.is_none() || self.custody.is_settled())
+    }
+
+    fn wish(&self, view: &View) -> Option<Wish> {
+        if !view.can_request {
+            return None;
+        }
+        // A wish for a later call would count again after each point until then.
+        let asked = view.demanded.filter(|it| *it <= self.last_call);
+        let wisher = Wisher {
+            last_point: self.last_point,
+            last_call: self.last_call,
+            demanded: asked.max(self.stopping.as_ref().and_then(Stopping::covering)),
+            differs_at: self.differs_at(view),
+            is_serving: self.is_settled(view),
+            is_crash_safe: self.is_crash_safe,
+        };
+        let others = view.reports().filter_map(|it| it.statement?.wish());
+        wisher.wish(&others.collect::<Vec<_>>(), view.time)
+    }
+}

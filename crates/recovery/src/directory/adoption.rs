@@ -1,0 +1,239 @@
+//! Rule 85: takes an approval of kept files to this member's signature.
+
+use std::collections::BTreeSet;
+
+use byzantine_proof::Digest;
+
+use super::{Condition, Event, Member, Statement, View};
+use crate::restarts::RestartPlace;
+
+/// The approval of kept files, or of another member's snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Approval {
+    /// Names the files.
+    pub digest: Digest,
+    /// They have every write up to this call.
+    pub finished: u64,
+    /// Whether they are approved even if they lack an acknowledged write.
+    pub accepts_loss: bool,
+    /// Tells a repeated approval from the first.
+    pub given: u128,
+}
+
+/// What a member must do before its next report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Duty {
+    /// Delete the administrator's approval, which must not outlast the trouble that it was given for.
+    WithdrawApproval,
+    /// Delete the administrator's request for the app's files.
+    WithdrawRequest,
+    /// Let go of the fetched copy.
+    Unstage,
+    /// Find the first acknowledged write after this call, and tell [`Event::Checked`].
+    Check(u64),
+    /// Keep the fetched copy until the ledger is beyond this call, and tell [`Event::Promised`].
+    Promise(u64),
+}
+
+/// Why a member does not sign an approval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// Its replay has not ended.
+    Replaying,
+    /// The approval is that of a snapshot, which needs no signature.
+    FetchingSnapshot,
+    /// Its ledger does not have the files' last call.
+    Behind,
+    /// The files are being checked or fetched.
+    FetchingFiles,
+    /// The app is being started on them.
+    Trying,
+    /// They lack this acknowledged write.
+    Lacks(u64),
+    /// The app does not start on them.
+    DoesNotStart,
+    /// The promise to keep them cannot be stored.
+    Unpromised,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Adoption {
+    approval: Option<Approval>,
+    /// Whether the approval counts, because the app has halted.
+    is_active: bool,
+    withdrawn: Option<Approval>,
+    /// The end of the ledger at the last check, and the first write that the files lack.
+    checked: Option<(u64, Option<u64>)>,
+    /// Whether the promise for that end is durable.
+    promised: Option<bool>,
+    /// Where the app is tried on the files, and then whether it came up.
+    trial: Option<(RestartPlace, Option<bool>)>,
+    /// The approved copies on which the app has not started.
+    unusable: BTreeSet<Digest>,
+    adopted: Option<(Digest, RestartPlace)>,
+    /// Whether the present request for the app's files has been seen.
+    has_request: bool,
+    must_offer: bool,
+}
+
+impl Approval {
+    /// That of the files with this digest, which have every write up to the call `finished`.
+    pub const fn new(digest: Digest, finished: u64, accepts_loss: bool) -> Self {
+        Self {
+            digest,
+            finished,
+            accepts_loss,
+            given: 0,
+        }
+    }
+}
+
+impl Adoption {
+    pub(super) fn observe(&mut self, event: Event) {
+        match (event, &mut self.checked, &mut self.trial) {
+            (Event::Checked(lacks), Some((_, first)), _) => *first = lacks,
+            (Event::Promised(is_durable), ..) => self.promised = Some(is_durable),
+            (Event::Tried(digest, is_up), _, Some((_, outcome)))
+                if self.approval.is_some_and(|it| it.digest == digest) =>
+            {
+                *outcome = Some(is_up);
+                self.unusable.extend((!is_up).then_some(digest));
+            }
+            (Event::Adopted(digest, place), ..) => self.adopted = Some((digest, place)),
+            (Event::Stopped, ..) => self.must_offer = false,
+            _ => {}
+        }
+    }
+
+    pub(super) fn is_usable(&self, digest: Digest) -> bool {
+        !self.unusable.contains(&digest)
+    }
+}
+
+impl Member {
+    /// The next duty. Each is returned once, so a caller asks until there is none.
+    pub fn duty(&mut self, view: &View) -> Option<Duty> {
+        let (app, is_needed) = (self.condition(view), self.are_files_needed(view));
+        let this = &mut self.adoption;
+        if !std::mem::replace(&mut this.has_request, view.is_asked_for_files) && this.has_request {
+            this.must_offer = is_needed;
+            return Some(Duty::WithdrawRequest);
+        }
+        this.withdrawn.take_if(|it| Some(*it) != view.approval);
+        let given = view.approval.filter(|_| this.withdrawn.is_none());
+        if given.is_some() && (app == Condition::Serving || view.is_approval_used) {
+            this.withdrawn = given;
+            return Some(Duty::WithdrawApproval);
+        }
+        let approval = given.or_else(|| handed_over(view).filter(|_| app == Condition::Differs));
+        this.is_active = app == Condition::Differs;
+        if std::mem::replace(&mut this.approval, approval) != approval {
+            this.unusable
+                .retain(|it| approval.is_none_or(|now| now.digest != *it));
+            (this.checked, this.promised, this.trial) = (None, None, None);
+            return Some(Duty::Unstage);
+        }
+        let (approval, tip) = approval.zip(view.tip)?;
+        let obstacle = self.endorsement(view)?.err()?;
+        let this = &mut self.adoption;
+        let is_checked = this.checked.is_some_and(|(end, _)| end == tip.ordinal);
+        match (obstacle, this.trial) {
+            (Obstacle::FetchingFiles, _) if !is_checked => {
+                (this.checked, this.promised) = (Some((tip.ordinal, None)), None);
+                return Some(Duty::Check(approval.finished));
+            }
+            (Obstacle::Trying, None) => this.trial = Some((tip, None)),
+            (Obstacle::Trying, Some((_, Some(true)))) => return Some(Duty::Promise(tip.ordinal)),
+            _ => {}
+        }
+        None
+    }
+
+    /// What has come of the approval, if there is one.
+    pub fn endorsement(&self, view: &View) -> Option<Result<Statement, Obstacle>> {
+        let (this, after) = (&self.adoption, view.tip.map_or(0, |it| it.ordinal));
+        let Approval {
+            digest,
+            finished,
+            accepts_loss,
+            ..
+        } = this.approval?;
+        let checked = this.checked.filter(|(end, _)| *end == after);
+        let lacks = checked.and_then(|it| it.1).filter(|_| !accepts_loss);
+        Some(if self.condition(view) != Condition::Differs {
+            Err(Obstacle::Replaying)
+        } else if view.count(|it| it.newest.is_some_and(|it| it.1 == digest)) > 0
+            && view.staged != Some(digest)
+        {
+            Err(Obstacle::FetchingSnapshot)
+        } else if finished > after {
+            Err(Obstacle::Behind)
+        } else if let Some(call) = lacks {
+            Err(Obstacle::Lacks(call))
+        } else if checked.is_none() || view.staged != Some(digest) {
+            Err(Obstacle::FetchingFiles)
+        } else {
+            match (this.trial.and_then(|it| it.1), this.promised) {
+                (Some(false), _) => Err(Obstacle::DoesNotStart),
+                (None, _) | (_, None) => Err(Obstacle::Trying),
+                (_, Some(false)) => Err(Obstacle::Unpromised),
+                (Some(true), Some(true)) => Ok(Statement::Adoption {
+                    digest,
+                    finished,
+                    after,
+                }),
+            }
+        })
+    }
+
+    /// The files that are approved, whether or not that counts yet.
+    pub fn approval(&self) -> Option<Digest> {
+        Some(self.adoption.approval?.digest)
+    }
+
+    /// The copy or snapshot that it must fetch, because it is approved and the app has halted.
+    pub fn approved(&self) -> Option<Digest> {
+        self.approval().filter(|_| self.adoption.is_active)
+    }
+
+    /// The last adoption that it has found in the log.
+    pub const fn adopted(&self) -> Option<(Digest, RestartPlace)> {
+        self.adoption.adopted
+    }
+
+    /// The copy on which the halted app must be started without any call, and where. The outcome is
+    /// [`Event::Tried`].
+    pub fn trial(&self) -> Option<(Digest, RestartPlace)> {
+        let (place, outcome) = self.adoption.trial?;
+        Some((self.approved().filter(|_| outcome.is_none())?, place))
+    }
+
+    /// Whether an approval may still lead to an adoption, so that the app is left as it is.
+    pub fn awaits_adoption(&self) -> bool {
+        let has_failed = matches!(self.adoption.trial, Some((_, Some(false))));
+        self.approved().is_some() && !has_failed
+    }
+
+    /// Whether the serving app must now be stopped in order and halted, so that its files are kept
+    /// and can be chosen. It is true once for each request of the administrator.
+    pub const fn take_offer(&mut self) -> bool {
+        let must = std::mem::replace(&mut self.adoption.must_offer, false);
+        if must {
+            self.custody.demand_copy();
+        }
+        must
+    }
+}
+
+/// A switch that was refused returns to the files that a quorum handed over. Those need no approval:
+/// the administrators had agreed to continue from them, and the apps had stopped cleanly.
+fn handed_over(view: &View) -> Option<Approval> {
+    let is_agreed = view.equal_copies().count() >= view.seat?.quorum;
+    let own = view.kept.filter(|it| it.is_handed_over && is_agreed)?;
+    // All must sign the same, although they may have had other reads.
+    let finished = view.equal_copies().map(|it| it.finished).min()?;
+    Some(Approval::new(own.digest, finished, false))
+}

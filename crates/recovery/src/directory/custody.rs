@@ -1,0 +1,290 @@
+//! Rules 84 and 86: when the files of an app may be replaced, and when their copy may go.
+//!
+//! ```text
+//! Stopped ─▶ verify the snapshot, or keep a copy ─▶ Permit ─▶ Started ─▶ replay ─▶ compare
+//!                 │ no copy possible                                                │ other files
+//!                 ▼                                                                 ▼
+//!            wait until f+1 serve                       hold if q kept this copy; else serve and keep it
+//! ```
+
+use super::{Condition, Event, Member, View};
+use crate::copies::KeptCopy;
+
+/// How long a member that cannot copy its files waits before it counts the peers that serve. It is
+/// twice the lifetime of a report, so members that all stop at once do not count each other.
+const STALE_MS: u64 = 10_000;
+
+/// How long a member whose files differ waits for new reports before it serves.
+const ANSWER_MS: u64 = 1_000;
+
+/// How long it waits for members that may be faulty.
+const PATIENCE_MS: u64 = 20_000;
+
+/// What the app's directories hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Held {
+    /// Nothing is recorded, as after an upgrade from release 0.2.0. The ledger ends with this call.
+    Unknown(u64),
+    /// A restore or a replay has not finished, or the files are another version's.
+    Unfinished,
+    /// The files of an app that served, with no write after this call, if that is known.
+    Served(Option<u64>),
+    /// The same, of an app that has given a response that was not the certified one.
+    Outvoted(Option<u64>),
+}
+
+/// The permission to replace the app's files once.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Permit(());
+
+/// The next step of a member whose app has stopped.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CopyStep {
+    /// Read all of the newest snapshot, and tell [`Event::Verified`].
+    Verify,
+    /// Copy the files in place of any earlier copy, and tell [`Event::Copied`].
+    Keep,
+    /// Leave the files as they are, and ask again after a pause.
+    Wait,
+    /// Record durably that the directories hold [`Held::Unfinished`] files, and then replace them.
+    Replace(Permit),
+}
+
+/// The next step of a member whose replay has reached the last call of its kept files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CheckStep {
+    /// Compare the running app's files with the kept ones, and tell [`Event::Compared`].
+    Compare,
+    /// The same after an orderly stop, since the kept files may be those of one.
+    StopAndCompare,
+    /// Send the app no call, and ask again after a pause.
+    Wait,
+    /// The app may go on.
+    Continue,
+    /// It may go on, but its administrator must be told that its files differ.
+    Warn,
+    /// The stopped app has the same files. Rebuild it.
+    Rebuild,
+    /// Halt the app, as after a response that differs.
+    Hold,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Custody {
+    is_crash_safe: bool,
+    is_strict: bool,
+    phase: Phase,
+    /// Whether the replay is known to give the kept files once its app has stopped.
+    is_excused: bool,
+    /// Whether a copy must be made even if a snapshot has all writes.
+    is_demanded: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+enum Phase {
+    #[default]
+    Stopped,
+    Verified(Option<u64>),
+    /// For so many milliseconds no copy could be made. True if it is time for another attempt.
+    Uncopied(u64, bool),
+    /// The files may be replaced, or have been.
+    Secured,
+    /// The app has started after this call.
+    Replaying(u64),
+    /// Its files have differed from the kept ones for so many milliseconds.
+    Differing(u64),
+    /// It is stopped for the second comparison. Then: whether that found equal files.
+    Stopping(Option<bool>),
+    /// It goes on. True if nothing speaks for keeping the copy.
+    Passed(bool),
+    /// It has served. True if the copy stays although no response has differed.
+    Serving(bool),
+}
+
+impl Permit {
+    /// For directories from which no replica has served, such as those of an audit.
+    pub const fn for_scratch_files() -> Self {
+        Self(())
+    }
+}
+
+impl Custody {
+    pub(super) fn new(is_crash_safe: bool, is_strict: bool) -> Self {
+        Self {
+            is_crash_safe,
+            is_strict,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn observe(&mut self, event: Event) {
+        let later = |since: u64, time: u64| since.saturating_add(time).min(PATIENCE_MS);
+        self.phase = match (event, self.phase) {
+            (Event::Stopped, _) => Phase::Stopped,
+            (Event::Verified(snapshot), _) => Phase::Verified(snapshot),
+            (Event::Copied(true), _) => {
+                self.is_excused = false;
+                Phase::Secured
+            }
+            (Event::Copied(false), Phase::Uncopied(since, _)) => Phase::Uncopied(since, false),
+            (Event::Copied(false), _) => Phase::Uncopied(0, false),
+            (Event::Started(after), Phase::Secured) => Phase::Replaying(after),
+            (Event::Compared(is_equal), Phase::Stopping(_)) => Phase::Stopping(Some(is_equal)),
+            (Event::Compared(true), _) => Phase::Passed(true),
+            (Event::Compared(false), _) => Phase::Differing(0),
+            (Event::Elapsed(time), Phase::Uncopied(since, is_due)) => {
+                Phase::Uncopied(later(since, time), is_due)
+            }
+            (Event::Elapsed(time), Phase::Differing(since)) => Phase::Differing(later(since, time)),
+            (_, phase) => phase,
+        };
+    }
+
+    pub(super) const fn is_waiting(&self) -> bool {
+        matches!(self.phase, Phase::Uncopied(..) | Phase::Differing(_))
+    }
+
+    /// Whether any kept files are those of the app that served last.
+    pub(super) const fn shows_copy(&self) -> bool {
+        use Phase::{Serving, Stopped, Uncopied, Verified};
+        !matches!(
+            self.phase,
+            Stopped | Verified(_) | Uncopied(..) | Serving(_)
+        )
+    }
+
+    pub(super) const fn is_settled(&self) -> bool {
+        matches!(self.phase, Phase::Serving(true))
+    }
+
+    pub(super) const fn demand_copy(&mut self) {
+        self.is_demanded = true;
+    }
+
+    /// The last write that only these files may have; `u64::MAX` if that is unknown.
+    fn at_stake(&self, held: Held, view: &View) -> Option<u64> {
+        // A copy that lacks an acknowledged write is worth less even than files that were outvoted.
+        let is_better = |it: KeptCopy| !it.is_outvoted && (it.is_complete || !self.is_strict);
+        match held {
+            Held::Unfinished => None,
+            Held::Unknown(last) => view.kept.is_none().then_some(last),
+            Held::Outvoted(_) if view.kept.is_some_and(is_better) => None,
+            Held::Served(last) | Held::Outvoted(last) => {
+                Some(last.filter(|_| !self.is_demanded).unwrap_or(u64::MAX))
+            }
+        }
+    }
+
+    fn secure(&mut self) -> CopyStep {
+        (self.phase, self.is_demanded) = (Phase::Secured, false);
+        CopyStep::Replace(Permit(()))
+    }
+
+    /// `None` while members that may have the same copy have yet to report.
+    fn is_contradicted(&self, view: &View, waited: u64) -> Option<bool> {
+        let (keepers, is_late) = (view.equal_copies().count(), waited >= PATIENCE_MS);
+        if !self.is_strict || keepers == 0 {
+            return Some(false);
+        }
+        let Some(seat) = view.seat else {
+            return is_late.then_some(false);
+        };
+        // A single provider cannot tell this from an app whose files never repeat.
+        if keepers >= seat.quorum {
+            return Some(seat.quorum > 1);
+        }
+        let mut open = view.count(|it| it.app == Condition::Starting && it.kept.is_none());
+        if view.can_request || !is_late {
+            open += seat.peers.saturating_sub(view.peers.len());
+        }
+        if keepers + open < seat.quorum {
+            return (waited >= ANSWER_MS).then_some(false);
+        }
+        // With fewer keepers, a correct member is among those that have yet to report.
+        (is_late && keepers >= seat.weak_quorum.max(2)).then_some(true)
+    }
+}
+
+impl Member {
+    /// Rule 84: after [`Event::Stopped`], the steps that lead to the permission to replace the files.
+    pub fn before_replacing(&mut self, held: Held, view: &View) -> CopyStep {
+        let custody = &mut self.custody;
+        let Some(last) = custody.at_stake(held, view).filter(|it| *it > 0) else {
+            return custody.secure();
+        };
+        match custody.phase {
+            Phase::Secured => custody.secure(),
+            Phase::Verified(snapshot) if snapshot >= Some(last) => custody.secure(),
+            Phase::Stopped if view.skips.restarted >= last => CopyStep::Verify,
+            Phase::Uncopied(since, false) => {
+                let serving = view.count(|it| it.app == Condition::Serving);
+                let is_served = view.seat.is_some_and(|it| serving >= it.weak_quorum);
+                if !custody.is_strict || (is_served && since >= STALE_MS) {
+                    return custody.secure();
+                }
+                custody.phase = Phase::Uncopied(since, true);
+                CopyStep::Wait
+            }
+            _ => CopyStep::Keep,
+        }
+    }
+
+    /// Rule 86: the call after which the app gets no other until [`Self::after_replaying`] allows it.
+    pub fn checkpoint(&self, kept: Option<KeptCopy>) -> Option<u64> {
+        let Phase::Replaying(after) = self.custody.phase else {
+            return None;
+        };
+        let is_comparable = |it: &KeptCopy| it.is_exact && !it.is_outvoted && it.finished > after;
+        let is_due = self.custody.is_crash_safe && !self.custody.is_excused;
+        Some(kept.filter(|it| is_due && is_comparable(it))?.finished)
+    }
+
+    /// Rule 86: the steps at the [checkpoint](Self::checkpoint).
+    pub fn after_replaying(&mut self, view: &View) -> CheckStep {
+        let custody = &mut self.custody;
+        match custody.phase {
+            Phase::Replaying(_) => CheckStep::Compare,
+            Phase::Differing(since) => match custody.is_contradicted(view, since) {
+                None => CheckStep::Wait,
+                Some(true) => {
+                    custody.phase = Phase::Stopping(None);
+                    CheckStep::StopAndCompare
+                }
+                Some(false) => {
+                    custody.phase = Phase::Passed(false);
+                    // A running app's files usually differ from those of one that has shut down.
+                    if view.kept.is_some_and(|it| it.is_terminated) {
+                        CheckStep::Continue
+                    } else {
+                        CheckStep::Warn
+                    }
+                }
+            },
+            Phase::Stopping(Some(true)) => {
+                custody.is_excused = true;
+                CheckStep::Rebuild
+            }
+            Phase::Stopping(_) => CheckStep::Hold,
+            _ => CheckStep::Continue,
+        }
+    }
+
+    /// The app has every known call, and has passed any copy, whose last call is `kept`. Returns
+    /// whether that copy may go, once the files are recorded as [`Held::Served`].
+    ///
+    /// `has_differed` says that `replay: Report` has accepted another response.
+    pub fn serve(&mut self, kept: Option<u64>, certified: Option<u64>, has_differed: bool) -> bool {
+        let custody = &mut self.custody;
+        let is_doubted = match custody.phase {
+            Phase::Replaying(_) => custody.is_crash_safe,
+            Phase::Passed(is_equal) => !is_equal,
+            Phase::Serving(is_doubted) => is_doubted,
+            _ => return false,
+        };
+        custody.phase = Phase::Serving(is_doubted && !has_differed);
+        kept.is_some() && (!(is_doubted || has_differed) || certified >= kept)
+    }
+}

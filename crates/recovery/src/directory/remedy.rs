@@ -1,0 +1,51 @@
+//! The way on for a member whose replay differs. It advises waiting only while something progresses.
+
+use byzantine_status::Remedy;
+
+use super::{Condition, Member, View};
+use crate::wishes::REPAIR_INTERVAL_MS;
+
+/// After so long without a repair, the members that say they serve may include a faulty one.
+pub(super) const STALL_MS: u64 = REPAIR_INTERVAL_MS + 60_000;
+
+impl Member {
+    /// A later snapshot comes first, then a requested point, and then the apps' files.
+    pub fn remedy(&self, view: &View) -> Option<Remedy> {
+        let (call, seat) = self.differs_at(view).zip(view.seat)?;
+        let later = view.reports().filter_map(|it| it.newest);
+        let later: Vec<_> = later.filter(|(ordinal, _)| *ordinal >= call).collect();
+        let holders = |one| later.iter().filter(|it| *it == one).count();
+        let serving = view.count(|it| it.app == Condition::Serving);
+        let differing = view.count(|it| it.app == Condition::Differs) + 1;
+        let is_stalled = self.halted.is_some_and(|(_, since)| since >= STALL_MS);
+        let needs_files = seat.needs_one_of(differing)
+            && differing + serving >= seat.quorum
+            && (serving < seat.weak_quorum || is_stalled);
+        let mut copies = view.reports().filter_map(|it| it.kept).chain(view.kept);
+        let has_copy = copies.any(|it| self.adoption.is_usable(it.digest));
+        Some(if later.iter().any(|it| holders(it) >= seat.weak_quorum) {
+            Remedy::Fetch
+        } else if needs_files && (has_copy || serving > 0) {
+            Remedy::KeptFiles
+        } else if later.len() >= seat.weak_quorum || (needs_files && !later.is_empty()) {
+            Remedy::TrustSnapshot
+        } else if needs_files {
+            Remedy::NoCopy
+        } else if serving < seat.weak_quorum {
+            Remedy::Wait
+        } else if !view.can_request {
+            Remedy::Upgrade
+        } else if self.is_crash_safe {
+            Remedy::Repair
+        } else {
+            Remedy::Snapshot
+        })
+    }
+
+    /// Whether its app serves, but so many replays differ that its files may be the best ones.
+    pub fn are_files_needed(&self, view: &View) -> bool {
+        let differing = view.count(|it| it.app == Condition::Differs);
+        let is_needed = |it: super::Seat| differing >= it.weak_quorum && it.needs_one_of(differing);
+        view.app == Condition::Serving && view.seat.is_some_and(is_needed)
+    }
+}

@@ -1,0 +1,163 @@
+//! What a member knows of its disk and its peers, and what it tells them.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_proof::Digest;
+
+use super::Approval;
+use crate::copies::KeptCopy;
+use crate::restarts::RestartPlace;
+use crate::skips::SkipStance;
+use crate::wishes::Wish;
+
+/// A member's place in its configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Seat {
+    pub(super) replica: u8,
+    /// How many peers tell it their reports when it asks. None do for a guest.
+    pub(super) peers: usize,
+    pub(super) weak_quorum: usize,
+    pub(super) quorum: usize,
+}
+
+/// The condition of a member's app. Releases exchange its encoding.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+#[non_exhaustive]
+pub enum Condition {
+    /// It is being rebuilt, or is not healthy.
+    #[default]
+    Starting,
+    /// It has every call.
+    Serving,
+    /// Its replay differs.
+    Differs,
+    /// Its rebuild goes on only once the other members have reported.
+    Waiting,
+}
+
+/// How far a sidecar that was told to stop has come. Releases exchange its encoding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+#[non_exhaustive]
+pub enum Stop {
+    /// Its gateway finishes the open requests.
+    Draining,
+    /// It has done so.
+    Drained,
+}
+
+/// What a member signs. Logs contain its encoding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+#[non_exhaustive]
+pub enum Statement {
+    /// It wants a restart point.
+    Wish(Wish),
+    /// The service continues from kept files.
+    Adoption {
+        /// Names the files.
+        digest: Digest,
+        /// They have every write up to this call.
+        finished: u64,
+        /// It counts only as the next call after this one, so no write can be acknowledged between
+        /// the signer's check and the adoption.
+        after: u64,
+    },
+}
+
+/// What one member tells the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Report {
+    /// The condition of its app.
+    pub app: Condition,
+    /// The last call of the newest snapshot that it offers, and the digest.
+    pub newest: Option<(u64, Digest)>,
+    /// Present once it was told to stop.
+    pub stop: Option<Stop>,
+    /// What it says about skipping restart points.
+    pub skips: SkipStance,
+    /// What it has signed.
+    pub statement: Option<Statement>,
+    /// Its kept files, until its app serves again.
+    pub kept: Option<KeptCopy>,
+}
+
+/// What a member knows when it takes a step.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct View {
+    /// Absent until it has links to its peers.
+    pub seat: Option<Seat>,
+    /// Whether the configuration has requested points, so that all its sidecars send reports.
+    pub can_request: bool,
+    /// The reports that have not expired, by member.
+    pub peers: Vec<(u8, Report)>,
+    /// The app's health, as the member has published it.
+    pub app: Condition,
+    /// Its kept files.
+    pub kept: Option<KeptCopy>,
+    /// The last call of the newest snapshot that may be certified, and the digest.
+    pub offered: Option<(u64, Digest)>,
+    /// The last call of its newest certified snapshot.
+    pub certified: Option<u64>,
+    /// Its newest snapshot of any kind, and its skips.
+    pub skips: SkipStance,
+    /// The approved copy, once all of it is here.
+    pub staged: Option<Digest>,
+    /// The call that its administrator wants in a snapshot.
+    pub demanded: Option<u64>,
+    /// Its administrator's approval.
+    pub approval: Option<Approval>,
+    /// Whether the files of that approval have become a snapshot here.
+    pub is_approval_used: bool,
+    /// Whether its administrator asks for the files of its serving app.
+    pub is_asked_for_files: bool,
+    /// The end of its certified ledger.
+    pub tip: Option<RestartPlace>,
+    /// Its estimate of the agreed time, in milliseconds.
+    pub time: u64,
+}
+
+impl Seat {
+    /// That of `replica`, which exchanges reports with so many peers, given f+1 and q.
+    pub const fn new(replica: u8, peers: usize, (weak_quorum, quorum): (usize, usize)) -> Self {
+        Self {
+            replica,
+            peers,
+            weak_quorum,
+            quorum,
+        }
+    }
+
+    /// Whether the others are no quorum without so many members.
+    pub(super) const fn needs_one_of(self, members: usize) -> bool {
+        self.peers + 1 < self.quorum + members
+    }
+}
+
+impl Statement {
+    /// The wish, if it is one.
+    pub const fn wish(&self) -> Option<Wish> {
+        match self {
+            Self::Wish(wish) => Some(*wish),
+            Self::Adoption { .. } => None,
+        }
+    }
+}
+
+impl View {
+    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.peers.iter().map(|(_, report)| report)
+    }
+
+    pub(super) fn count(&self, says: impl Fn(&Report) -> bool) -> usize {
+        self.reports().filter(|it| says(it)).count()
+    }
+
+    /// The copies that equal this member's, with that one. None unless they are known to have every
+    /// acknowledged write, and no part of a later one.
+    pub(super) fn equal_copies(&self) -> impl Iterator<Item = KeptCopy> {
+        let is_sound = |it: &KeptCopy| it.is_exact && it.is_complete && !it.is_outvoted;
+        let own = self.kept.filter(is_sound);
+        let all = self.reports().filter_map(|it| it.kept).chain(own);
+        all.filter(move |it| is_sound(it) && own.is_some_and(|own| own.digest == it.digest))
+    }
+}

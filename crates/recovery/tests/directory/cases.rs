@@ -1,0 +1,139 @@
+//! Single decisions that the search does not reach, since it has one kind of app and no clocks.
+
+use byzantine_proof::Digest;
+use byzantine_recovery::KeptCopy;
+use byzantine_recovery::directory::{
+    CheckStep, Condition, CopyStep, Event, Held, Member, Report, Seat, View,
+};
+use byzantine_status::Remedy;
+
+fn copy(files: char) -> KeptCopy {
+    KeptCopy::new(0, Digest::of(&[files as u8]), 5)
+}
+
+/// A member with the files `a`. A peer serves (`+`), starts (`.`), is silent (`_`), has halted without
+/// files (`!`), or has halted with the files of its letter.
+fn view(peers: &str) -> View {
+    let report = |(number, sign): (u8, char)| {
+        let mut report = Report::default();
+        report.app = match sign {
+            '_' => return None,
+            '+' => Condition::Serving,
+            '.' => Condition::Starting,
+            _ => Condition::Differs,
+        };
+        report.kept = sign.is_alphabetic().then(|| copy(sign));
+        Some((number, report))
+    };
+    let (mut view, faults) = (View::default(), peers.len() / 3);
+    view.seat = Some(Seat::new(0, peers.len(), (faults + 1, 2 * faults + 1)));
+    view.peers = (1..).zip(peers.chars()).filter_map(report).collect();
+    (view.kept, view.can_request) = (Some(copy('a')), true);
+    view
+}
+
+fn with_other_files(is_strict: bool, waited: u64) -> Member {
+    let mut member = Member::new(true, is_strict);
+    member.before_replacing(Held::Unfinished, &View::default());
+    member.observe(Event::Started(0));
+    assert_eq!(member.checkpoint(Some(copy('a'))), Some(5));
+    member.observe(Event::Compared(false));
+    member.observe(Event::Elapsed(waited));
+    member
+}
+
+#[test]
+fn other_files_stop_an_app_only_if_a_quorum_may_have_kept_the_same() {
+    use CheckStep::{StopAndCompare, Wait, Warn};
+    for (peers, waited, step) in [
+        ("aa+", 0, StopAndCompare),
+        ("bcd", 1_000, Warn),
+        ("a++", 1_000, Warn),
+        // These reports may be older than a crash of all apps.
+        ("+++", 0, Wait),
+        ("..+", 60_000, Wait),
+        ("__+", 60_000, Wait),
+        ("ab_", 1_000, Wait),
+        ("ab_", 20_000, StopAndCompare),
+        ("", 0, Warn),
+    ] {
+        let found = with_other_files(true, waited).after_replaying(&view(peers));
+        assert_eq!(found, step, "{peers} after {waited} ms");
+    }
+    assert_eq!(
+        with_other_files(false, 0).after_replaying(&view("aaa")),
+        Warn
+    );
+}
+
+#[test]
+fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
+    let mut member = with_other_files(true, 1_000);
+    member.after_replaying(&view("bcd"));
+    assert!(!member.serve(Some(5), Some(4), false));
+    assert!(member.serve(Some(5), Some(5), false));
+}
+
+#[test]
+fn files_from_before_a_reboot_never_stop_an_app() {
+    let (mut member, mut torn) = (Member::new(true, true), copy('a'));
+    member.before_replacing(Held::Unfinished, &View::default());
+    member.observe(Event::Started(0));
+    torn.is_exact = false;
+    assert_eq!(member.checkpoint(Some(torn)), None);
+    assert!(!member.serve(Some(5), None, false));
+}
+
+#[test]
+fn members_that_all_fail_to_copy_do_not_count_each_others_last_reports() {
+    for (peers, waited, may_replace) in [
+        ("+++", 0, false),
+        ("+..", 60_000, false),
+        ("++.", 10_000, true),
+        ("", 60_000, false),
+    ] {
+        let mut member = Member::new(true, true);
+        member.observe(Event::Copied(false));
+        member.observe(Event::Elapsed(waited));
+        let step = member.before_replacing(Held::Served(Some(9)), &view(peers));
+        assert_eq!(matches!(step, CopyStep::Replace(_)), may_replace, "{peers}");
+    }
+}
+
+#[test]
+fn the_remedy_is_the_first_one_that_can_work() {
+    use Remedy::{Fetch, KeptFiles, NoCopy, Repair, Snapshot, TrustSnapshot, Upgrade, Wait};
+    let remedy = |is_crash_safe, waited, mut view: View| {
+        let mut member = Member::new(is_crash_safe, true);
+        member.observe(Event::Halted(3));
+        member.observe(Event::Elapsed(waited));
+        view.app = Condition::Differs;
+        member.remedy(&view).unwrap()
+    };
+    for (peers, snapshots, waited, expected) in [
+        ("+++", "ssz", 0, Fetch),
+        ("+++", "xyz", 0, TrustSnapshot),
+        ("+++", "s", 600_000, Repair),
+        ("++a", "", 0, Repair),
+        ("++a", "", 180_000, KeptFiles),
+        ("+aa", "s", 0, KeptFiles),
+        ("+a_", "", 0, KeptFiles),
+        ("a..", "", 600_000, Wait),
+        ("aaa", "", 0, KeptFiles),
+    ] {
+        let mut view = view(peers);
+        for ((_, report), name) in view.peers.iter_mut().zip(snapshots.bytes()) {
+            report.newest = Some((4, Digest::of(&[name])));
+        }
+        assert_eq!(remedy(true, waited, view), expected, "{peers} {snapshots}");
+    }
+    assert_eq!(remedy(false, 0, view("+++")), Snapshot);
+    let mut earlier = view("+++");
+    earlier.can_request = false;
+    assert_eq!(remedy(true, 0, earlier), Upgrade);
+    for (peers, expected) in [("!!+", KeptFiles), ("!!!", NoCopy)] {
+        let mut view = view(peers);
+        view.kept = None;
+        assert_eq!(remedy(true, 0, view), expected);
+    }
+}
