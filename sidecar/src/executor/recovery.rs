@@ -486,6 +486,7 @@ impl Recovery {
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.follow_skips(&mut self.tracker, app).await;
             directory.end_pause_if_due(&mut self.tracker);
+            directory.offer_files(&mut self.tracker, app).await;
             directory.try_files(&mut self.tracker, app).await;
         }
     }

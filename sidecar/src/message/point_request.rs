@@ -8,25 +8,13 @@ use std::collections::BTreeMap;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Body, ExecutionItem, Judgement, Request};
-use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId, SecretKey, Signature};
-use byzantine_recovery::{PointRequest, Wish};
+use byzantine_proof::{Chain, Configuration, Membership, ReplicaId, SecretKey, Signature};
+use byzantine_recovery::PointRequest;
+use byzantine_recovery::directory::Statement;
 
 const METHOD: &str = "TRACE";
 const TARGET: &str = "/.well-known/byzantine/point/1";
 const DOMAIN: &str = "byzantine-point/v1\n";
-
-/// What a member signs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(crate) enum Statement {
-    Wish(Wish),
-    /// The service continues from kept files. It counts only as the call after `after`, so no
-    /// write can be acknowledged between the signer's check and the adoption.
-    Adoption {
-        digest: Digest,
-        finished: u64,
-        after: u64,
-    },
-}
 
 /// A statement with the signature of a member.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -88,30 +76,21 @@ fn statements(request: &Request, of: &Membership) -> Option<Vec<Statement>> {
     is_valid.then(|| all.iter().map(|(_, it)| it.statement).collect())
 }
 
-impl Statement {
-    pub(crate) const fn wish(&self) -> Option<Wish> {
-        match self {
-            Self::Wish(wish) => Some(*wish),
-            Self::Adoption { .. } => None,
-        }
-    }
-
-    pub(crate) fn sign(self, of: &Membership, key: &SecretKey) -> Signed {
-        Signed {
-            statement: self,
-            signature: key.sign(&self.signed_bytes(of)),
-        }
-    }
-
-    fn signed_bytes(&self, of: &Membership) -> Vec<u8> {
-        [DOMAIN.as_bytes(), &encode(&(of.digest(), self))].concat()
-    }
+fn signed_bytes(statement: &Statement, of: &Membership) -> Vec<u8> {
+    [DOMAIN.as_bytes(), &encode(&(of.digest(), statement))].concat()
 }
 
 impl Signed {
+    pub(crate) fn new(statement: Statement, of: &Membership, key: &SecretKey) -> Self {
+        Self {
+            statement,
+            signature: key.sign(&signed_bytes(&statement, of)),
+        }
+    }
+
     pub(crate) fn is_by(&self, member: ReplicaId, of: &Membership) -> bool {
         of.member(member).is_some_and(|it| {
-            let signed = self.statement.signed_bytes(of);
+            let signed = signed_bytes(&self.statement, of);
             it.vote.verify_strict(&signed, &self.signature).is_ok()
         })
     }
@@ -124,7 +103,8 @@ fn encode(value: &impl BorshSerialize) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::{Place, Sequence, UnixMillis};
-    use byzantine_proof::HttpSettings;
+    use byzantine_proof::{Digest, HttpSettings};
+    use byzantine_recovery::Wish;
 
     use super::*;
     use crate::message::void_vote::tests::{key, membership};
@@ -147,7 +127,7 @@ mod tests {
     /// Each statement is signed with the key of its place in `signers`.
     fn request(statements: &[Statement], signers: &[u8], epoch: u64) -> Request {
         let signed = statements.iter().zip(signers);
-        let signed = signed.map(|(it, signer)| it.sign(&membership(epoch), &key(*signer)));
+        let signed = signed.map(|(it, signer)| Signed::new(*it, &membership(epoch), &key(*signer)));
         to_request(&(0..).zip(signed).collect(), 1, [0; 16])
     }
 
@@ -201,7 +181,7 @@ mod tests {
         assert_eq!(read(request.clone(), 5), counted);
         assert_eq!(read(request, 4), PointRequest::Nothing);
 
-        let signed = Statement::Wish(wishes[0]).sign(&membership(0), &key(0));
+        let signed = Signed::new(Statement::Wish(wishes[0]), &membership(0), &key(0));
         let twice = with_body(encode(&vec![(0_u8, signed); 2]));
         assert_eq!(read(twice, 5), PointRequest::Wishes(Vec::new(), 2));
     }

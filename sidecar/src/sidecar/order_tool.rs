@@ -9,7 +9,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::Position;
 use clap::{Args, Parser};
 
-use crate::storage::point_orders::{FilesApproval, SnapshotRequest};
+use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
 use crate::storage::void_approval::VoidApproval;
 
 #[derive(Debug, Parser)]
@@ -27,6 +27,11 @@ enum Order {
     RequestSnapshot {
         /// The call that the snapshot must contain.
         covering: u64,
+        #[command(flatten)]
+        replica: Replica,
+    },
+    /// Stop the app in order and keep its files, if too many other replicas' replays differ.
+    RequestFiles {
         #[command(flatten)]
         replica: Replica,
     },
@@ -55,7 +60,8 @@ struct Replica {
     replica: Option<u8>,
 }
 
-/// Runs the subcommand `void`, `request-snapshot` or `approve-files`, if the process was started with it.
+/// Runs the subcommand `void`, `request-snapshot`, `request-files` or `approve-files`, if the process
+/// was started with it.
 pub fn run_order_tool() -> Option<ExitCode> {
     let first = std::env::args_os().nth(1)?;
     if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
@@ -72,12 +78,14 @@ impl Order {
     fn record(&self) -> Result<(), String> {
         let (Self::Void { replica, .. }
         | Self::RequestSnapshot { replica, .. }
+        | Self::RequestFiles { replica }
         | Self::ApproveFiles { replica, .. }) = self;
         let config = Config::load_for(&replica.config, replica.replica);
         let data = config.map_err(|error| error.to_string())?.data;
         let written = match *self {
             Self::Void { request, .. } => VoidApproval::of(&data).give(request),
             Self::RequestSnapshot { covering, .. } => SnapshotRequest::of(&data).make(covering),
+            Self::RequestFiles { .. } => FilesRequest::of(&data).make(),
             Self::ApproveFiles {
                 digest,
                 finished,

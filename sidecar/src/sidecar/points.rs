@@ -1,6 +1,5 @@
-//! Rules 81 to 85: derives this member's stance on restart points, and submits the requests for them.
+//! Rules 81 to 86: performs the member's duties, publishes its stance, and submits its requests.
 
-mod adoption;
 mod last_point;
 mod report;
 
@@ -10,19 +9,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_proof::{Membership, ReplicaId, SecretKey};
-use byzantine_recovery::{SkipStance, Wish, Wisher};
+use byzantine_proof::{ReplicaId, SecretKey};
+use byzantine_recovery::RestartPlace;
+use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::config::limits::VOTE_LIFETIME_MS;
-use crate::message::point_request::{self, Signed, Statement};
-use crate::storage::directory_snapshots::{Condition, DirectorySnapshots, Facts, Peers, Stance};
+use crate::executor::AcknowledgedWrites;
+use crate::message::point_request::{self, Signed};
+use crate::runtime::tasks::run_blocking;
+use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, Stance};
 use crate::storage::ledger::Ledger;
-use crate::storage::point_orders::SnapshotRequest;
+use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
 use crate::submission::{AppHealth, Driver};
-use adoption::Adopter;
-use report::KeptFilesRecord;
+use report::Reporter;
 
 pub(super) use last_point::LastPointTaker;
 
@@ -56,30 +57,34 @@ impl PointMember {
     /// Runs until it is dropped.
     pub(super) async fn run(self) {
         let board = self.store.board();
-        let (mut facts, mut peers) = (board.facts.subscribe(), board.peers.subscribe());
-        let (mut adopter, mut record) =
-            (Adopter::new(&self.data), KeptFilesRecord::new(&self.data));
+        let (mut news, mut peers) = (board.news.subscribe(), board.peers.subscribe());
+        let [mut after_own, mut after_approved] = [AcknowledgedWrites::default(); 2];
+        let mut reporter = Reporter::new(&self.data);
         let (mut submitting, mut due_since) = (JoinSet::new(), None);
         loop {
-            let (known, others) = (
-                *facts.borrow_and_update(),
-                peers.borrow_and_update().clone(),
-            );
-            let mut stance = self.plain_stance(&known);
-            let (adoption, approval) = adopter.review(&self, &mut stance, &others).await;
-            let wish = || self.wish(&known, &stance, &others).map(Statement::Wish);
-            stance.signed = adoption.or_else(wish).map(|it| self.sign(it));
-            let files = (approval, adopter.unusable());
-            let status = report::status(&self, (&known, &stance), &others, files);
-            record.update(&stance, &status, self.member);
-            board.set_status(status);
+            news.mark_unchanged();
+            let others = peers.borrow_and_update().clone();
+            let kept = match self.store.kept() {
+                Some(kept) => {
+                    let lacks = self.first_write(&mut after_own, kept.extent.finished).await;
+                    Some((kept, lacks))
+                }
+                None => None,
+            };
+            let view = self.view(kept.as_ref());
+            self.do_duties(&view, &mut after_approved).await;
+            let report = board.member().report(&view);
+            let stance = self.stance(&report, kept);
+            reporter.publish(&self, &view, &stance, &others).await;
 
             while submitting.try_join_next().is_some() {}
-            let due = self.due(&known, &stance, &others);
+            let due = board.member().request(&view, &report);
             let due = due.filter(|_| submitting.is_empty());
             due_since = due.as_ref().map(|_| due_since.unwrap_or_else(Instant::now));
             let turn = TURN * u32::from(self.member.0);
-            if let Some(signed) = due.filter(|_| due_since.is_some_and(|it| it.elapsed() >= turn)) {
+            if let Some(members) = due.filter(|_| due_since.is_some_and(|it| it.elapsed() >= turn))
+            {
+                let signed = self.signatures(&members, &stance, &others);
                 submitting.spawn(submit(self.driver.clone(), signed));
             }
             board
@@ -87,7 +92,7 @@ impl PointMember {
                 .send_if_modified(|it| std::mem::replace(it, stance.clone()) != stance);
 
             tokio::select! {
-                _ = facts.changed() => {}
+                _ = news.changed() => {}
                 _ = peers.changed() => {}
                 () = tokio::time::sleep(PERIOD) => {}
             }
@@ -95,87 +100,99 @@ impl PointMember {
         }
     }
 
-    fn members(&self) -> &Membership {
-        self.driver.membership()
-    }
-
-    fn sign(&self, statement: Statement) -> Signed {
-        statement.sign(self.members(), &self.key)
-    }
-
-    /// All but the signed statement and the kept files.
-    fn plain_stance(&self, facts: &Facts) -> Stance {
-        let health = self.health.borrow().clone();
-        let app = if health.healthy {
-            Condition::Serving
-        } else if health.replay_mismatch && facts.differs_at.is_some() {
-            Condition::Differs
-        } else if facts.lacks_space {
-            Condition::LacksSpace
-        } else {
-            Condition::Starting
-        };
-        let newest = self.store.clean_offers().into_iter().next();
-        let newest = newest.map(|it| (it.summary.point.ordinal, it.summary.digest()));
-        let mut skips = SkipStance::default();
-        skips.restarted = self.store.newest().map_or(0, |it| it.ordinal);
-        if self.can_request {
-            // In this order, a point that is skipped meanwhile is not missed.
-            skips.supports = self.store.gave_up_at();
-            let skipped = self.store.skipped_points();
-            let runs = skipped.runs().iter();
-            skips.skipped = runs.map(|it| (*it.start(), *it.end())).collect();
-        }
-        Stance {
-            app,
-            newest,
-            stop: facts.stop,
-            skips,
-            ..Stance::default()
-        }
-    }
-
-    fn wish(&self, facts: &Facts, stance: &Stance, peers: &Peers) -> Option<Wish> {
+    fn view(&self, kept: Option<&(Kept, Option<u64>)>) -> View {
+        let mut view = self.store.view();
+        (view.app, view.can_request) = (condition(&self.health.borrow()), self.can_request);
         if !self.can_request {
-            return None;
+            (view.skips.supports, view.skips.skipped) = (None, Vec::new());
         }
-        let asked = SnapshotRequest::of(&self.data).covering();
-        let mut wisher = Wisher::default();
-        (wisher.last_point, wisher.last_call) = (facts.last_point, facts.last_call);
-        // A wish for a later call would count again after each point until then.
-        wisher.demanded = asked
-            .filter(|it| *it <= facts.last_call)
-            .max(facts.stop_covers);
-        wisher.differs_at = facts
-            .differs_at
-            .filter(|_| stance.app == Condition::Differs);
-        wisher.is_serving = stance.app == Condition::Serving && self.store.kept().is_none();
-        wisher.is_crash_safe = self.is_crash_safe;
-        let others = peers.all().filter_map(|(_, it)| it.signed.as_ref());
-        let others: Vec<_> = others.filter_map(|it| it.statement.wish()).collect();
-        wisher.wish(&others, self.driver.now().0)
+        // The copy may have been replaced since the ledger was searched.
+        view.kept = view.kept.zip(kept).and_then(|(mut copy, (kept, lacks))| {
+            copy.is_complete = lacks.is_none();
+            (copy.digest == kept.summary.digest()).then_some(copy)
+        });
+        let newest = self.store.clean_offers().into_iter().next();
+        view.offered = newest.map(|it| (it.summary.point.ordinal, it.summary.digest()));
+        view.staged = self.store.staged().map(|it| it.digest());
+        view.demanded = SnapshotRequest::of(&self.data).covering();
+        view.is_asked_for_files = FilesRequest::of(&self.data).is_made();
+        view.approval = FilesApproval::of(&self.data).read();
+        view.is_approval_used = view.approval.is_some_and(|approved| {
+            self.store.offers().iter().any(|offer| {
+                let summary = &offer.summary;
+                summary.digest() == approved.digest
+                    || (offer.certified
+                        && summary.point.ordinal > approved.finished
+                        && summary.as_copy().digest() == approved.digest)
+            })
+        });
+        let tip = self.ledger.tip();
+        view.tip = Some(RestartPlace::new(tip.ordinal, tip.sequence, tip.time));
+        view.time = self.driver.now().0;
+        view
     }
 
-    /// The statements of a request that would count now.
-    fn due(&self, facts: &Facts, own: &Stance, peers: &Peers) -> Option<BTreeMap<u8, Signed>> {
-        let all = peers.all().chain([(self.member, own)]);
-        let signed = all.filter_map(|(id, it)| Some((id.0, it.signed.clone()?)));
-        let mut signed: BTreeMap<_, _> = signed.collect();
-        let statement = own.signed.as_ref().map(|it| it.statement);
-        if let Some(adoption @ Statement::Adoption { .. }) = statement {
-            signed.retain(|_, it| it.statement == adoption);
-            return (signed.len() >= self.members().order_quorum()).then_some(signed);
+    async fn do_duties(&self, view: &View, search: &mut AcknowledgedWrites) {
+        let (board, next) = (self.store.board(), || {
+            self.store.board().member().duty(view)
+        });
+        if view.app == Condition::Serving {
+            // A promise that stays only takes space.
+            let _ = self.store.promise(None, self.ledger.tip().ordinal);
         }
-        let is_known = |it: Wish| it.covering() <= facts.last_call;
-        signed.retain(|_, it| it.statement.wish().is_some_and(is_known));
-        let wishes = signed.values().filter_map(|it| it.statement.wish());
-        let wishes: Vec<_> = wishes.collect();
-        let (last, weak_quorum) = (facts.last_point, self.members().weak_quorum());
-        let is_enough = self.can_request
-            && own.app == Condition::Serving
-            && facts.last_call > last.ordinal()
-            && last.yields_to(&wishes, weak_quorum, self.driver.now().0);
-        is_enough.then_some(signed)
+        while let Some(duty) = next() {
+            let mut done = Ok(());
+            match duty {
+                Duty::WithdrawApproval => done = FilesApproval::of(&self.data).withdraw(),
+                Duty::WithdrawRequest => done = FilesRequest::of(&self.data).withdraw(),
+                Duty::Check(after) => {
+                    board.tell(Event::Checked(self.first_write(search, after).await))
+                }
+                Duty::Promise(last) => {
+                    let staged = self.store.staged();
+                    let promised = staged.map(|it| self.store.promise(Some(it), last));
+                    board.tell(Event::Promised(matches!(promised, Some(Ok(())))));
+                }
+                _ => self.store.set_staged(None),
+            }
+            if let Err(error) = done {
+                tracing::debug!(%error, "cannot delete an order of the administrator");
+            }
+        }
+    }
+
+    fn stance(&self, report: &Report, kept: Option<(Kept, Option<u64>)>) -> Stance {
+        let sign = |it| Signed::new(it, self.driver.membership(), &self.key);
+        Stance {
+            app: report.app,
+            newest: report.newest,
+            stop: report.stop,
+            skips: report.skips.clone(),
+            signed: report.statement.map(sign),
+            kept: report.kept.and(kept),
+        }
+    }
+
+    fn signatures(&self, members: &[u8], own: &Stance, peers: &Peers) -> BTreeMap<u8, Signed> {
+        let all = peers.all().chain([(self.member, own)]);
+        let chosen = all.filter(|(id, _)| members.contains(&id.0));
+        let signed = chosen.filter_map(|(id, it)| Some((id.0, it.signed.clone()?)));
+        signed.collect()
+    }
+
+    async fn first_write(&self, search: &mut AcknowledgedWrites, after: u64) -> Option<u64> {
+        let (mut moved, ledger) = (*search, Arc::clone(&self.ledger));
+        let found;
+        (found, *search) = run_blocking(move || (moved.first_after(after, &*ledger), moved)).await;
+        found
+    }
+}
+
+const fn condition(health: &AppHealth) -> Condition {
+    match (health.healthy, health.replay_mismatch) {
+        (true, _) => Condition::Serving,
+        (false, true) => Condition::Differs,
+        (false, false) => Condition::Starting,
     }
 }
 

@@ -11,6 +11,7 @@ mod base;
 mod board;
 mod catalog;
 mod chunks;
+mod contents;
 pub(crate) mod copy;
 mod databases;
 mod displaced;
@@ -30,6 +31,7 @@ mod roots;
 mod scan;
 mod shutdown;
 mod skipped;
+mod stance;
 mod stops;
 mod summary;
 #[cfg(test)]
@@ -46,6 +48,7 @@ use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::directory::Permit;
 use byzantine_recovery::{Retention, Standing};
 
 use crate::config::StateDirectory;
@@ -65,14 +68,15 @@ use shutdown::LastShutdown;
 use stops::Origin;
 use warnings::Warnings;
 
-pub(crate) use board::{Board, Condition, Facts, Peers, Stance, Stop};
+pub(crate) use board::Board;
 pub(crate) use chunks::intact_chunk;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
-pub(crate) use kept::Kept;
+pub(crate) use kept::{Ended, Kept};
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
 pub(crate) use skipped::SkippedPoints;
+pub(crate) use stance::{Peers, Stance};
 pub use summary::{Offer, RestartPoint, Summary};
 pub(crate) use transactions::Transactions;
 pub(crate) use warnings::Topic;
@@ -104,12 +108,20 @@ fn is_intact(listing: &Content, chunks: &Path) -> bool {
     digests.all(|it| intact_chunk(chunks, it).is_some())
 }
 
+/// What the roots hold after they were replaced.
+pub(crate) struct Replaced {
+    /// That of the snapshot, if there was one.
+    pub(crate) point: Option<RestartPoint>,
+    /// Names the replaced files that something other than a call may have written, and their place.
+    pub(crate) edits: Option<String>,
+}
+
 /// The directory snapshots of one replica.
 pub struct DirectorySnapshots {
     /// Locked during a capture, a restore and a garbage collection.
     roots: Mutex<Roots>,
-    root_names: Vec<String>,
-    displaced: PathBuf,
+    settings: StateDirectory,
+    directory: PathBuf,
     chunks: Arc<Chunks>,
     catalog: Mutex<Catalog>,
     copies: Mutex<Copies>,
@@ -136,12 +148,7 @@ impl DirectorySnapshots {
         check_layout(&store, settings)?;
         Ok(Self {
             roots: Mutex::new(Roots::new(settings, &store)?),
-            root_names: settings
-                .roots
-                .iter()
-                .map(|root| root.name.clone())
-                .collect(),
-            displaced: settings.displaced.clone(),
+            settings: settings.clone(),
             chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             copies: Mutex::new(Copies::load(&store)),
@@ -155,6 +162,7 @@ impl DirectorySnapshots {
             has_missed: AtomicBool::new(false),
             interval: Mutex::default(),
             warnings: Mutex::default(),
+            directory: store,
         })
     }
 
@@ -185,15 +193,43 @@ impl DirectorySnapshots {
         captured.map(drop)
     }
 
-    /// Makes the roots equal to the newest usable snapshot, or to their bases if there is none.
+    /// Makes the roots equal to the newest usable snapshot, or to their bases if there is none. It
+    /// keeps no copy, and so is not for the files of a replica.
     pub fn restore(&self) -> Result<Option<RestartPoint>, SnapshotError> {
+        let replaced = self.replace_roots(Permit::for_scratch_files(), None);
+        replaced.map(|it| it.point)
+    }
+
+    /// Rule 84: the only function that replaces the files of an app. The roots become equal to their
+    /// bases with the changes in `source`, a snapshot of some store, or else in the newest usable one.
+    pub(crate) fn replace_roots(
+        &self,
+        _: Permit,
+        source: Option<(&Self, &Summary)>,
+    ) -> Result<Replaced, SnapshotError> {
         let mut roots = lock(&self.roots);
         roots.prepare(true)?;
-        let has_snapshots = lock(&self.catalog).all().next().is_some();
-        let mut displaced = Displaced::new(&self.displaced, has_snapshots);
-        let point = self.restore_roots(&mut roots, &mut displaced)?;
+        let has_snapshots = source.is_some() || lock(&self.catalog).all().next().is_some();
+        let mut displaced = Displaced::new(&self.settings.displaced, has_snapshots);
+        let mut apply = |source: Option<(&Self, &Summary)>| {
+            let listing = source.map(|(store, it)| store.listing(it)).transpose()?;
+            let (point, store) = (source.map(|it| it.1.point), source.map_or(self, |it| it.0));
+            let leftovers = Leftovers::Restore(&mut displaced);
+            let applied = roots.apply(
+                &listing.unwrap_or_default(),
+                point,
+                &store.chunks,
+                leftovers,
+            );
+            applied.map(|()| point)
+        };
+        let point = match source {
+            Some(_) => apply(source)?,
+            None => self.with_newest(|it| apply(it.map(|it| (self, it))))?,
+        };
         roots.finish();
-        displaced.finish().map(|()| point)
+        let edits = displaced.finish()?;
+        Ok(Replaced { point, edits })
     }
 
     /// The point of the snapshot that a restore would try first.
@@ -234,11 +270,9 @@ impl DirectorySnapshots {
 
     /// The part of `/status` about these snapshots.
     pub fn status(&self) -> DirectoryStatus {
-        let offers = self.offers();
-        let ordinal = |offer: &Offer| offer.summary.point.ordinal;
         let mut status = DirectoryStatus::default();
-        status.snapshot_ordinal = offers.first().map(ordinal);
-        status.certified_ordinal = offers.iter().find(|offer| offer.certified).map(ordinal);
+        status.snapshot_ordinal = self.newest().map(|point| point.ordinal);
+        status.certified_ordinal = self.certified_ordinal();
         status.difference.clone_from(&lock(&self.difference));
         status.warnings = lock(&self.warnings).texts();
         status.points = self.board.status();
@@ -265,6 +299,13 @@ impl DirectorySnapshots {
     pub(crate) fn summary_at(&self, sequence: Sequence) -> Option<Summary> {
         let mut summaries = self.offers().into_iter().map(|offer| offer.summary);
         summaries.find(|summary| summary.point.sequence == sequence)
+    }
+
+    /// The last call in the newest certified snapshot.
+    pub(crate) fn certified_ordinal(&self) -> Option<u64> {
+        let catalog = lock(&self.catalog);
+        let certified = catalog.usable().find(|offer| offer.certified);
+        certified.map(|offer| offer.summary.point.ordinal)
     }
 
     /// The sequence of the newest certified snapshot.
@@ -405,7 +446,7 @@ impl DirectorySnapshots {
             self.warn(Topic::Metadata, warning);
         }
         if normalize {
-            let mut aside = SetAside::new(&self.displaced, point.ordinal);
+            let mut aside = SetAside::new(&self.settings.displaced, point.ordinal);
             let leftovers = Leftovers::Capture(&mut aside);
             let applied = roots.apply(&listing, Some(point), &self.chunks, leftovers);
             if let Some(warning) = aside.finish() {
@@ -425,41 +466,27 @@ impl DirectorySnapshots {
         Ok(summary)
     }
 
-    fn restore_roots(
+    /// Restores the newest snapshot that is not corrupt, or else none.
+    fn with_newest<T>(
         &self,
-        roots: &mut Roots,
-        displaced: &mut Displaced,
-    ) -> Result<Option<RestartPoint>, SnapshotError> {
-        while let Some(summary) = self.newest_summary() {
-            let point = Some(summary.point);
-            let listing = self.listing(&summary);
-            match listing
-                .and_then(|it| roots.apply(&it, point, &self.chunks, Leftovers::Restore(displaced)))
-            {
-                Err(error @ SnapshotError::Damaged { .. }) => {
+        mut restore: impl FnMut(Option<&Summary>) -> Result<T, SnapshotError>,
+    ) -> Result<T, SnapshotError> {
+        loop {
+            let summary = self.newest_summary();
+            match (restore(summary.as_ref()), summary) {
+                (Err(error @ SnapshotError::Damaged { .. }), Some(summary)) => {
                     tracing::warn!(%error, ordinal = summary.point.ordinal, "cannot restore a snapshot");
                     lock(&self.catalog).set_complete(summary.digest(), false);
                 }
-                restored => {
-                    let digest = summary.digest();
-                    let is_clean = lock(&self.catalog).is_clean(digest);
-                    *lock(&self.origin) = if is_clean {
-                        Origin::Clean
-                    } else {
-                        Origin::Unclean(Some(digest))
-                    };
-                    return restored.map(|()| point);
+                (restored, summary) => {
+                    let digest = summary.map(|it| it.digest());
+                    let unclean = digest.filter(|it| !lock(&self.catalog).is_clean(*it));
+                    *lock(&self.origin) =
+                        unclean.map_or(Origin::Clean, |_| Origin::Unclean(digest));
+                    return restored;
                 }
             }
         }
-        *lock(&self.origin) = Origin::Clean;
-        roots.apply(
-            &Listing::default(),
-            None,
-            &self.chunks,
-            Leftovers::Restore(displaced),
-        )?;
-        Ok(None)
     }
 
     fn insert(&self, offer: Offer) -> Result<(), SnapshotError> {
@@ -473,7 +500,7 @@ impl DirectorySnapshots {
         match listing
             .0
             .keys()
-            .find(|name| !self.root_names.contains(name))
+            .find(|name| self.settings.roots.iter().all(|it| it.name != **name))
         {
             Some(name) => Err(SnapshotError::UnknownRoot { name: name.clone() }),
             None => Ok(listing),

@@ -1,12 +1,13 @@
-//! What a replica's administrator asks of it: a snapshot, or to continue from kept files.
+//! What a replica's administrator asks of it: a snapshot, its app's files, or to continue from files.
 //!
-//! Both are files in the data directory, because the admin port is open to everyone.
+//! All are files in the data directory, because the admin port is open to everyone.
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::UNIX_EPOCH;
 
 use byzantine_proof::Digest;
+use byzantine_recovery::directory::Approval;
 
 /// The name of the file of a [`SnapshotRequest`].
 pub(crate) const SNAPSHOT_REQUESTED: &str = "snapshot-requested";
@@ -24,14 +25,32 @@ pub struct SnapshotRequest(PathBuf);
 #[derive(Debug, Clone)]
 pub struct FilesApproval(PathBuf);
 
-/// The content of a [`FilesApproval`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Approved {
-    pub(crate) digest: Digest,
-    pub(crate) finished: u64,
-    pub(crate) accepts_loss: bool,
-    /// Tells a repeated approval from the first.
-    given: Option<SystemTime>,
+/// The request for the files of one replica's serving app.
+#[derive(Debug, Clone)]
+pub struct FilesRequest(PathBuf);
+
+impl FilesRequest {
+    /// The request at the sidecar with this data directory.
+    pub fn of(data: &Path) -> Self {
+        Self(data.join("files-requested"))
+    }
+
+    /// Asks it to stop its app in order and to keep the files. It does so only while too many other
+    /// replicas report that their replays differ, and deletes the request either way.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn make(&self) -> io::Result<()> {
+        byzantine_files::write_atomically(&self.0, b"")
+    }
+
+    pub(crate) fn is_made(&self) -> bool {
+        self.0.exists()
+    }
+
+    pub(crate) fn withdraw(&self) -> io::Result<()> {
+        byzantine_files::remove_all(&self.0)
+    }
 }
 
 impl SnapshotRequest {
@@ -71,15 +90,20 @@ impl FilesApproval {
     }
 
     /// A file that cannot be read approves nothing.
-    pub(crate) fn read(&self) -> Option<Approved> {
+    pub(crate) fn read(&self) -> Option<Approval> {
         let text = std::fs::read_to_string(&self.0).ok()?;
         let mut words = text.split_whitespace();
-        Some(Approved {
-            digest: Digest::from_hex(words.next()?)?,
-            finished: words.next()?.parse().ok()?,
-            accepts_loss: words.next()? == ACCEPT_LOSS,
-            given: self.0.metadata().and_then(|it| it.modified()).ok(),
-        })
+        let (digest, finished) = (
+            Digest::from_hex(words.next()?)?,
+            words.next()?.parse().ok()?,
+        );
+        let mut approval = Approval::new(digest, finished, words.next()? == ACCEPT_LOSS);
+        let given = self.0.metadata().and_then(|it| it.modified()).ok()?;
+        approval.given = given
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_nanos();
+        Some(approval)
     }
 
     pub(crate) fn withdraw(&self) -> io::Result<()> {

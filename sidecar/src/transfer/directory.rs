@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Digest, Membership, ReplicaId};
+use byzantine_recovery::RestartPlace;
 
 use crate::storage::directory_snapshots::{DirectorySnapshots, Offer, Summary};
 use crate::storage::snapshots::{SnapshotError, Snapshots};
@@ -235,7 +236,7 @@ impl Exchange {
 
     /// Rule 85: the kept files that the administrator has approved, until they are here.
     fn approved_copy(&self) -> Option<Offer> {
-        let approved = self.store.board().facts().approved?;
+        let approved = self.store.board().member().approved()?;
         let is_it = |it: &Summary| it.digest() == approved;
         if self.store.staged().as_ref().is_some_and(is_it) || self.refused.contains(&approved) {
             return None;
@@ -250,10 +251,11 @@ impl Exchange {
 
     /// Whether the administrator, or an adoption in the log, vouches for a snapshot.
     fn is_vouched_for(&self, digest: Digest, summary: &Summary) -> bool {
-        let facts = self.store.board().facts();
-        let is_adopted =
-            |(copy, point)| summary.point == point && summary.as_copy().digest() == copy;
-        facts.approved == Some(digest) || facts.adopted.is_some_and(is_adopted)
+        let member = self.store.board().member();
+        let is_adopted = |(copy, place): (_, RestartPlace)| {
+            place == summary.point.into() && summary.as_copy().digest() == copy
+        };
+        member.approved() == Some(digest) || member.adopted().is_some_and(is_adopted)
     }
 
     /// The newest snapshot that the executor needs, or that was certified in place of a local or

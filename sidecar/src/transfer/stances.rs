@@ -45,7 +45,8 @@ impl Stances {
 
     fn due(&mut self) -> Option<Bytes> {
         let stance = self.own.borrow().clone();
-        let is_asked = self.store.board().peers.borrow().count(|it| !it.is_idle()) > 0;
+        let peers = &self.store.board().peers;
+        let is_asked = peers.borrow().all().any(|(_, it)| !it.is_idle());
         let (is_new, was_idle) = self.sent.as_ref().map_or((true, true), |(last, at)| {
             let is_new = *last != stance || at.elapsed() >= REPEAT_INTERVAL;
             (is_new, last.is_idle())

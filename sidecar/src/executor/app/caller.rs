@@ -408,7 +408,8 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let result = progress.within(self.app.timeout, &mut exchange).await;
-        if !harmless && matches!(result, Ok(Ok(_))) {
+        // A read may change files too, so a replay is compared with them only after it.
+        if matches!(result, Ok(Ok(_))) {
             self.serving.finish(ordinal);
         }
         self.inputs.leave();

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
 use byzantine_recovery::PointCause;
+use byzantine_recovery::directory::{self, Passage};
 use byzantine_recovery::replay::Event;
 
 use super::tracker::Tracker;
@@ -17,7 +18,7 @@ use crate::executor::app::failure::ReplayError;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::recovery::rebuild_backoff::RebuildBackoff;
-use crate::executor::snapshots::restart_points::{Passage, RestartPoints, StopFailure};
+use crate::executor::snapshots::restart_points::{Checked, RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
 /// How long an app that does not start is left alone, so that its kept files can be adopted.
@@ -25,6 +26,9 @@ const START_PAUSE: Duration = Duration::from_secs(10);
 
 const DOES_NOT_START: &str = "The app exits at each start on its restored files, so its replay cannot \
     begin. Next: see its log, and correct it.";
+
+const OFFERED: &str = "The app was stopped in order by `byz recover --from-files`, and its files are \
+    kept.";
 
 pub(super) struct Directory {
     points: RestartPoints,
@@ -63,7 +67,7 @@ impl Directory {
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         app.cancel_late_call();
         if std::mem::take(&mut self.has_differed) {
-            self.points.set_difference(None);
+            self.points.board().tell(directory::Event::Resumed);
             tracker.snapshots.satisfied();
         }
         tracker.replayer.suspect(app.take_dropped());
@@ -72,8 +76,7 @@ impl Directory {
         let instance = match started {
             Ok(instance) => instance,
             Err(instance) => {
-                self.has_differed = true;
-                self.points.set_difference(Some(applied + 1));
+                self.note_difference(applied + 1);
                 return tracker.halt(instance, DOES_NOT_START.into());
             }
         };
@@ -107,9 +110,40 @@ impl Directory {
                 }
             }
         }
+        self.check_files(tracker).await;
         if std::mem::take(&mut self.wants_snapshot) {
             tracker.snapshots.satisfied();
         }
+    }
+
+    fn note_difference(&mut self, call: u64) {
+        self.has_differed = true;
+        self.points.board().tell(directory::Event::Halted(call));
+    }
+
+    /// Rule 86: compares the app's files with the kept ones, and returns whether that was due.
+    async fn check_files(&mut self, tracker: &mut Tracker) -> bool {
+        let (instance, applied) = match &tracker.state {
+            AppState::Current { instance, applied } if self.points.is_check_due(*applied) => {
+                (instance.clone(), *applied)
+            }
+            _ => return false,
+        };
+        match self.points.check_files(&tracker.health).await {
+            Checked::Passed => tracker.health.rebuilding("The app is catching up."),
+            Checked::Rebuild => {
+                tracker.replayer.observe(Event::Stopped);
+                tracker.forget_state();
+            }
+            Checked::Held(why) => {
+                tracker.replayer.observe(Event::Stopped);
+                // A snapshot of this replay would pass for a later one.
+                self.points.discard_uncertified().await;
+                self.note_difference(applied);
+                tracker.halt(instance, why.into());
+            }
+        }
+        true
     }
 
     /// Passes the restart point before the next call, or finds out that there is none. That call has
@@ -120,7 +154,8 @@ impl Directory {
         app: &mut Caller,
         instance: &Instance,
     ) {
-        let Some(applied) = tracker.applied() else {
+        let is_checked = self.check_files(tracker).await;
+        let Some(applied) = tracker.applied().filter(|_| !is_checked) else {
             return;
         };
         let error = match self.points.find().await {
@@ -135,6 +170,9 @@ impl Directory {
 
     /// Rule 66: passes the restart points that an idle app has reached, before a call waits for them.
     pub(super) async fn pass_idle_points(&mut self, tracker: &mut Tracker, app: &mut Caller) {
+        if self.check_files(tracker).await {
+            tracker.announce_if_up_to_date(app);
+        }
         while let AppState::Current { instance, applied } = &tracker.state
             && self.points.may_have_reached(*applied)
             && !app.has_late_call()
@@ -170,9 +208,9 @@ impl Directory {
                 .await;
         }
         match self.points.approach(point, &tracker.health).await {
-            Passage::Restart => {}
             Passage::Skipped => return,
             Passage::Restore => return tracker.forget_state(),
+            _ => {}
         }
         let passed = self.points.pass((point, cause), app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {
@@ -204,8 +242,7 @@ impl Directory {
                 tracker.forget_state();
             }
             ReplayError::Mismatch(_) => {
-                self.has_differed = true;
-                self.points.set_difference(Some(next));
+                self.note_difference(next);
                 tracker.handle_replay_error(app, instance, error).await;
             }
             ReplayError::History(LedgerError::Pruned { first, .. }) => {
@@ -270,7 +307,7 @@ impl Directory {
     /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
     /// has differed if a later snapshot has arrived.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
-        let is_due = |it| it <= Instant::now() && !self.points.awaits_adoption();
+        let is_due = |it| it <= Instant::now() && !self.points.board().member().awaits_adoption();
         let starts_again = self.next_start.is_some_and(is_due);
         if matches!(tracker.state, AppState::Invalid { .. })
             && (self.rebuilds.take_due(Instant::now())
@@ -296,6 +333,24 @@ impl Directory {
         let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
         if let Some(applied) = tracker.applied().filter(is_up_to_date) {
             self.points.note_serving(app, &tracker.health, applied);
+        }
+    }
+
+    /// Halts the serving app if the administrator has asked for its files.
+    pub(super) async fn offer_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
+        if let AppState::Current { instance, applied } = &tracker.state
+            && self.points.board().member().take_offer()
+        {
+            let (instance, ordinal) = (instance.clone(), *applied);
+            let at = RestartPoint {
+                sequence: tracker.executing,
+                ordinal,
+                time: 0,
+            };
+            self.points.offer_files(at, app, &tracker.health).await;
+            tracker.replayer.observe(Event::Stopped);
+            self.note_difference(ordinal + 1);
+            tracker.halt(instance, OFFERED.into());
         }
     }
 

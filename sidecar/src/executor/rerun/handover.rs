@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use byzantine_recovery::Pause;
 
+use byzantine_recovery::directory::Permit;
+
 use super::Rerun;
 use crate::config::StateDirectory;
 use crate::executor::app::instance::Instance;
@@ -87,7 +89,8 @@ impl Rerun {
         let stores = self.directory.as_ref().zip(old.store.directories());
         let ((own, _), source) = stores.ok_or("the versions have different state types")?;
         let summary = source.newest_summary().ok_or("the snapshot is gone")?;
-        own.import(source, &summary).map_err(|it| it.to_string())?;
+        let replaced = own.replace_roots(Permit::for_scratch_files(), Some((source, &summary)));
+        replaced.map_err(|it| it.to_string())?;
         self.app.inputs().start_migration(old.point.time);
         Ok(())
     }

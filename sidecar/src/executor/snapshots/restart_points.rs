@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::PointCause;
+use byzantine_recovery::directory::{Event, Member};
 
 use crate::config::{Behavior, ReplayCheck, StateDirectory};
 use crate::error::{LedgerError, SidecarError};
@@ -27,15 +28,16 @@ use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::app::supervisor::{Ending, Stopped, Supervisor};
 use crate::executor::readers::Readers;
 use crate::runtime::tasks::run_blocking;
-use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Shutdown, Topic};
-use crate::storage::serving_record::Held;
+use crate::storage::directory_snapshots::{
+    Board, DirectorySnapshots, RestartPoint, Shutdown, Topic,
+};
 use crate::storage::snapshots::Snapshots;
 use crate::telemetry::Telemetry;
 use stops::{Occasion, Stops, Verdict};
 
+pub(in crate::executor) use keeping::Checked;
 pub(in crate::executor) use migration::MAX_STARTS;
 pub(crate) use placing::Placing;
-pub(in crate::executor) use skipping::Passage;
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
 
@@ -71,6 +73,8 @@ pub(crate) struct RestartPoints {
     started_in: Option<Sequence>,
     /// Whether a write that differs stops a replay.
     is_replay_strict: bool,
+    /// The call after which the running app's files are compared with the kept ones.
+    checkpoint: Option<u64>,
 }
 
 /// Selects the random numbers of a stop after this call. A handover may directly follow an idle
@@ -93,6 +97,10 @@ impl RestartPoints {
             let path = config.control.clone();
             SidecarError::ControlSocket { path, source }
         })?;
+        let is_replay_strict = replay.map_or(behavior.has(Feature::StrictReplay), |it| {
+            it == ReplayCheck::Strict
+        });
+        *store.board().member() = Member::new(config.crash_safe, is_replay_strict);
         Ok(Self {
             supervisor,
             readers: None,
@@ -103,9 +111,8 @@ impl RestartPoints {
             placing,
             started_after: 0,
             started_in: None,
-            is_replay_strict: replay.map_or(behavior.has(Feature::StrictReplay), |it| {
-                it == ReplayCheck::Strict
-            }),
+            is_replay_strict,
+            checkpoint: None,
         })
     }
 
@@ -130,13 +137,20 @@ impl RestartPoints {
 
     /// The last call that the running app may be sent, as far as the order is known here.
     pub(in crate::executor) fn last_call(&self) -> u64 {
-        self.placing.finder().last_call()
+        let last = self.placing.finder().last_call();
+        last.min(self.checkpoint.unwrap_or(last))
+    }
+
+    /// Rule 86: whether the files of an app with so many calls must be compared before its next one.
+    pub(in crate::executor) fn is_check_due(&self, applied: u64) -> bool {
+        self.checkpoint.is_some_and(|it| it <= applied)
     }
 
     /// Whether the running app may be sent this call, if the batch that begins with it commits.
     pub(in crate::executor) fn admits(&self, batch: Sequence, call: u64) -> bool {
         self.placing.schedule().admits(batch, call)
             && self.placing.finder().is_clear_through(call - 1)
+            && !self.is_check_due(call - 1)
     }
 
     /// Whether the end of this sequence, after so many calls, lies between the running app's start
@@ -146,6 +160,7 @@ impl RestartPoints {
         has_started
             && self.placing.schedule().covers(sequence, calls)
             && self.placing.finder().is_clear_through(calls)
+            && !self.is_check_due(calls)
     }
 
     /// Takes note of a committed batch.
@@ -179,9 +194,8 @@ impl RestartPoints {
         self.store.newest().map(|point| point.ordinal)
     }
 
-    /// Rule 81: says at which call the last replay has differed, or that another has begun.
-    pub(in crate::executor) fn set_difference(&self, call: Option<u64>) {
-        self.store.board().post(|it| it.differs_at = call);
+    pub(in crate::executor) fn board(&self) -> &Board {
+        self.store.board()
     }
 
     /// Whether a snapshot beyond the app's start has arrived. Until then it asks for one.
@@ -220,18 +234,14 @@ impl RestartPoints {
         };
         let stop = self.stop_for(occasion, point, app).await;
         let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
-        // Rule 83: the others may have counted this replica's support during the stop.
-        let supports = self.store.gave_up_at();
-        let board = self.store.board();
-        if supports == Some(point.ordinal)
-            && board.skips(|it| it.is_agreed(point.ordinal, supports))
-        {
+        if self.store.view().is_bound_to_skip(point.ordinal) {
             return Err(StopFailure::Unusable);
         }
         if shutdown == Shutdown::Clean && self.has_unclean_origin() {
             self.store.warn(Topic::Shutdown, Stops::descent_warning());
             shutdown = Shutdown::Unclean;
         }
+        self.store.withdraw_warning(Topic::ReplacedFiles);
         let stop = began.elapsed();
         let store = Arc::clone(&self.store);
         if let Err(error) = run_blocking(move || store.capture_after(point, shutdown)).await {
@@ -346,9 +356,7 @@ impl RestartPoints {
         loop {
             health.unhealthy("The app is not running. Waiting for its launcher to connect.");
             let stopped = self.kill().await;
-            self.keep_files(app, health, due).await;
-            self.await_floor(health).await;
-            let point = self.restore_files(app, health).await;
+            let point = self.restore_files(app, health, due).await;
             if point.is_none() && self.report.floor().is_some() {
                 continue;
             }
@@ -378,12 +386,14 @@ impl RestartPoints {
         self.report.satisfied();
     }
 
-    async fn restore_files(&self, app: &mut Caller, health: &Health) -> Option<RestartPoint> {
-        Self::begin_restore(app, health).await;
-        health.rebuilding("Restoring the app's files.");
+    async fn restore_files(
+        &self,
+        app: &mut Caller,
+        health: &Health,
+        due: u64,
+    ) -> Option<RestartPoint> {
         loop {
-            let store = Arc::clone(&self.store);
-            match run_blocking(move || store.restore()).await {
+            match self.replace_files(app, (health, due), None).await {
                 Ok(point) => {
                     if let Some(point) = point {
                         self.report.note_restored(point.sequence);
@@ -396,18 +406,6 @@ impl RestartPoints {
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }
             }
-        }
-    }
-
-    /// Rule 84: files that are half restored must never pass for those of a serving app.
-    async fn begin_restore(app: &mut Caller, health: &Health) {
-        while let Err(error) = app.serving().begin_restore()
-            && matches!(app.serving().held(), Held::Served(_))
-        {
-            health.unhealthy(format!(
-                "Recording that the app's files are restored failed: {error}. Check the disk."
-            ));
-            tokio::time::sleep(RESTORE_PAUSE).await;
         }
     }
 
@@ -433,6 +431,9 @@ impl RestartPoints {
         self.await_refusal(self.started_after, health).await;
         self.started_in = point.map(|point| point.sequence);
         self.count_from(point);
+        self.board().tell(Event::Started(self.started_after));
+        let kept = self.store.kept_copy();
+        self.checkpoint = self.store.board().member().checkpoint(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);

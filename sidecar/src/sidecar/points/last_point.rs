@@ -6,20 +6,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Chain;
+use byzantine_recovery::directory::{Event, View};
 use tokio::sync::watch;
 
 use crate::message::point_request::has_requested_points;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Shutdown, Stop};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Shutdown};
 use crate::submission::AppHealth;
 
 /// From the stop signal until the point is given up. The driver's own limit is three seconds later.
 const LIMIT: Duration = Duration::from_secs(15);
 
 /// How long a replica waits for a quorum that stops too, and later for its snapshot's certificate.
-const PATIENCE: Duration = Duration::from_secs(1);
+const PATIENCE_MS: u64 = 1_000;
 
-/// Replaces `PATIENCE` in a pod, whose signal follows a hook of up to a second.
-const PATIENCE_IN_POD: Duration = Duration::from_secs(2);
+/// Replaces `PATIENCE_MS` in a pod, whose signal follows a hook of up to a second.
+const PATIENCE_IN_POD_MS: u64 = 2_000;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -35,67 +36,36 @@ pub(in crate::sidecar) struct LastPointTaker {
 impl LastPointTaker {
     /// The sidecar was told to stop.
     pub(in crate::sidecar) fn begin(&self) {
-        let configuration = self.chain.borrow().current().clone();
-        if has_requested_points(&configuration)
-            && configuration.switch().is_none()
-            && self.health.borrow().healthy
-            // A snapshot would make final what `replay: Report` has given up.
-            && self.store.kept().is_none()
-            && self.store.last_shutdown() != Some(Shutdown::Unclean)
-        {
-            self.store.board().post(|it| it.stop = Some(Stop::Draining));
+        if self.store.last_shutdown() != Some(Shutdown::Unclean) {
+            let (view, board) = (self.view(), self.store.board());
+            board.member().begin_stop(&view);
+            board.news.send_replace(());
         }
     }
 
     /// Its gateway has finished, and the signal came at this time.
     pub(in crate::sidecar) async fn finish(&self, signaled: Instant) {
         let board = self.store.board();
-        if board.facts().stop.is_some() {
-            board.post(|it| it.stop = Some(Stop::Drained));
-            // Without the point, the next start only takes longer.
-            let _ = tokio::time::timeout_at((signaled + LIMIT).into(), self.take()).await;
-            board.post(|it| (it.stop, it.stop_covers) = (None, None));
-        }
-    }
-
-    async fn take(&self) {
-        let board = self.store.board();
-        let quorum = self.chain.borrow().current().membership().order_quorum();
         let patience = if self.is_in_pod {
-            PATIENCE_IN_POD
+            PATIENCE_IN_POD_MS
         } else {
-            PATIENCE
+            PATIENCE_MS
         };
-        // When there last was a reason to wait.
-        let mut waited = Instant::now();
-        while self.health.borrow().healthy && waited.elapsed() < patience {
-            let (facts, status) = (board.facts(), self.store.status());
-            let (stopping, draining) = {
-                let peers = board.peers.borrow();
-                let draining = peers.count(|it| it.stop == Some(Stop::Draining));
-                (peers.count(|it| it.stop.is_some()) + 1, draining)
-            };
-            let covering = facts.stop_covers.unwrap_or(facts.last_call);
-            let is_together = stopping >= quorum;
-            if is_together && draining > 0 {
-                waited = Instant::now();
-            } else if status.certified_ordinal.unwrap_or(0) >= covering
-                || self
-                    .store
-                    .skipped_points()
-                    .runs()
-                    .last()
-                    .map(|it| *it.end())
-                    >= Some(covering)
-            {
-                return;
-            } else if status.snapshot_ordinal < Some(covering)
-                && (is_together || facts.last_point.ordinal() >= covering)
-            {
-                board.post(|it| it.stop_covers = Some(covering));
-                waited = Instant::now();
-            }
+        let may_stop = |view: View| board.member().may_stop(&view, patience);
+        board.tell(Event::Drained);
+        // Without the point, the next start only takes longer.
+        while !may_stop(self.view()) && signaled.elapsed() < LIMIT {
+            board.news.send_replace(());
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
+        board.tell(Event::Left);
+    }
+
+    fn view(&self) -> View {
+        let (mut view, chain) = (self.store.view(), self.chain.borrow());
+        let configuration = chain.current();
+        view.can_request = has_requested_points(configuration) && configuration.switch().is_none();
+        view.app = super::condition(&self.health.borrow());
+        view
     }
 }

@@ -1,116 +1,87 @@
-//! What a member tells its administrator about restart points, and the remedy for a replay that differs.
+//! What a member tells its administrator about restart points and kept files.
 
-use std::collections::HashSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::directory::{Condition, Member, Obstacle, View};
 use byzantine_status::{
-    FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
+    FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus,
 };
 
 use super::PointMember;
-use crate::storage::directory_snapshots::{Condition, Facts, Peers, Stance};
+use crate::executor::AcknowledgedWrites;
+use crate::runtime::tasks::run_blocking;
+use crate::storage::directory_snapshots::{Peers, Stance};
 
-/// What a member whose replay differs knows of the service.
-#[derive(Debug, Clone, Default)]
-struct Situation {
-    weak_quorum: usize,
-    quorum: usize,
-    serving: usize,
-    /// With this member.
-    differing: usize,
-    /// The digests of the others' newest snapshots, where those have the call that differs.
-    later_snapshots: Vec<Digest>,
-    /// Whether there are kept files on which the app has not failed to start here.
-    has_copy: bool,
-    can_request: bool,
-    is_crash_safe: bool,
-}
-
-/// The description of the kept files on disk, which `byz` reads while the service is stopped.
-pub(super) struct KeptFilesRecord {
+pub(super) struct Reporter {
+    /// The description of the kept files on disk, which `byz` reads while the service is stopped.
     path: PathBuf,
-    /// What this process has last made of the file, if anything.
+    /// What this process has last made of that file, if anything.
     written: Option<Vec<u8>>,
+    /// The groups of the kept files with this digest.
+    groups: (String, BTreeMap<u8, FileGroup>),
+    lacking: AcknowledgedWrites,
 }
 
-pub(super) fn status(
-    of: &PointMember,
-    (facts, own): (&Facts, &Stance),
-    peers: &Peers,
-    (approval, unusable): (Option<FilesApprovalStatus>, &HashSet<Digest>),
-) -> PointStatus {
-    let mut status = PointStatus::default();
-    (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
-    status.skipped_ordinal = own.skips.skipped.last().map(|(_, last)| *last);
-    status.approval = approval;
-    let Some(call) = facts.differs_at.filter(|_| own.app == Condition::Differs) else {
-        return status;
-    };
-    let all = peers.all().chain([(of.member, own)]);
-    status.copies = all.filter_map(|(id, it)| kept_files(id, it)).collect();
-    status.copies.sort_by_key(|it| it.replica);
-    let later = || {
-        let newest = peers.all().filter_map(|(id, it)| Some((id, it.newest?)));
-        newest.filter(|(_, (ordinal, _))| *ordinal >= call)
-    };
-    status.snapshots = later().map(|(id, it)| peer_snapshot(id, it)).collect();
-    let is_usable = |it: &KeptFiles| unusable.iter().all(|bad| bad.to_string() != it.digest);
-    let situation = Situation {
-        weak_quorum: of.members().weak_quorum(),
-        quorum: of.members().order_quorum(),
-        serving: peers.count(|it| it.app == Condition::Serving),
-        differing: peers.count(|it| it.app == Condition::Differs) + 1,
-        later_snapshots: later().map(|(_, (_, digest))| digest).collect(),
-        has_copy: status.copies.iter().any(is_usable),
-        can_request: of.can_request,
-        is_crash_safe: of.is_crash_safe,
-    };
-    status.remedy = Some(situation.remedy());
-    status
-}
-
-impl Situation {
-    /// A later snapshot comes first, then a requested point, and then the kept files. Those of an
-    /// app that is not crash-safe may lack writes, so even a single replica's snapshot is better.
-    fn remedy(&self) -> Remedy {
-        let later = &self.later_snapshots;
-        let holders = |one: &Digest| later.iter().filter(|it| *it == one).count();
-        let is_stopped = self.differing >= self.quorum;
-        if later.iter().any(|it| holders(it) >= self.weak_quorum) {
-            Remedy::Fetch
-        } else if is_stopped && self.has_copy && (self.is_crash_safe || later.is_empty()) {
-            Remedy::KeptFiles
-        } else if later.len() >= self.weak_quorum || (is_stopped && !later.is_empty()) {
-            Remedy::TrustSnapshot
-        } else if self.serving >= self.weak_quorum {
-            match (self.can_request, self.is_crash_safe) {
-                (false, _) => Remedy::Upgrade,
-                (true, true) => Remedy::Repair,
-                (true, false) => Remedy::Snapshot,
-            }
-        } else if is_stopped && self.serving == 0 {
-            Remedy::NoCopy
-        } else {
-            Remedy::Wait
-        }
-    }
-}
-
-impl KeptFilesRecord {
+impl Reporter {
     pub(super) fn new(data: &Path) -> Self {
         Self {
             path: data.join(KEPT_FILES_FILE),
             written: None,
+            groups: Default::default(),
+            lacking: AcknowledgedWrites::default(),
         }
     }
 
+    pub(super) async fn publish(
+        &mut self,
+        of: &PointMember,
+        view: &View,
+        own: &Stance,
+        peers: &Peers,
+    ) {
+        let mut status = status(&of.store.board().member(), view);
+        (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
+        let files = self.own_files(of, view, own).await;
+        self.record(own.app, files.as_ref());
+        if files.is_some() || status.remedy.is_some() {
+            let others = peers.all().filter_map(|(id, it)| kept_files(id, it));
+            status.copies = others.chain(files).collect();
+            status.copies.sort_by_key(|it| it.replica);
+        }
+        of.store.board().set_status(status);
+    }
+
+    async fn own_files(
+        &mut self,
+        of: &PointMember,
+        view: &View,
+        own: &Stance,
+    ) -> Option<KeptFiles> {
+        let mut files = kept_files(of.member, own)?;
+        files.saved = view.kept?.is_saved && !(files.crash_safe && files.begun.is_some());
+        if self.groups.0 != files.digest {
+            let (store, copy) = (Arc::clone(&of.store), own.kept.clone()?.0.summary);
+            let groups = run_blocking(move || store.groups(&copy)).await;
+            self.groups = (files.digest.clone(), groups.unwrap_or_default());
+        }
+        files.groups = self.groups.1.clone();
+        if files.lacks.is_some() && own.app == Condition::Differs {
+            let (mut search, ledger, after) =
+                (self.lacking, Arc::clone(&of.ledger), files.finished);
+            let count = move || (search.count_after(after, &*ledger), search);
+            (files.lacking_writes, self.lacking) = run_blocking(count).await;
+        }
+        Some(files)
+    }
+
     /// During a replay the file stays, so that it survives a start that is cut short.
-    pub(super) fn update(&mut self, stance: &Stance, status: &PointStatus, member: ReplicaId) {
-        let own = status.copies.iter().find(|it| it.replica == member.0);
-        let text = own.and_then(|it| serde_json::to_vec(it).ok());
+    fn record(&mut self, app: Condition, files: Option<&KeptFiles>) {
+        let text = files.and_then(|it| serde_json::to_vec(it).ok());
         let text = text.unwrap_or_default();
-        let is_known = matches!(stance.app, Condition::Serving | Condition::Differs);
+        let is_known = matches!(app, Condition::Serving | Condition::Differs);
         if !is_known || self.written.as_ref() == Some(&text) {
             return;
         }
@@ -121,6 +92,55 @@ impl KeptFilesRecord {
         };
         self.written = written.ok().map(|()| text);
     }
+}
+
+fn status(member: &Member, view: &View) -> PointStatus {
+    let mut status = PointStatus::default();
+    status.skipped_ordinal = view.skips.skipped.last().map(|(_, last)| *last);
+    (status.remedy, status.files_needed) = (member.remedy(view), member.are_files_needed(view));
+    let approval = member.approval().zip(member.endorsement(view));
+    status.approval = approval.map(|(digest, outcome)| approval_status(digest, outcome.err()));
+    if let Some(call) = member.differs_at(view) {
+        let newest = view
+            .peers
+            .iter()
+            .filter_map(|(id, it)| Some((*id, it.newest?)));
+        let later = newest.filter(|(_, (ordinal, _))| *ordinal >= call);
+        status.snapshots = later.map(|(id, it)| peer_snapshot(id, it)).collect();
+    }
+    status
+}
+
+fn approval_status(digest: Digest, obstacle: Option<Obstacle>) -> FilesApprovalStatus {
+    let waiting = |what: &str| (false, what.to_owned());
+    let mut status = FilesApprovalStatus::default();
+    status.digest = digest.to_string();
+    (status.refused, status.detail) = match obstacle {
+        None => waiting("waiting for a quorum of signatures"),
+        Some(Obstacle::Replaying) => waiting("waiting for the end of the replay"),
+        Some(Obstacle::FetchingSnapshot) => waiting("fetching the snapshot"),
+        Some(Obstacle::Behind) => waiting("the log does not have the files' last call"),
+        Some(Obstacle::FetchingFiles) => waiting("fetching the files"),
+        Some(Obstacle::Trying) => waiting("starting the app on the files"),
+        Some(Obstacle::Lacks(call)) => (
+            true,
+            format!(
+                "the files lack call {call}, an acknowledged write; run the command again for a \
+                 new plan"
+            ),
+        ),
+        Some(Obstacle::DoesNotStart) => (
+            true,
+            "the app does not start on these files; see its log, and choose another copy with \
+             --without"
+                .to_owned(),
+        ),
+        Some(_) => (
+            true,
+            "it cannot record its signature; check its disk".to_owned(),
+        ),
+    };
+    status
 }
 
 fn kept_files(member: ReplicaId, stance: &Stance) -> Option<KeptFiles> {
@@ -134,60 +154,9 @@ fn kept_files(member: ReplicaId, stance: &Stance) -> Option<KeptFiles> {
     Some(files)
 }
 
-fn peer_snapshot(member: ReplicaId, (ordinal, digest): (u64, Digest)) -> PeerSnapshot {
+fn peer_snapshot(member: u8, (ordinal, digest): (u64, Digest)) -> PeerSnapshot {
     let mut snapshot = PeerSnapshot::default();
-    (snapshot.replica, snapshot.ordinal) = (member.0, ordinal);
+    (snapshot.replica, snapshot.ordinal) = (member, ordinal);
     snapshot.digest = digest.to_string();
     snapshot
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn among_four(serving: usize, differing: usize, later: &[&str]) -> Situation {
-        Situation {
-            weak_quorum: 2,
-            quorum: 3,
-            serving,
-            differing,
-            later_snapshots: later.iter().map(|it| Digest::of(it.as_bytes())).collect(),
-            has_copy: true,
-            can_request: true,
-            is_crash_safe: true,
-        }
-    }
-
-    #[test]
-    fn the_remedy_is_the_first_one_that_can_work() {
-        let cases = [
-            (among_four(3, 1, &["a", "a", "b"]), Remedy::Fetch),
-            (among_four(3, 1, &["a", "b", "c"]), Remedy::TrustSnapshot),
-            (among_four(3, 1, &["a"]), Remedy::Repair),
-            (among_four(2, 2, &[]), Remedy::Repair),
-            (among_four(1, 3, &["a"]), Remedy::KeptFiles),
-            (among_four(1, 2, &[]), Remedy::Wait),
-            (among_four(0, 4, &[]), Remedy::KeptFiles),
-        ];
-        for (situation, remedy) in cases {
-            assert_eq!(situation.remedy(), remedy, "{situation:?}");
-        }
-        let mut one = among_four(3, 1, &[]);
-        one.is_crash_safe = false;
-        assert_eq!(one.remedy(), Remedy::Snapshot);
-        let mut all_but_one = among_four(1, 3, &["a"]);
-        all_but_one.is_crash_safe = false;
-        assert_eq!(all_but_one.remedy(), Remedy::TrustSnapshot);
-        one.can_request = false;
-        assert_eq!(one.remedy(), Remedy::Upgrade);
-    }
-
-    #[test]
-    fn writes_are_given_up_only_if_no_replica_has_the_state() {
-        let mut situation = among_four(1, 3, &[]);
-        situation.has_copy = false;
-        assert_eq!(situation.remedy(), Remedy::Wait);
-        situation.serving = 0;
-        assert_eq!(situation.remedy(), Remedy::NoCopy);
-    }
 }

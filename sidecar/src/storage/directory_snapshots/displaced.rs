@@ -16,6 +16,9 @@ const LATEST: &str = "latest";
 /// The name of `first` until its restore has finished, which may take several attempts.
 const UNFINISHED: &str = "first.partial";
 
+/// How many edited files a warning names.
+const NAMED_EDITS: usize = 5;
+
 /// Receives the displaced files of one restore.
 pub(super) struct Displaced {
     directory: PathBuf,
@@ -27,6 +30,8 @@ pub(super) struct Displaced {
     budget: u64,
     /// The first entry that was deleted because it could not be kept, as `root/path`.
     lost: Option<String>,
+    /// The first entries that lack an agreed time, as `root/path`.
+    edited: Vec<String>,
 }
 
 impl Displaced {
@@ -38,6 +43,7 @@ impl Displaced {
             name: if is_first { UNFINISHED } else { LATEST }.to_owned(),
             started: false,
             lost: None,
+            edited: Vec::new(),
             irreplaceable,
             budget: if irreplaceable {
                 u64::MAX
@@ -63,6 +69,14 @@ impl Displaced {
         path: &[u8],
     ) -> Result<(), SnapshotError> {
         let to = files::join(&self.directory.join(&self.name).join(root), path);
+        // The preloaded library stamps what the app writes, except through a memory map.
+        let is_unstamped = |it: fs::Metadata| files::modified(&it) == files::changed(&it);
+        if self.edited.len() <= NAMED_EDITS
+            && !path.ends_with(b"-shm")
+            && files::inspect(from).is_ok_and(is_unstamped)
+        {
+            self.edited.push(format!("{root}/{}", path.escape_ascii()));
+        }
         if let Err(source) = self.keep(from, &to) {
             // A partial copy would pass for a complete one.
             let _ = byzantine_files::remove_all(&to);
@@ -84,7 +98,8 @@ impl Displaced {
         self.lost.as_deref()
     }
 
-    pub(super) fn finish(self) -> Result<(), SnapshotError> {
+    /// Returns a sentence about the entries that may have been edited by hand, if there are any.
+    pub(super) fn finish(mut self) -> Result<Option<String>, SnapshotError> {
         let mut kept = self.directory.join(&self.name);
         if self.name == UNFINISHED && kept.exists() {
             let first = self.directory.join(FIRST);
@@ -94,7 +109,11 @@ impl Displaced {
         if self.started {
             tracing::info!(directory = %kept.display(), "files that the restore replaced were moved");
         }
-        Ok(())
+        if let Some(surplus) = self.edited.get_mut(NAMED_EDITS) {
+            "and more".clone_into(surplus);
+        }
+        let (names, place) = (self.edited.join(", "), kept.display());
+        Ok((!names.is_empty()).then(|| format!("{names}. They are now in {place}")))
     }
 
     fn keep(&mut self, from: &Path, to: &Path) -> io::Result<()> {

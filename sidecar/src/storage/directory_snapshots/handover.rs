@@ -4,8 +4,6 @@ use std::sync::atomic::Ordering;
 
 use byzantine_recovery::Floor;
 
-use super::apply::Leftovers;
-use super::displaced::Displaced;
 use super::{DirectorySnapshots, RestartPoint, Shutdown, Summary};
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
@@ -19,22 +17,6 @@ impl DirectorySnapshots {
         roots.forget();
         self.has_garbage.store(true, Ordering::Relaxed);
         self.capture_roots(&mut roots, point, Shutdown::Clean, false)
-    }
-
-    /// Makes the roots equal to their bases with the changes in a snapshot of another store.
-    pub(crate) fn import(&self, source: &Self, summary: &Summary) -> Result<(), SnapshotError> {
-        let mut roots = lock(&self.roots);
-        roots.prepare(true)?;
-        let listing = source.listing(summary)?;
-        let mut displaced = Displaced::new(&self.displaced, true);
-        roots.apply(
-            &listing,
-            Some(summary.point),
-            &source.chunks,
-            Leftovers::Restore(&mut displaced),
-        )?;
-        roots.finish();
-        displaced.finish()
     }
 
     /// The first `limit` paths at which two local snapshots differ, as printable text.

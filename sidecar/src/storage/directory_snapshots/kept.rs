@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::KeptCopy;
 
 use super::record::Record;
 use super::{DirectorySnapshots, Node, Offer, RestartPoint, Summary};
@@ -31,9 +32,22 @@ pub(crate) struct Kept {
     pub(crate) is_crash_safe: bool,
 }
 
+/// How the app of some kept files has ended in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Ended {
+    Saved,
+    /// For the next version, in the pause of a switch.
+    HandedOver,
+}
+
+/// The digest of a copy, and its last write.
+type Name = (Digest, Option<u64>);
+
 /// The copies in one store.
 pub(super) struct Copies {
     kept: Record<Option<Kept>>,
+    /// The last copy whose app has ended in order.
+    ended: Record<Option<(Name, Ended)>>,
     /// The copies whose adoption this member has signed, each with the last call after which that
     /// can be ordered. The others rely on them until then.
     promised: Record<Vec<(Summary, u64)>>,
@@ -55,10 +69,36 @@ impl Summary {
     }
 }
 
+impl Kept {
+    /// As a copy of this member, without what only its own ledger and disk tell.
+    pub(crate) fn judged(&self, member: u8) -> KeptCopy {
+        let Extent {
+            finished, begun, ..
+        } = self.extent;
+        let mut copy = KeptCopy::new(member, self.summary.digest(), finished);
+        copy.is_exact = begun.is_some_and(|it| it <= finished);
+        copy.is_crash_safe = self.is_crash_safe;
+        copy.is_saved = self.is_crash_safe && begun.is_some();
+        copy.is_terminated = self.extent.is_terminated;
+        copy.is_outvoted = self.extent.is_outvoted;
+        copy
+    }
+
+    fn name(&self) -> Name {
+        (self.summary.digest(), self.extent.begun)
+    }
+}
+
 impl Copies {
+    fn ended(&self) -> Option<Ended> {
+        let (name, ended) = (*self.ended.get())?;
+        (self.kept.get().as_ref()?.name() == name).then_some(ended)
+    }
+
     pub(super) fn load(store: &Path) -> Self {
         Self {
             kept: Record::load(store.join("kept")),
+            ended: Record::load(store.join("kept-ending")),
             promised: Record::load(store.join("promised")),
             staged: None,
         }
@@ -74,13 +114,13 @@ impl Copies {
 
 impl DirectorySnapshots {
     /// Copies the roots in place of any earlier copy, and leaves them as they are. No app process may
-    /// run. `time` is given to files whose own time is not agreed.
+    /// run. `time` is given to files whose own time is not agreed. False if there are no files.
     pub(crate) fn keep(
         &self,
         mut extent: Extent,
         time: u64,
         is_crash_safe: bool,
-    ) -> Result<(), SnapshotError> {
+    ) -> Result<bool, SnapshotError> {
         let mut roots = lock(&self.roots);
         roots.prepare(false)?;
         roots.use_restored_bases();
@@ -98,7 +138,7 @@ impl DirectorySnapshots {
         let is_file = |it: &Node| !matches!(it, Node::Removed | Node::Directory { .. });
         let listing = self.listing(&summary)?;
         if !listing.0.values().any(|it| it.values().any(is_file)) {
-            return Ok(());
+            return Ok(false);
         }
         // An app that saves only at SIGTERM has left the files as it found them.
         let unchanged = self.newest_summary().filter(|it| it.as_copy() == summary);
@@ -110,7 +150,7 @@ impl DirectorySnapshots {
             extent,
             is_crash_safe,
         };
-        lock(&self.copies).kept.set(Some(kept))
+        lock(&self.copies).kept.set(Some(kept)).map(|()| true)
     }
 
     /// The last call in the newest snapshot that can be restored. It reads all of that one's content,
@@ -142,6 +182,25 @@ impl DirectorySnapshots {
 
     pub(crate) fn kept(&self) -> Option<Kept> {
         lock(&self.copies).kept.get().clone()
+    }
+
+    /// The kept files as the member judges them, except for what the ledger tells.
+    pub(crate) fn kept_copy(&self) -> Option<KeptCopy> {
+        let copies = lock(&self.copies);
+        let mut copy = copies.kept.get().as_ref()?.judged(0);
+        copy.is_saved |= copies.ended().is_some();
+        copy.is_handed_over = copies.ended() == Some(Ended::HandedOver);
+        Some(copy)
+    }
+
+    /// Records how the app of the copy that was just made has ended.
+    pub(crate) fn note_ended(&self, ended: Ended) {
+        let mut copies = lock(&self.copies);
+        let name = copies.kept.get().as_ref().map(Kept::name);
+        if copies.ended() != Some(Ended::HandedOver) {
+            // Without the record, the copy is only trusted less.
+            let _ = copies.ended.set(name.map(|it| (it, ended)));
+        }
     }
 
     /// The app's own files have everything that the copy has.

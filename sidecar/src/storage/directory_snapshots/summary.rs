@@ -1,7 +1,7 @@
 //! The short description of a snapshot, which replicas compare.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use byzantine_consensus::Sequence;
+use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::RestartPlace;
 
@@ -46,6 +46,12 @@ impl From<RestartPlace> for RestartPoint {
             ordinal: place.ordinal,
             time: place.time.0,
         }
+    }
+}
+
+impl From<RestartPoint> for RestartPlace {
+    fn from(point: RestartPoint) -> Self {
+        Self::new(point.ordinal, point.sequence, UnixMillis(point.time))
     }
 }
 

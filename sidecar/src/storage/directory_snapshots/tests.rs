@@ -592,7 +592,8 @@ fn a_new_version_gets_the_old_ones_changes_on_its_own_base() {
     let summary = old.store.export(point(1)).unwrap();
     assert_eq!(old.view(), untouched, "the app may still be running");
     let new = Replica::with_base(|base| write(&base.join("app.py"), "v2"));
-    new.store.import(&old.store, &summary).unwrap();
+    let (permit, source) = (Permit::for_scratch_files(), (&*old.store, &summary));
+    new.store.replace_roots(permit, Some(source)).unwrap();
     let files = ["app.py", "db", "dropped.py", "server.log"];
     let found = files.map(|it| fs::read_to_string(new.path(it)).unwrap_or_default());
     assert_eq!(found, ["v2", "rows", "", ""]);

@@ -8,6 +8,8 @@ pub(crate) enum Topic {
     Shutdown,
     ExcludedDatabase,
     Metadata,
+    ReplacedFiles,
+    OtherFiles,
     RestartRule,
     ReaderStart,
     ReaderMemory,

@@ -3,6 +3,8 @@
 use byzantine_consensus::Sequence;
 use byzantine_proof::ServiceName;
 
+use byzantine_recovery::directory::{Approval, Condition, Event, View};
+
 use super::*;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::storage::directory_snapshots::tests::{Replica, point};
@@ -132,10 +134,16 @@ fn the_snapshot_of_a_single_peer_is_fetched_only_if_the_administrator_or_the_log
         let summary = group.replicas[0].store.newest_summary().unwrap();
         let store = Arc::clone(&group.replicas[LAST].store);
         let vouch = |summary: &Summary| {
-            store.board().post(|it| {
-                it.adopted = is_adopted.then(|| (summary.as_copy().digest(), summary.point));
-                it.approved = (!is_adopted).then(|| summary.digest());
-            });
+            let (mut member, mut view) = (store.board().member(), View::default());
+            if is_adopted {
+                let copy = summary.as_copy().digest();
+                member.observe(Event::Adopted(copy, summary.point.into()));
+            } else {
+                view.app = Condition::Differs;
+                view.approval = Some(Approval::new(summary.digest(), 1, false));
+                member.observe(Event::Halted(1));
+                while member.duty(&view).is_some() {}
+            }
         };
         vouch(&Summary {
             point: point(2),

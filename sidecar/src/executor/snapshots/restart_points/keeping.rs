@@ -1,10 +1,10 @@
-//! Rules 84 and 85: keeps the files of the app that served last before a restore replaces them, and
-//! continues from such files when the members have adopted them.
+//! Rules 84 to 86: performs the steps by which the member keeps, replaces and compares the app's files.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_proof::Digest;
+use byzantine_recovery::directory::{self, CheckStep, CopyStep, Event, Permit, View};
 use tokio::sync::watch;
 
 use super::{RESTORE_PAUSE, RestartPoints};
@@ -13,9 +13,31 @@ use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::runtime::tasks::run_blocking;
-use crate::storage::directory_snapshots::{RestartPoint, Summary};
+use crate::storage::directory_snapshots::{
+    DirectorySnapshots, Ended, RestartPoint, Summary, Topic,
+};
 use crate::storage::disk_space::is_full;
 use crate::storage::serving_record::{Extent, Held};
+
+/// Between two looks at what the peers say about their kept files.
+const CHECK_PAUSE: Duration = Duration::from_millis(100);
+
+/// Why the app's files are copied.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose<'a> {
+    /// They are about to be replaced. The ledger ends with this call.
+    Rebuild(&'a Health, u64),
+    /// The next version takes their place, and has them in a snapshot too.
+    Handover,
+}
+
+/// What has come of comparing a replay's files with the kept ones.
+pub(in crate::executor) enum Checked {
+    Passed,
+    Rebuild,
+    /// The app must be halted, for this reason.
+    Held(String),
+}
 
 /// Why a restore waits, and what ends that.
 fn waiting_for_copy(error: &SnapshotError) -> String {
@@ -37,37 +59,127 @@ fn waiting_for_copy(error: &SnapshotError) -> String {
 }
 
 impl RestartPoints {
-    /// Copies the files if no snapshot has all their writes. `due` is the last call in the ledger.
-    pub(super) async fn keep_files(&self, app: &mut Caller, health: &Health, due: u64) {
-        let held = app.serving().held();
-        let Some(extent) = self.worth_keeping(held, due).await else {
-            return;
-        };
-        health.rebuilding("Keeping a copy of the app's files.");
-        let time = self.placing.time_of(extent.begun.unwrap_or(due)).await;
-        let (board, is_crash_safe) = (self.store.board(), self.stops.is_crash_safe());
-        loop {
-            let store = Arc::clone(&self.store);
-            let Err(error) = run_blocking(move || store.keep(extent, time, is_crash_safe)).await
-            else {
-                break;
-            };
-            let waits = self.is_replay_strict
-                && held != Held::Unknown
-                && !board.peers.borrow().allows_loss_of_files();
-            if !waits {
-                tracing::warn!(%error, "cannot keep a copy of the app's files");
-                break;
-            }
-            board.post(|it| it.lacks_space = true);
-            health.unhealthy(waiting_for_copy(&error));
-            tokio::time::sleep(RESTORE_PAUSE).await;
+    async fn view(&self) -> View {
+        let mut view = self.store.view();
+        view.can_request = self.placing.do_peers_report();
+        if let Some(kept) = &mut view.kept {
+            let lacks = self.placing.has_acknowledged_write_after(kept.finished);
+            kept.is_complete = !lacks.await;
         }
-        board.post(|it| it.lacks_space = false);
+        view
     }
 
-    /// Lets the app shut down for the next version, whose files take the place of its own. If the
-    /// switch fails, this version continues by a replay. False if its files must not be used.
+    /// Copies the files of the stopped app if the member asks for that, and returns its permission
+    /// to replace them. A handover does not wait for one.
+    pub(super) async fn keep_files(
+        &self,
+        app: &mut Caller,
+        purpose: Purpose<'_>,
+    ) -> Option<Permit> {
+        let (health, due) = match purpose {
+            Purpose::Rebuild(health, due) => (Some(health), due),
+            Purpose::Handover => (None, 0),
+        };
+        let (held, extent) = match app.serving().held() {
+            Held::Unknown => (directory::Held::Unknown(due), Extent::default()),
+            Held::Unfinished => (directory::Held::Unfinished, Extent::default()),
+            Held::Served(it) if it.is_outvoted => (directory::Held::Outvoted(it.begun), it),
+            Held::Served(it) => (directory::Held::Served(it.begun), it),
+        };
+        let ended = match purpose {
+            Purpose::Handover => Some(Ended::HandedOver),
+            Purpose::Rebuild(..) => false /*TODO_S*/
+                .then_some(Ended::Saved),
+        };
+        let (board, mut why) = (self.store.board(), None);
+        board.tell(Event::Stopped);
+        loop {
+            let (store, view) = (Arc::clone(&self.store), self.view().await);
+            let step = board.member().before_replacing(held, &view);
+            match step {
+                CopyStep::Replace(permit) => return Some(permit),
+                CopyStep::Verify => {
+                    board.tell(Event::Verified(
+                        run_blocking(move || store.newest_verified()).await,
+                    ));
+                }
+                CopyStep::Keep => {
+                    if let Some(health) = health.filter(|_| why.is_none()) {
+                        health.rebuilding("Keeping a copy of the app's files.");
+                    }
+                    let error = self.copy(extent, ended, due).await.err();
+                    if let Some(error) = error.as_ref().filter(|_| why.is_none()) {
+                        tracing::warn!(%error, "cannot keep a copy of the app's files");
+                    }
+                    why = error.as_ref().map(waiting_for_copy);
+                    board.tell(Event::Copied(why.is_none()));
+                }
+                _ => {
+                    health?.unhealthy(why.clone().unwrap_or_default());
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    async fn copy(
+        &self,
+        extent: Extent,
+        ended: Option<Ended>,
+        due: u64,
+    ) -> Result<(), SnapshotError> {
+        let time = self.placing.time_of(extent.begun.unwrap_or(due)).await;
+        let (store, is_crash_safe) = (Arc::clone(&self.store), self.stops.is_crash_safe());
+        let keep = move || {
+            let is_copied = store.keep(extent, time, is_crash_safe)?;
+            if let Some(ended) = ended.filter(|_| is_copied) {
+                store.note_ended(ended);
+            }
+            Ok(())
+        };
+        run_blocking(keep).await
+    }
+
+    /// Replaces the files of the stopped app by a snapshot of some store, or by the newest one.
+    pub(super) async fn replace_files(
+        &self,
+        app: &mut Caller,
+        (health, due): (&Health, u64),
+        source: Option<(Arc<DirectorySnapshots>, Summary)>,
+    ) -> Result<Option<RestartPoint>, SnapshotError> {
+        let permit = self.keep_files(app, Purpose::Rebuild(health, due)).await;
+        let permit = permit.expect("a rebuild waits for the permission");
+        if source.is_none() {
+            self.await_floor(health).await;
+        }
+        let is_uncopied =
+            matches!(app.serving().held(), Held::Served(_)) && self.store.kept().is_none();
+        // Files that are half restored must never pass for those of a serving app.
+        while let Err(error) = app.serving().begin_restore()
+            && matches!(app.serving().held(), Held::Served(_))
+        {
+            health.unhealthy(format!(
+                "Recording that the app's files are restored failed: {error}. Check the disk."
+            ));
+            tokio::time::sleep(RESTORE_PAUSE).await;
+        }
+        health.rebuilding("Restoring the app's files.");
+        let store = Arc::clone(&self.store);
+        let replace =
+            move || store.replace_roots(permit, source.as_ref().map(|it| (&*it.0, &it.1)));
+        let replaced = run_blocking(replace).await?;
+        if let Some(edits) = replaced.edits.filter(|_| is_uncopied) {
+            let warning = format!(
+                "the app was started from its last snapshot, which has replaced files that had \
+                 changed without a request: {edits}. Change the app's data only through requests"
+            );
+            self.store.warn(Topic::ReplacedFiles, warning);
+        }
+        Ok(replaced.point)
+    }
+
+    /// Lets the app shut down for the next version, whose files take the place of its own. False if
+    /// its files must not be used.
     pub(in crate::executor) async fn hand_over(
         &mut self,
         at: RestartPoint,
@@ -76,41 +188,69 @@ impl RestartPoints {
         let Some(_stopped) = self.stop(at, app).await else {
             return false;
         };
-        let held = app.serving().held();
-        if let Some(extent) = self.worth_keeping(held, at.ordinal).await {
-            let (store, is_crash_safe) = (Arc::clone(&self.store), self.stops.is_crash_safe());
-            if let Err(error) =
-                run_blocking(move || store.keep(extent, at.time, is_crash_safe)).await
-            {
-                tracing::warn!(%error, "cannot keep a copy of the app's files");
-            }
-        }
+        self.keep_files(app, Purpose::Handover).await;
         true
     }
 
-    /// Whether an approval of files may still lead to their adoption.
-    pub(in crate::executor) fn awaits_adoption(&self) -> bool {
-        let facts = self.store.board().facts();
-        facts.approved.is_some() && facts.tried.is_none_or(|(_, is_up)| is_up)
+    /// Stops the app in order after this call, and keeps its files for the administrator.
+    pub(in crate::executor) async fn offer_files(
+        &mut self,
+        mut at: RestartPoint,
+        app: &mut Caller,
+        health: &Health,
+    ) {
+        health.rebuilding("Stopping the app to keep its files.");
+        at.time = self.placing.time_of(at.ordinal).await;
+        let _stopped = match self.stop(at, app).await {
+            Some(stopped) => stopped,
+            None => self.kill().await,
+        };
+        self.keep_files(app, Purpose::Rebuild(health, at.ordinal))
+            .await;
     }
 
-    async fn worth_keeping(&self, held: Held, due: u64) -> Option<Extent> {
-        let kept = self.store.kept();
-        let (extent, last) = match held {
-            Held::Unfinished => return None,
-            Held::Unknown => (kept.is_none().then(Extent::default)?, Some(due)),
-            Held::Served(extent) => {
-                let is_worse = extent.is_outvoted && kept.is_some_and(|it| !it.extent.is_outvoted);
-                ((!is_worse).then_some(extent)?, extent.begun)
+    /// Compares the app's files with the kept ones, which have the same calls.
+    pub(in crate::executor) async fn check_files(&mut self, health: &Health) -> Checked {
+        let (store, mut paths) = (Arc::clone(&self.store), String::new());
+        self.checkpoint = None;
+        loop {
+            let view = self.view().await;
+            let step = store.board().member().after_replaying(&view);
+            if step == CheckStep::StopAndCompare {
+                self.stop_readers().await;
+                self.supervisor.terminate(self.stops.grace()).await;
             }
-        };
-        let is_beyond = |snapshot: Option<u64>| last.is_none_or(|it| it > snapshot.unwrap_or(0));
-        if is_beyond(self.newest()) {
-            return Some(extent);
+            match step {
+                CheckStep::Compare | CheckStep::StopAndCompare => {
+                    health.rebuilding("Comparing the app's files with those that it had.");
+                    let own = Arc::clone(&store);
+                    let found = run_blocking(move || own.differences_from_kept()).await;
+                    paths = found.map_or_else(|error| error.to_string(), |it| it.join(", "));
+                    store.board().tell(Event::Compared(paths.is_empty()));
+                }
+                CheckStep::Wait => {
+                    health.rebuilding("Waiting for the other replicas to name their kept files.");
+                    tokio::time::sleep(CHECK_PAUSE).await;
+                }
+                CheckStep::Warn => {
+                    let warning = format!(
+                        "the replay gave the same responses, but other files than the app had: \
+                         {paths}. If they hold data, check that no write is missing; the former \
+                         files are kept until the next certified snapshot"
+                    );
+                    store.warn(Topic::OtherFiles, warning);
+                    return Checked::Passed;
+                }
+                CheckStep::Rebuild => return Checked::Rebuild,
+                CheckStep::Hold => {
+                    return Checked::Held(format!(
+                        "The replay gave the same responses, but other files than the replicas \
+                         had, so it may lack a write. They differ in {paths}."
+                    ));
+                }
+                _ => return Checked::Passed,
+            }
         }
-        // Only a snapshot that can be restored takes the place of a copy.
-        let store = Arc::clone(&self.store);
-        is_beyond(run_blocking(move || store.newest_verified()).await).then_some(extent)
     }
 
     /// The app has every call that is known here, up to `applied`.
@@ -122,7 +262,7 @@ impl RestartPoints {
     ) {
         let kept = self.store.kept().map(|it| it.extent.finished);
         // Until the app has passed the copy, a later call may still differ.
-        if kept > Some(applied) {
+        if kept > Some(applied) || self.checkpoint.is_some() {
             return;
         }
         let has_differed = !self.is_replay_strict && health.has_differences();
@@ -131,8 +271,15 @@ impl RestartPoints {
         {
             return tracing::debug!(%error, "cannot record that the app serves");
         }
-        if kept.is_some() && (!has_differed || self.store.status().certified_ordinal >= kept) {
+        let certified = kept.and_then(|_| self.store.certified_ordinal());
+        if self
+            .store
+            .board()
+            .member()
+            .serve(kept, certified, has_differed)
+        {
             self.store.release_kept();
+            self.store.withdraw_warning(Topic::OtherFiles);
         }
     }
 
@@ -144,37 +291,31 @@ impl RestartPoints {
         }
         let (ordinal, board) = (point.ordinal, self.store.board());
         tracing::warn!(%digest, ordinal, "the service continues from kept files");
-        board.post(|it| it.adopted = Some((digest, point)));
+        board.tell(Event::Adopted(digest, point.into()));
     }
 
     /// Starts the app on the approved files, if that is due, and returns the instance. It gets no call.
     pub(in crate::executor) async fn try_files(&mut self, app: &mut Caller) -> Option<Instance> {
-        let facts = self.store.board().facts();
-        let (digest, point) = facts.to_try?;
-        let is_due = |it: &Summary| it.digest() == digest && facts.tried.is_none();
-        let files = self.store.staged().filter(is_due)?;
+        let (digest, place) = self.store.board().member().trial()?;
+        let (files, point) = (
+            self.store.staged().filter(|it| it.digest() == digest)?,
+            place.into(),
+        );
         let stopped = self.kill().await;
-        app.serving().begin_restore().ok()?;
-        let store = Arc::clone(&self.store);
-        let imported =
-            run_blocking(move || store.import(&store, &Summary { point, ..files })).await;
-        if let Err(error) = imported {
+        // The replica's health remains that of a replay which has differed.
+        let unseen = Health::new(watch::Sender::default());
+        let source = (Arc::clone(&self.store), Summary { point, ..files });
+        if let Err(error) = self.replace_files(app, (&unseen, 0), Some(source)).await {
             self.report.note_trouble(&error.to_string());
-            self.store
-                .board()
-                .post(|it| it.tried = Some((digest, false)));
+            self.store.board().tell(Event::Tried(digest, false));
             return None;
         }
         app.inputs().start_at(Some(point));
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
-        // The replica's health remains that of a replay which has differed.
-        let unseen = Health::new(watch::Sender::default());
         let prober = app.prober();
         let up = prober.wait_for_start(&instance, &unseen, Duration::ZERO);
         let is_up = tokio::time::timeout(app.late_timeout(), up).await == Ok(true);
-        self.store
-            .board()
-            .post(|it| it.tried = Some((digest, is_up)));
+        self.store.board().tell(Event::Tried(digest, is_up));
         Some(app.instances().current().unwrap_or(instance))
     }
 }

@@ -30,10 +30,8 @@ impl RestartPoints {
         let point = summary.point;
         for _ in 0..MAX_STARTS {
             let stopped = self.kill().await;
-            Self::begin_restore(app, health).await;
-            let (store, source, old) =
-                (Arc::clone(&self.store), Arc::clone(source), summary.clone());
-            let imported = run_blocking(move || store.import(&source, &old)).await;
+            let old = Some((Arc::clone(source), summary.clone()));
+            let imported = self.replace_files(app, (health, 0), old).await;
             imported
                 .map_err(|error| format!("Copying the old version's files failed: {error}."))?;
             app.inputs().start_migration(point.time);
@@ -68,7 +66,7 @@ impl RestartPoints {
     ) -> Result<(Instance, u64), String> {
         for _ in 0..MAX_STARTS {
             let stopped = self.kill().await;
-            let point = self.restore_files(app, health).await;
+            let point = self.restore_files(app, health, 0).await;
             let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
             let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
             if let Ok(instance) = started.await {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::{Chain, Digest};
+use byzantine_recovery::directory::Event;
 use byzantine_recovery::{
     LastPoint, PointCause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
 };
@@ -107,6 +108,12 @@ impl Placing {
         has_requested_points(self.chain.borrow().at(point.sequence.0))
     }
 
+    /// Whether every member responds to this one's stance. None does during a switch.
+    pub(super) fn do_peers_report(&self) -> bool {
+        let chain = self.chain.borrow();
+        has_requested_points(chain.current()) && chain.current().switch().is_none()
+    }
+
     /// Whether an idle app with so many calls may have reached its next point.
     pub(super) fn may_have_reached(&self, applied: u64) -> bool {
         let (schedule, certified) = (self.schedule(), self.history.last_certified());
@@ -167,10 +174,8 @@ impl Placing {
     }
 
     fn post(&self) {
-        self.store.board().post(|facts| {
-            facts.last_point = self.finder.last_point();
-            facts.last_call = self.finder.last_app_call();
-        });
+        let ordered = Event::Ordered(self.finder.last_point(), self.finder.last_app_call());
+        self.store.board().tell(ordered);
     }
 }
 

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_recovery::directory::Passage;
 use byzantine_status::Cause;
 
 use super::RestartPoints;
@@ -18,21 +19,8 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points::skipping"
 /// stopped any more: each attempt costs a replay of all calls since the last snapshot.
 const TRIED_POINTS: u64 = 4;
 
-/// How long a replica waits for the others to agree on a skip before it tries the stop again.
-const AGREEMENT_WAIT: Duration = Duration::from_secs(30);
-
 /// A shorter wait is not reported.
 const SILENT_WAIT: Duration = Duration::from_secs(2);
-
-/// How an app gets past a restart point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::executor) enum Passage {
-    Restart,
-    /// The point has been skipped, and the running app continues.
-    Skipped,
-    /// The app is rebuilt from a snapshot that has arrived.
-    Restore,
-}
 
 impl RestartPoints {
     /// Decides how the next restart point is passed, and skips it if it is one to skip.
@@ -74,15 +62,9 @@ impl RestartPoints {
         }
         let (mut peers, mut snapshots) = (board.peers.subscribe(), self.report.changes());
         let passage = loop {
-            let supports = self.store.gave_up_at();
-            if board.skips(|it| it.is_agreed(point.ordinal, supports)) {
-                break Passage::Skipped;
-            }
-            if supports != Some(point.ordinal) || began.elapsed() > AGREEMENT_WAIT {
-                break Passage::Restart;
-            }
-            if self.newest() >= Some(point.ordinal) {
-                break Passage::Restore;
+            let waited = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+            if let Some(passage) = self.store.view().passage(point.ordinal, waited) {
+                break passage;
             }
             if began.elapsed() >= SILENT_WAIT {
                 health.rebuilding(Cause::AwaitsRestartPoint);
@@ -103,10 +85,7 @@ impl RestartPoints {
     pub(super) async fn await_refusal(&self, point: u64, health: &Health) {
         let board = self.store.board();
         let (mut peers, began) = (board.peers.subscribe(), Instant::now());
-        while self.store.gave_up_at() == Some(point)
-            && self.store.status().certified_ordinal < Some(point)
-            && !board.skips(|it| it.is_refused(point) || it.is_skipped(point))
-        {
+        while !self.store.view().may_start_at(point) {
             if began.elapsed() >= SILENT_WAIT {
                 health.rebuilding(Cause::AwaitsRestartPoint);
             }
@@ -117,12 +96,11 @@ impl RestartPoints {
 
     /// Rule 83: whether the app was restarted at a point that the members have skipped.
     pub(in crate::executor) fn is_overruled(&self) -> bool {
-        self.started_in.is_some()
-            && self
-                .store
-                .board()
-                .skips(|it| it.is_skipped(self.started_after))
-            && self.store.status().certified_ordinal < Some(self.started_after)
+        // This is asked before every call, and most services exchange no stances.
+        let has_stances = self.store.board().peers.borrow().all().next().is_some();
+        has_stances
+            && self.started_in.is_some()
+            && self.store.view().is_overruled(self.started_after)
     }
 
     /// Asks for a snapshot that the others have certified since this replica's newest. They

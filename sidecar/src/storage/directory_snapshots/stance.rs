@@ -1,0 +1,93 @@
+//! What the members of a `Directory` service send each other. Releases exchange its encoding.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_proof::{Digest, Membership, ReplicaId};
+use byzantine_recovery::SkipStance;
+use byzantine_recovery::directory::{Condition, Report, Seat, Stop};
+
+use super::Kept;
+use super::skipped::MAX_RUNS;
+use crate::message::point_request::Signed;
+
+/// How long a stance counts, since its sender may have stopped.
+const LIFETIME: Duration = Duration::from_secs(5);
+
+/// A member's [`Report`], with its signature and with what is needed to fetch its kept files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Stance {
+    pub(crate) app: Condition,
+    /// The last call of its newest snapshot, and the digest.
+    pub(crate) newest: Option<(u64, Digest)>,
+    pub(crate) stop: Option<Stop>,
+    pub(crate) skips: SkipStance,
+    pub(crate) signed: Option<Signed>,
+    /// Its kept files, and the first acknowledged write that they lack.
+    pub(crate) kept: Option<(Kept, Option<u64>)>,
+}
+
+/// The stances of the other members.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Peers {
+    /// Absent while no state transfer serves this store.
+    pub(super) seat: Option<Seat>,
+    stances: BTreeMap<ReplicaId, (Stance, Instant)>,
+}
+
+impl Stance {
+    /// Whether it asks nothing of the others. Members exchange stances only while one does, so those
+    /// of earlier releases rarely get any.
+    pub(crate) fn is_idle(&self) -> bool {
+        matches!(self.app, Condition::Starting | Condition::Serving)
+            && self.stop.is_none()
+            && self.signed.is_none()
+            && self.skips.supports.is_none()
+            && self.skips.skipped.is_empty()
+    }
+
+    /// Whether it is within the limits, and signed by its sender.
+    pub(crate) fn is_valid(&self, sender: ReplicaId, of: &Membership) -> bool {
+        let is_copy = |it: &Kept| it.summary.is_copy() && it.summary.is_valid();
+        self.skips.skipped.len() <= MAX_RUNS
+            && self.kept.as_ref().is_none_or(|it| is_copy(&it.0))
+            && self.signed.as_ref().is_none_or(|it| it.is_by(sender, of))
+    }
+
+    pub(super) fn report(&self, sender: ReplicaId) -> Report {
+        let mut report = Report::default();
+        (report.app, report.newest, report.stop) = (self.app, self.newest, self.stop);
+        report.skips = self.skips.clone();
+        report.statement = self.signed.as_ref().map(|it| it.statement);
+        report.kept = self.kept.as_ref().map(|(kept, lacks)| {
+            let mut copy = kept.judged(sender.0);
+            copy.is_complete = lacks.is_none();
+            copy
+        });
+        report
+    }
+}
+
+impl Peers {
+    /// Nobody has said anything in this configuration yet.
+    pub(crate) fn of(members: &Membership, replica: ReplicaId) -> Self {
+        let peers = members.member(replica).map_or(0, |_| members.n() - 1);
+        let quorums = (members.weak_quorum(), members.order_quorum());
+        Self {
+            seat: Some(Seat::new(replica.0, peers, quorums)),
+            stances: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn insert(&mut self, member: ReplicaId, stance: Stance) {
+        self.stances.insert(member, (stance, Instant::now()));
+    }
+
+    /// The stances that still count.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (ReplicaId, &Stance)> {
+        let recent = self.stances.iter();
+        let recent = recent.filter(|(_, (_, at))| at.elapsed() < LIFETIME);
+        recent.map(|(id, (stance, _))| (*id, stance))
+    }
+}
