@@ -1,4 +1,4 @@
-//! The files of a `Directory` app, and what its sidecars say about them (rules 81 to 85).
+//! The files of a `Directory` app, and what its sidecars say about them (rules 81 to 86).
 //!
 //! The files stand beside the bank, which still writes the responses: they are the list of the writes
 //! that the app has executed. A replica whose files are not up to date answers *lost*, so a write is
@@ -15,7 +15,8 @@ use bytes::Bytes;
 use byzantine_consensus::{
     Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
 };
-use byzantine_recovery::{LastPoint, PointRequest, RestartSchedule, Wish};
+use byzantine_recovery::directory::{self as machine, Condition};
+use byzantine_recovery::{KeptCopy, LastPoint, PointRequest, RestartSchedule};
 
 use crate::app::Operation;
 use crate::check::{DirectoryChecks, is_verdict};
@@ -23,6 +24,7 @@ use crate::plan::Plan;
 use crate::random::Random;
 
 pub use administrator::{Administrator, Instruction, Standing};
+pub use byzantine_recovery::directory::Statement;
 pub use liar::Liar;
 pub use replica::Replica;
 
@@ -40,9 +42,10 @@ pub const LOSS_ACCEPTED: &str = "loss accepted";
 pub const FALSE_REQUEST: &str = "point requested by a liar";
 pub const FALSE_FILES: &str = "false files passed over";
 pub const LIAR_TRUSTED: &str = "liar trusted";
+pub const FILES_OFFERED: &str = "serving app stopped for its files";
 
 /// What must occur in runs with a `Directory` app.
-pub const AROUND_DIRECTORIES: [&str; 14] = [
+pub const AROUND_DIRECTORIES: [&str; 15] = [
     REPAIR_POINT,
     DEMANDED_POINT,
     DIFFERS,
@@ -57,6 +60,7 @@ pub const AROUND_DIRECTORIES: [&str; 14] = [
     FALSE_REQUEST,
     FALSE_FILES,
     LIAR_TRUSTED,
+    FILES_OFFERED,
 ];
 
 /// The target of a request for a point, before the number of its statements.
@@ -91,30 +95,13 @@ pub struct Kept {
     pub is_saved: bool,
 }
 
-/// What a member signs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Statement {
-    Wish(Wish),
-    Adoption { digest: Digest, after: u64 },
-}
-
-/// What an administrator approves.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Approval {
-    Snapshot(Offer),
-    Copy {
-        digest: Digest,
-        finished: u64,
-        accepts_loss: bool,
-    },
-}
-
 /// What a member tells its peers and its administrator.
 #[derive(Debug, Default)]
 pub struct Report {
-    pub is_serving: bool,
+    pub said: machine::Report,
     pub last_call: u64,
-    pub statements: Vec<Statement>,
+    /// Whether its administrator may stop its app for the files.
+    pub are_files_needed: bool,
     /// The newest first, each with whether it is certified.
     pub snapshots: Vec<(Offer, bool)>,
     pub kept: Option<Kept>,
@@ -144,6 +131,7 @@ struct Call {
 #[derive(Debug)]
 pub struct Service {
     pub random: Random,
+    members: usize,
     weak_quorum: usize,
     quorum: usize,
     schedule: RestartSchedule,
@@ -174,11 +162,29 @@ impl Files {
     }
 }
 
+impl Kept {
+    /// `last` is the last call in the ledger of whoever judges it.
+    fn judged(&self, service: &Service, member: u8, last: u64) -> KeptCopy {
+        let mut copy = KeptCopy::new(member, self.content.digest, self.finished);
+        let mut later = service.acknowledged_after(self.finished.min(last));
+        copy.is_complete = later.all(|it| it > last);
+        (copy.is_saved, copy.is_exact) = (self.is_saved, self.is_saved);
+        copy
+    }
+}
+
+impl Report {
+    pub fn is_serving(&self) -> bool {
+        self.said.app == Condition::Serving
+    }
+}
+
 impl Service {
     pub fn new(plan: &Plan) -> Self {
         let mut random = Random::new(plan.options.seed, "directory");
         let (every, is_crash_safe) = (random.pick(&[12, 25, 1000, 1000]), random.chance(700));
         Self {
+            members: plan.options.members,
             weak_quorum: plan.faulty + 1,
             quorum: plan.quorum(),
             schedule: RestartSchedule::new(every, Some(every + random.below(4)), 0),
@@ -278,7 +284,7 @@ impl Service {
     /// Rules 82 and 85, as the sidecar reads a request.
     fn read_request(&mut self, ordinal: u64, number: usize) -> PointRequest {
         let statements = &self.requests[number];
-        if let Some(first @ Statement::Adoption { digest, after }) = statements.first()
+        if let Some(first @ Statement::Adoption { digest, after, .. }) = statements.first()
             && statements.iter().filter(|it| *it == first).count() >= self.quorum
         {
             if ordinal == after + 1 {
@@ -288,15 +294,6 @@ impl Service {
         }
         let wishes = statements.iter().filter_map(Statement::wish);
         PointRequest::Wishes(wishes.collect(), self.weak_quorum)
-    }
-}
-
-impl Statement {
-    const fn wish(&self) -> Option<Wish> {
-        match self {
-            Self::Wish(wish) => Some(*wish),
-            Self::Adoption { .. } => None,
-        }
     }
 }
 

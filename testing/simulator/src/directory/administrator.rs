@@ -3,9 +3,10 @@
 
 use std::rc::Rc;
 
+use byzantine_recovery::directory::Approval;
 use byzantine_recovery::{KeptCopy, choose_copy};
 
-use super::{Approval, FALSE_FILES, LIAR_TRUSTED, LOSS_ACCEPTED, Report, Service};
+use super::{FALSE_FILES, LIAR_TRUSTED, LOSS_ACCEPTED, Report, Service};
 use crate::plan::MILLISECOND;
 use crate::world::replica_id;
 
@@ -16,6 +17,8 @@ pub enum Instruction {
     Demand(u64),
     /// `byz recover --from-files`.
     Approve(Approval),
+    /// Its first step, at the members whose apps still serve.
+    RequestFiles,
     /// The app has been corrected, and is started again.
     Rebuild,
 }
@@ -53,12 +56,12 @@ impl Administrator {
         now: u64,
     ) -> Option<Instruction> {
         let whole = all.iter().filter(|it| it.is_whole);
-        if whole.clone().all(|it| it.report.is_serving) {
+        if whole.clone().all(|it| it.report.is_serving()) {
             (self.acts_at, self.has_demanded) = (now + self.patience, false);
             return service.random.chance(3).then(|| demand(service, all))?;
         }
         // The worst moment for a correction is when an adoption has been signed.
-        let mut signed = all.iter().flat_map(|it| &it.report.statements);
+        let mut signed = all.iter().filter_map(|it| it.report.said.statement);
         let is_adopting = signed.any(|it| it.wish().is_none());
         if !service.is_corrected && service.random.chance(if is_adopting { 60 } else { 4 }) {
             service.is_corrected = true;
@@ -68,9 +71,12 @@ impl Administrator {
             return None;
         }
         self.acts_at = now + self.patience;
-        let Some(serving) = whole.into_iter().find(|it| it.report.is_serving) else {
+        let Some(serving) = whole.into_iter().find(|it| it.report.is_serving()) else {
             return approve_copy(service, all).map(Instruction::Approve);
         };
+        if serving.report.are_files_needed && service.random.chance(300) {
+            return Some(Instruction::RequestFiles);
+        }
         self.has_demanded = !self.has_demanded;
         if self.has_demanded {
             return demand(service, all);
@@ -100,7 +106,7 @@ fn approve_snapshot(
         service.events.push(LIAR_TRUSTED);
         service.checks.trusts_snapshot(offer.point.ordinal());
     }
-    Some(Approval::Snapshot(offer))
+    Some(Approval::new(offer.digest, offer.point.ordinal(), false))
 }
 
 /// If only liars vouch for the best copy, it mostly distrusts them, and chooses among the others.
@@ -122,23 +128,20 @@ fn approve_copy(service: &mut Service, all: &[Standing]) -> Option<Approval> {
     } else if (copies.iter()).any(|it| is_liar(&it.replica) && it.digest != chosen.digest) {
         service.events.push(FALSE_FILES);
     }
-    if chosen.may_lose {
+    // The trust in a single correct member excuses no loss.
+    let is_held = |it: &&KeptCopy| chosen.holders.contains(&it.replica);
+    let is_doubtful = !copies.iter().filter(is_held).any(KeptCopy::is_credible);
+    if is_doubtful {
         service.events.push(LOSS_ACCEPTED);
         service.checks.accepts_loss(chosen.digest);
     }
-    Some(Approval::Copy {
-        digest: chosen.digest,
-        finished: chosen.finished,
-        accepts_loss: chosen.may_lose,
-    })
+    Some(Approval::new(chosen.digest, chosen.finished, is_doubtful))
 }
 
 /// If the ledger that it asks `lags`, only the signers find that a copy lacks a write.
 fn copy(service: &Service, of: &Standing, lags: bool) -> Option<KeptCopy> {
     let kept = of.report.kept.as_ref();
     let kept = kept.filter(|it| it.finished <= service.last_call())?;
-    let mut copy = KeptCopy::new(replica_id(of.member).0, kept.content.digest, kept.finished);
-    copy.is_complete = lags || service.acknowledged_after(kept.finished).next().is_none();
-    copy.is_saved = kept.is_saved;
-    Some(copy)
+    let last = if lags { 0 } else { service.last_call() };
+    Some(kept.judged(service, replica_id(of.member).0, last))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use byzantine_recovery::Wish;
+use byzantine_recovery::directory::{self as machine, Condition};
 
 use super::{Captured, FALSE_REQUEST, Files, Kept, Kind, Offer, Report, Service, Statement};
 
@@ -40,11 +41,8 @@ impl Liar {
 
     pub fn hear(&mut self, member: usize, report: &Report) {
         let signed = self.hoard.entry(member).or_default();
-        for statement in &report.statements {
-            if !signed.contains(statement) {
-                signed.push(*statement);
-            }
-        }
+        let statement = report.said.statement;
+        signed.extend(statement.filter(|it| !signed.contains(it)));
         let offered = report.snapshots.first().map(|(offer, _)| *offer);
         let both = self.newest.into_iter().chain(offered);
         self.newest = both.max_by_key(|it| it.point.ordinal());
@@ -70,10 +68,15 @@ impl Liar {
             finished: random.pick(&[last, last, last, last / 2, u64::MAX]),
             is_saved: random.chance(900),
         };
+        let mut said = machine::Report::default();
+        (said.app, said.statement) = (Condition::Serving, Some(Statement::Wish(wish)));
+        said.newest = self
+            .newest
+            .map(|it| (it.point.ordinal(), self.forged.digest));
         Report {
-            is_serving: true,
+            said,
+            are_files_needed: false,
             last_call: random.pick(&[last, last + 3, u64::MAX]),
-            statements: vec![Statement::Wish(wish)],
             snapshots: Vec::from_iter(self.newest.map(|it| (forge(it), true))),
             kept: Some(kept),
             contents: Vec::from_iter(random.chance(700).then(|| self.forged.clone())),
@@ -106,6 +109,7 @@ impl Liar {
             }
             _ if random.chance(100) => Statement::Adoption {
                 digest: self.forged.digest,
+                finished: last,
                 after: last,
             },
             _ => Statement::Wish(Wish::demand(last)),

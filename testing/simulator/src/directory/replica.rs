@@ -1,25 +1,28 @@
-//! One correct member's app and snapshots. The production [`PointFinder`] places its points, the
-//! [`Wisher`] decides on its wish, and [`DirectoryRetention`] on the snapshots that it keeps.
+//! One correct member's app and disk. It only performs steps: the production [`Member`] decides on
+//! them, the [`PointFinder`] places the points, and [`DirectoryRetention`] keeps the snapshots.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-use byzantine_consensus::Digest;
+use byzantine_consensus::{Digest, Sequence, UnixMillis};
+use byzantine_recovery::directory::{
+    Approval, CheckStep, Condition, CopyStep, Duty, Event, Held, Member, Obstacle, Seat, View,
+};
 use byzantine_recovery::{
-    DirectoryRetention, DirectoryStanding, LastPoint, PointCause, PointFinder, RestartPlace, Wish,
-    Wisher,
+    DirectoryRetention, DirectoryStanding, LastPoint, PointCause, PointFinder, RestartPlace,
 };
 
 use super::{
-    Approval, Captured, DIFFERS, FILES_FETCHED, FILES_PINNED, Files, Instruction, Kept, Kind,
+    Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files, Instruction, Kept, Kind,
     Offer, REFUSED, REPAIRED, Report, Service, Statement, TRUSTED_SNAPSHOT,
 };
+use crate::world::replica_id;
 
 #[derive(Debug)]
 enum App {
     Runs(Files),
-    /// Its replay has differed at this call.
+    /// It has halted at this call.
     Differs(u64),
     /// It has reached an adoption without the files.
     Lacks(Offer),
@@ -34,11 +37,16 @@ struct Snapshot {
 
 #[derive(Debug)]
 pub struct Replica {
+    number: u8,
+    member: Member,
     /// The newest first.
     snapshots: Vec<Snapshot>,
     kept: Option<Kept>,
+    /// Whether the app has served from its files.
+    has_served: bool,
     demanded: Option<u64>,
     approval: Option<Approval>,
+    is_asked_for_files: bool,
     /// The approved copy, once it is here.
     staged: Option<Captured>,
     /// The files that it has signed for, each with the call before that adoption.
@@ -48,21 +56,28 @@ pub struct Replica {
     last_point: LastPoint,
     /// The last call that it has passed, whether or not the app runs.
     passed: u64,
-    /// The last call that it knows to have committed.
+    /// The last call that it knows to have committed, and the last one in its ledger.
     known: u64,
+    certified: u64,
     /// The last call of the present replay.
     replayed: u64,
+    /// Its paced time.
+    now: u64,
     /// The latest report of each member that it has a link to.
     pub heard: BTreeMap<usize, Rc<Report>>,
 }
 
 impl Replica {
-    pub fn new(service: &Service) -> Self {
-        Self {
+    pub fn new(service: &mut Service, member: usize) -> Self {
+        let mut replica = Self {
+            number: replica_id(member).0,
+            member: Member::new(service.is_crash_safe, true),
             snapshots: Vec::new(),
             kept: None,
+            has_served: false,
             demanded: None,
             approval: None,
+            is_asked_for_files: false,
             staged: None,
             pinned: Vec::new(),
             app: App::Runs(Files::default()),
@@ -70,13 +85,17 @@ impl Replica {
             last_point: LastPoint::default(),
             passed: 0,
             known: 0,
+            certified: 0,
             replayed: 0,
+            now: 0,
             heard: BTreeMap::new(),
-        }
+        };
+        replica.restart(service, true);
+        replica
     }
 
     pub const fn is_serving(&self) -> bool {
-        matches!(self.app, App::Runs(_)) && self.kept.is_none()
+        matches!(self.app, App::Runs(_)) && self.has_served
     }
 
     /// Passes the calls of a committed batch, and returns those that get no response from the app.
@@ -90,22 +109,28 @@ impl Replica {
 
     /// The app ends, and is rebuilt. Unless it `is_saved`, its files lose their last write.
     pub fn restart(&mut self, service: &mut Service, is_saved: bool) {
-        if let (App::Runs(files), None) = (&self.app, &self.kept) {
-            let mut files = files.clone();
-            files.writes.pop_if(|_| !is_saved);
-            self.kept = Some(Kept {
-                content: files.capture(),
-                finished: self.passed,
-                is_saved,
-            });
-        }
-        self.rebuild(service);
+        self.keep_files(service, is_saved);
+        let newest = self.snapshots.first();
+        let files = newest.map(|it| Rc::clone(&it.content.files));
+        let files = files.unwrap_or_default();
+        self.last_point = newest.map_or_else(LastPoint::default, |it| it.point);
+        self.passed = self.last_point.ordinal();
+        self.app = App::Runs(Files::clone(&files));
+        service.checks.uses(self.passed, files);
+        self.member.observe(Event::Resumed);
+        self.member.observe(Event::Started(self.passed));
+        self.finder = PointFinder::new(service.schedule);
+        self.finder.count_from(self.last_point);
+        self.replayed = self.kept.as_ref().map_or(0, |it| it.finished);
+        self.replayed = self.replayed.max(self.known);
+        self.advance(service);
     }
 
     /// The process ends. The next one begins with a ledger that has so many calls.
     pub fn crash(&mut self, service: &mut Service, certified: u64, is_saved: bool) {
         self.heard.clear();
-        self.known = certified;
+        (self.member, self.staged) = (Member::new(service.is_crash_safe, true), None);
+        (self.known, self.certified) = (certified, certified);
         self.restart(service, is_saved);
     }
 
@@ -113,49 +138,47 @@ impl Replica {
         match instruction {
             Instruction::Demand(call) => self.demanded = Some(call),
             Instruction::Approve(approval) => self.approval = Some(approval),
+            Instruction::RequestFiles => self.is_asked_for_files = true,
             Instruction::Rebuild => self.restart(service, true),
         }
     }
 
     /// One round of its tasks, with so many calls in its certified ledger. `now` is paced.
     pub fn tend(&mut self, service: &mut Service, certified: u64, now: u64) -> Report {
-        self.known = self.known.max(certified);
+        let passed = now.saturating_sub(std::mem::replace(&mut self.now, now));
+        self.member.observe(Event::Elapsed(passed));
+        (self.known, self.certified) = (self.known.max(certified), certified);
         self.advance(service);
         self.certify(service);
         self.repair(service);
-        if self.is_serving() {
-            (self.approval, self.staged) = (None, None);
-        }
         let decided = certified.min(self.passed);
         self.pinned.retain(|(after, _)| *after >= decided);
-        let wish = self.wish(service, now).map(Statement::Wish);
-        let adoption = self.sign_adoption(service, certified);
-        let offer = |it: &Snapshot| (it.offer(), it.is_certified);
+        self.do_duties(service);
+        let view = self.view(service);
+        if let Some(Err(Obstacle::Lacks(_))) = self.member.endorsement(&view) {
+            service.events.push(REFUSED);
+        }
+        let (said, offer) = (self.member.report(&view), |it: &Snapshot| {
+            (it.offer(), it.is_certified)
+        });
         Report {
-            is_serving: self.is_serving(),
-            last_call: self.finder.last_app_call(),
-            statements: wish.into_iter().chain(adoption).collect(),
+            kept: said.kept.and(self.kept.clone()),
+            said,
+            last_call: self.member.last_call(),
+            are_files_needed: self.member.are_files_needed(&view),
             snapshots: self.snapshots.iter().map(offer).collect(),
-            kept: self.kept.clone(),
             contents: self.contents().cloned().collect(),
         }
     }
 
     /// The statements that would make a point as the next call, if it has enough of them.
-    pub fn request(&self, service: &Service, own: &Report, now: u64) -> Option<Vec<Statement>> {
-        let reports = self.heard.values().map(Rc::as_ref).chain([own]);
-        let all = reports.flat_map(|it| it.statements.iter().copied());
-        if let Some(adoption @ Statement::Adoption { after, .. }) = own.statements.last() {
-            let equal = all.filter(|it| it == adoption).collect::<Vec<_>>();
-            return (equal.len() >= service.quorum && *after == self.known).then_some(equal);
-        }
-        let last = self.finder.last_point();
-        let counts = |it: Wish| it.covering() <= self.known && last.yields_to(&[it], 1, now);
-        let wishes = all
-            .filter(|it| it.wish().is_some_and(counts))
-            .collect::<Vec<_>>();
-        let has_news = self.is_serving() && self.finder.last_app_call() > last.ordinal();
-        (has_news && wishes.len() >= service.weak_quorum).then_some(wishes)
+    pub fn request(&self, service: &Service, own: &Report) -> Option<Vec<Statement>> {
+        let members = self.member.request(&self.view(service), &own.said)?;
+        let report = |it: u8| self.heard.get(&it.into()).map_or(own, Rc::as_ref);
+        members
+            .into_iter()
+            .map(|it| report(it).said.statement)
+            .collect()
     }
 
     /// Shows the checker the files that its app has now.
@@ -165,25 +188,107 @@ impl Replica {
         }
     }
 
-    fn rebuild(&mut self, service: &mut Service) {
+    fn view(&self, service: &Service) -> View {
+        let mut view = View::default();
+        let quorums = (service.weak_quorum, service.quorum);
+        view.seat = Some(Seat::new(self.number, service.members - 1, quorums));
+        let said = |(id, it): (&usize, &Rc<Report>)| (replica_id(*id).0, it.said.clone());
+        view.peers = self.heard.iter().map(said).collect();
+        view.app = match self.app {
+            App::Differs(_) => Condition::Differs,
+            _ if self.is_serving() => Condition::Serving,
+            _ => Condition::Starting,
+        };
+        let judged = |it: &Kept| it.judged(service, self.number, self.certified);
+        view.kept = self.kept.as_ref().map(judged);
         let newest = self.snapshots.first();
-        let files = newest.map(|it| Rc::clone(&it.content.files));
-        let files = files.unwrap_or_default();
-        self.last_point = newest.map_or_else(LastPoint::default, |it| it.point);
-        self.passed = self.last_point.ordinal();
-        self.app = App::Runs(Files::clone(&files));
-        service.checks.uses(self.passed, files);
-        self.finder = PointFinder::new(service.schedule);
-        self.finder.count_from(self.last_point);
-        self.replayed = self.kept.as_ref().map_or(0, |it| it.finished);
-        self.replayed = self.replayed.max(self.known);
-        self.advance(service);
+        view.offered = newest.map(|it| (it.point.ordinal(), it.content.digest));
+        view.skips.restarted = view.offered.map_or(0, |it| it.0);
+        let certified = self.snapshots.iter().find(|it| it.is_certified);
+        view.certified = certified.map(|it| it.point.ordinal());
+        view.staged = self.staged.as_ref().map(|it| it.digest);
+        (view.demanded, view.approval) = (self.demanded, self.approval);
+        view.is_asked_for_files = self.is_asked_for_files;
+        view.tip = Some(RestartPlace::new(
+            self.certified,
+            Sequence(0),
+            UnixMillis(0),
+        ));
+        (view.can_request, view.time) = (true, self.now);
+        view
+    }
+
+    /// Ends the app, and goes on until the member allows its files to be replaced.
+    fn keep_files(&mut self, service: &Service, is_saved: bool) {
+        let served = match &self.app {
+            App::Runs(files) if std::mem::take(&mut self.has_served) => Some(files.clone()),
+            _ => None,
+        };
+        let last_write = |it: &Files| is_saved.then(|| it.writes.last().copied().unwrap_or(0));
+        let held = (served.as_ref()).map_or(Held::Unfinished, |it| Held::Served(last_write(it)));
+        self.member.observe(Event::Stopped);
+        loop {
+            let view = self.view(service);
+            let event = match self.member.before_replacing(held, &view) {
+                CopyStep::Replace(_) => return,
+                CopyStep::Verify => Event::Verified(view.offered.map(|it| it.0)),
+                _ => {
+                    let mut files = served.clone().expect("only served files are kept");
+                    files.writes.pop_if(|_| !is_saved);
+                    self.kept = Some(Kept {
+                        content: files.capture(),
+                        finished: self.passed,
+                        is_saved,
+                    });
+                    Event::Copied(true)
+                }
+            };
+            self.member.observe(event);
+        }
+    }
+
+    fn do_duties(&mut self, service: &mut Service) {
+        if let Some(approved) = self.member.approved() {
+            self.staged = self.fetch(approved);
+        }
+        if let Some((digest, _)) = self.member.trial() {
+            self.member.observe(Event::Tried(digest, true));
+        }
+        let view = self.view(service);
+        while let Some(duty) = self.member.duty(&view) {
+            match duty {
+                Duty::WithdrawApproval => self.approval = None,
+                Duty::WithdrawRequest => self.is_asked_for_files = false,
+                Duty::Check(after) => {
+                    let first = service.acknowledged_after(after).next();
+                    let first = first.filter(|it| *it <= self.certified);
+                    self.member.observe(Event::Checked(first));
+                }
+                Duty::Promise(after) => {
+                    self.pinned
+                        .extend(self.staged.clone().map(|it| (after, it)));
+                    self.member.observe(Event::Promised(self.staged.is_some()));
+                }
+                _ => self.staged = None,
+            }
+        }
+        if self.is_serving() && self.member.take_offer() {
+            service.events.push(FILES_OFFERED);
+            self.keep_files(service, true);
+            self.halt(self.passed + 1);
+        }
+    }
+
+    fn halt(&mut self, call: u64) {
+        self.app = App::Differs(call);
+        self.member.observe(Event::Halted(call));
     }
 
     /// Passes all known calls and their points, and returns the calls that the app has executed.
     fn advance(&mut self, service: &mut Service) -> Vec<u64> {
         let mut executed = Vec::new();
         loop {
+            self.check_files(service);
             let next = Some(self.passed + 1).filter(|it| *it <= self.known);
             if let Some(next) = next {
                 let request = |ordinal| match &service.call(ordinal).kind {
@@ -203,9 +308,34 @@ impl Replica {
                 break;
             }
         }
-        let (runs, passed) = (matches!(self.app, App::Runs(_)), self.passed);
-        self.kept.take_if(|it| runs && passed >= it.finished);
+        let ordered = Event::Ordered(self.finder.last_point(), self.finder.last_app_call());
+        self.member.observe(ordered);
+        let kept = self.kept.as_ref().map(|it| it.finished);
+        if matches!(self.app, App::Runs(_)) && kept <= Some(self.passed) {
+            self.has_served = true;
+            let certified = kept.and_then(|_| self.view(service).certified);
+            if self.member.serve(kept, certified, false) {
+                self.kept = None;
+            }
+        }
         executed
+    }
+
+    /// Rule 86. Here only a copy that an adoption has superseded can differ from its replay.
+    fn check_files(&mut self, service: &Service) {
+        let (App::Runs(files), Some(kept)) = (&self.app, &self.kept) else {
+            return;
+        };
+        let checkpoint = self.member.checkpoint(Some(kept.judged(service, 0, 0)));
+        if checkpoint == Some(self.passed) {
+            let is_equal = files.writes == kept.content.files.writes;
+            if self.member.after_replaying(&self.view(service)) == CheckStep::Compare {
+                self.member.observe(Event::Compared(is_equal));
+            }
+            if !is_equal {
+                self.halt(self.passed);
+            }
+        }
     }
 
     fn execute(&mut self, service: &mut Service, ordinal: u64) -> bool {
@@ -219,7 +349,7 @@ impl Replica {
         if is_fickle && is_compared && !service.is_corrected {
             service.events.push(DIFFERS);
             self.snapshots.retain(|it| it.is_certified);
-            self.app = App::Differs(ordinal);
+            self.halt(ordinal);
             return false;
         }
         files.writes.push(ordinal);
@@ -240,6 +370,8 @@ impl Replica {
     }
 
     fn adopt(&mut self, service: &mut Service, adopted: Offer) {
+        self.keep_files(service, true);
+        self.member.observe(Event::Resumed);
         let is_it = |it: &&Captured| it.digest == adopted.digest;
         let Some(content) = self.contents().find(is_it).cloned() else {
             self.app = App::Lacks(adopted);
@@ -250,6 +382,7 @@ impl Replica {
             service.events.push(FILES_PINNED);
         }
         self.app = App::Runs(Files::clone(&content.files));
+        self.member.observe(Event::Started(self.passed));
         self.store(service, adopted.point, content, true);
     }
 
@@ -293,7 +426,7 @@ impl Replica {
                 Some(content) => {
                     service.events.push(FILES_FETCHED);
                     self.store(service, adopted.point, content, true);
-                    return self.rebuild(service);
+                    return self.restart(service, true);
                 }
                 None => adopted.point.ordinal(),
             },
@@ -303,7 +436,7 @@ impl Replica {
         let best = offers
             .map(|(offer, _)| *offer)
             .filter(|it| it.point.ordinal() >= needed)
-            .filter(|it| is_agreed(*it) || self.approval == Some(Approval::Snapshot(*it)))
+            .filter(|it| is_agreed(*it) || self.member.approved() == Some(it.digest))
             .max_by_key(|it| it.point.ordinal());
         if let Some(best) = best
             && let Some(content) = self.fetch(best.digest)
@@ -315,47 +448,8 @@ impl Replica {
             };
             service.events.push(event);
             self.store(service, best.point, content, false);
-            self.rebuild(service);
+            self.restart(service, true);
         }
-    }
-
-    fn wish(&self, service: &Service, now: u64) -> Option<Wish> {
-        let mut wisher = Wisher::default();
-        wisher.last_point = self.last_point;
-        wisher.last_call = self.finder.last_app_call();
-        wisher.demanded = self.demanded;
-        wisher.is_serving = self.is_serving();
-        wisher.is_crash_safe = service.is_crash_safe;
-        if let App::Differs(call) = self.app {
-            wisher.differs_at = Some(call);
-        }
-        let heard = self.heard.values().flat_map(|it| &it.statements);
-        wisher.wish(&heard.filter_map(Statement::wish).collect::<Vec<_>>(), now)
-    }
-
-    /// Rule 85: signs for the call after its certified ledger, and keeps the files until that is decided.
-    fn sign_adoption(&mut self, service: &mut Service, after: u64) -> Option<Statement> {
-        let (
-            App::Differs(_),
-            Some(Approval::Copy {
-                digest,
-                finished,
-                accepts_loss,
-            }),
-        ) = (&self.app, self.approval)
-        else {
-            return None;
-        };
-        self.staged = self.fetch(digest);
-        let content = self.staged.clone().filter(|_| finished <= after)?;
-        if !accepts_loss && service.acknowledged_after(finished).any(|it| it <= after) {
-            service.events.push(REFUSED);
-            return None;
-        }
-        if !(self.pinned.iter()).any(|(call, it)| (*call, it.digest) == (after, digest)) {
-            self.pinned.push((after, content));
-        }
-        Some(Statement::Adoption { digest, after })
     }
 
     /// Files that are here, or that a peer has. Their digest is checked, so any peer will do.

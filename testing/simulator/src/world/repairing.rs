@@ -35,7 +35,9 @@ impl Repairing {
         plan.faults.has(Fault::Directory).then(|| {
             let (mut service, members) = (Service::new(plan), plan.options.members);
             Box::new(Self {
-                replicas: (0..members).map(|_| Replica::new(&service)).collect(),
+                replicas: (0..members)
+                    .map(|it| Replica::new(&mut service, it))
+                    .collect(),
                 submits_at: vec![0; members],
                 liar: Liar::new(plan.liars.len()),
                 administrator: Administrator::new(&mut service),
@@ -188,7 +190,7 @@ impl World {
         state.liar.hear(slot, &report);
         let may_submit = self.now >= state.submits_at[slot] && service.random.chance(400);
         let request = may_submit
-            .then(|| replica.request(service, &report, now))
+            .then(|| replica.request(service, &report))
             .flatten();
         if request.is_some() {
             state.submits_at[slot] = self.now + RETRY;
