@@ -3,6 +3,7 @@
 //! The command only chooses and approves. The sidecars fetch, try and adopt the files.
 
 mod adoption;
+mod gathering;
 mod plan;
 
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Digest;
-use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Status};
+use byzantine_status::{KEPT_FILES_FILE, KeptFiles};
 use clap::Args;
 
 use super::RecoverArguments;
@@ -71,7 +72,8 @@ pub(super) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
     if let Some(directory) = stopped.filter(|it| !activity::is_running(it)) {
         let faults = ServiceRecord::read(directory)?.identity.fault_tolerance;
         let copies = replicas.numbers().filter_map(|it| read_kept(directory, it));
-        let plan = choice.of_stopped(copies.collect(), faults + 1)?;
+        let members = replicas.numbers().count();
+        let plan = choice.of_stopped(copies.collect(), members, faults + 1)?;
         approve(&replicas, &plan, arguments.consent).await?;
         output::print(
             "approved\n  next: start the service with `byz run`. It continues from these files \
@@ -79,12 +81,7 @@ pub(super) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
         );
         return Ok(ExitCode::SUCCESS);
     }
-    let statuses = replicas.ask::<Status>("/status").await;
-    let mut statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
-    // A faulty replica must not speak in another's name.
-    for (number, status) in replicas.numbers().zip(&mut statuses) {
-        status.take_if(|it| usize::from(it.replica) != number);
-    }
+    let statuses = gathering::gather(&replicas, &choice, arguments).await?;
     let plan = choice.of_running(&statuses)?;
     let approvers = approve(&replicas, &plan, arguments.consent).await?;
     let adoption = Adoption::new(&plan, approvers, &statuses);
@@ -130,10 +127,13 @@ async fn approve(
     output::print(&plan.text);
     let refused = |next| Err(failure("nothing is approved", next));
     if plan.may_lose && !consent.accept_loss {
-        return refused(
-            "a corrected app loses nothing, so try that first; to accept the possible loss, add \
-             --accept-loss",
-        );
+        return refused(if plan.loses {
+            "a corrected app loses nothing, so try that first; to give up these writes, add \
+             --accept-loss"
+        } else {
+            "a corrected app loses nothing, so try that first; to continue although a loss cannot \
+             be ruled out, add --accept-loss"
+        });
     }
     let is_given = consent.yes || consent.accept_loss;
     if !is_given && prompt::confirm("Continue from these files?", None) != Some(true) {
@@ -176,8 +176,8 @@ async fn wait(
             _ if is_late => {
                 return Err(failure(
                     format!("too few replicas are ready after {timeout}"),
-                    "adoption needs a moment without new requests, so restart any replica that \
-                     still serves, or stop its clients. Other administrators must approve the \
+                    "adoption needs a moment without new requests, so stop the clients of any \
+                     replica that still serves. Other administrators must approve the \
                      same digest; your approval stands until your app serves",
                 ));
             }

@@ -45,6 +45,8 @@ pub(crate) enum Order {
     Void(Position),
     /// Asks for a snapshot that has this call.
     Snapshot(u64),
+    /// Asks to stop a serving app in order, and to keep its files.
+    Stop,
     Files {
         digest: Digest,
         finished: u64,
@@ -144,7 +146,7 @@ impl Replicas {
 impl Replica {
     async fn give(&self, order: Order) -> Result<usize, CliError> {
         let what = match order {
-            Order::Snapshot(_) => "request",
+            Order::Snapshot(_) | Order::Stop => "request",
             Order::Void(_) | Order::Files { .. } => "approval",
         };
         let failed = |why, next| failure(format!("cannot record the {what} in {why}"), next);
@@ -192,6 +194,7 @@ impl Order {
         match self {
             Self::Void(request) => format!("void {request}"),
             Self::Snapshot(covering) => format!("request-snapshot {covering}"),
+            Self::Stop => "request-files".to_owned(),
             Self::Files {
                 digest,
                 finished,
@@ -205,11 +208,14 @@ impl Order {
 
     #[cfg(target_os = "linux")]
     fn write(self, data: &Path) -> std::io::Result<()> {
-        use byzantine_sidecar::storage::point_orders::{FilesApproval, SnapshotRequest};
+        use byzantine_sidecar::storage::point_orders::{
+            FilesApproval, FilesRequest, SnapshotRequest,
+        };
         use byzantine_sidecar::storage::void_approval::VoidApproval;
         match self {
             Self::Void(request) => VoidApproval::of(data).give(request),
             Self::Snapshot(covering) => SnapshotRequest::of(data).make(covering),
+            Self::Stop => FilesRequest::of(data).make(),
             Self::Files {
                 digest,
                 finished,

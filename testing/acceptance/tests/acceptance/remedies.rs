@@ -5,6 +5,7 @@
 use std::cell::Cell;
 use std::fs;
 
+use byzantine_adversary::Fault;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::service::Part;
@@ -12,6 +13,8 @@ use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;
+
+const PROJECT: &str = "testing/acceptance/apps/projects/notes";
 
 const CRASH_SAFE: &[&str] = &["--state=directory", "--crash-safe"];
 
@@ -172,7 +175,10 @@ async fn a_copy_that_lacks_a_write_is_used_only_if_its_loss_is_accepted() {
 
     let command = format!("{command} --without=0 --without=1 --without=2");
     let refused = notes.run(&format!("{command} --yes")).await;
-    assert!(refused.output.contains("ARE LOST"), "{refused:#?}");
+    assert!(
+        refused.output.contains("ARE LOST (1 in all)"),
+        "{refused:#?}"
+    );
     assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
     assert!(!notes.is_approved(3));
     notes.succeeds(&format!("{command} --accept-loss")).await;
@@ -184,7 +190,10 @@ async fn the_files_of_an_app_that_is_not_crash_safe_may_lack_writes() {
     let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
     let command = notes.lose_all_apps().await;
     let refused = notes.run(&format!("{command} --yes")).await;
-    assert!(refused.output.contains("MAY BE LOST"), "{refused:#?}");
+    assert!(
+        refused.output.contains("cannot be ruled out"),
+        "{refused:#?}"
+    );
     assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
     notes.succeeds(&format!("{command} --accept-loss")).await;
     notes.has(5).await;
@@ -266,18 +275,168 @@ async fn a_corrupt_snapshot_does_not_cost_the_files() {
     notes.has(5).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_with_equal_responses_and_other_files_does_not_serve() {
+    let mut notes = Notes::start(CRASH_SAFE).await;
+    notes.write("/quiet").await;
+    notes.settle().await;
+    notes.fault("expired");
+    let command = notes.lose_all_apps().await;
+    let status = notes.run("byz status --data DIR").await;
+    assert!(status.output.contains("/notes.db"), "{status:#?}");
+    notes.succeeds(&format!("{command} --yes")).await;
+    notes.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_that_differ_only_by_a_shutdown_or_on_every_replica_stop_nothing() {
+    let faults = tempfile::tempdir().unwrap();
+    fs::write(faults.path().join("wal"), "").unwrap();
+    let mut notes = Notes::of(Notes::launch(&faults, CRASH_SAFE), faults).await;
+    notes.write("/").await;
+    notes.settle().await;
+    // The apps get SIGTERM, and so move their journals into their databases.
+    let journal = |it| notes.service.replica_directory(it).join("app/notes.db-wal");
+    let journals: Vec<_> = notes.service.replicas().map(journal).collect();
+    notes.service.kill_run();
+    let are_left = async || journals.iter().any(|it| it.exists());
+    until("the apps have stopped", are_left, |it| !it).await;
+    notes.service.kill_everything();
+    notes.service.start().await;
+    notes.has(1).await;
+
+    notes.fault("unequal");
+    notes.write("/").await;
+    notes.settle().await;
+    fs::remove_file(notes.faults.path().join("unequal")).unwrap();
+    notes.service.kill_everything();
+    notes.service.start().await;
+    notes.has(2).await;
+    let status = notes.run("byz status --data DIR").await;
+    assert!(status.output.contains("but other files"), "{status:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_app_that_still_serves_is_stopped_for_its_files() {
+    let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
+    // The killed apps have not saved their last write.
+    for replica in 0..3 {
+        let files = notes.service.replica_directory(replica).join("app");
+        fs::write(files.join("notes.db"), "").unwrap();
+        notes.service.kill(replica, Part::App);
+    }
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let unconfirmed = notes.run(&command).await;
+    assert!(
+        unconfirmed.errors.contains("nothing is stopped"),
+        "{unconfirmed:#?}"
+    );
+    let refused = notes.run(&format!("{command} --yes")).await;
+    assert!(refused.output.contains("trusts replica 3"), "{refused:#?}");
+    assert!(
+        refused.errors.contains("cannot be ruled out"),
+        "{refused:#?}"
+    );
+    notes.succeeds(&format!("{command} --accept-loss")).await;
+    notes.has(5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_copy_is_not_chosen_although_no_two_are_equal() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.fault("unequal");
+    notes.write("/").await;
+    notes.settle().await;
+    notes.service.kill_everything();
+    fs::write(notes.service.replica_directory(0).join("app/notes.db"), "").unwrap();
+    let command = notes.lose_all_apps().await;
+    let ran = notes.succeeds(&format!("{command} --accept-loss")).await;
+    assert!(ran.output.contains("against it in notes.db"), "{ran:#?}");
+    assert!(!ran.output.contains("No acknowledged write"), "{ran:#?}");
+    notes.has(6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn there_is_a_remedy_beside_a_silent_replica() {
+    let faults = tempfile::tempdir().unwrap();
+    let launch = Notes::launch(&faults, CRASH_SAFE).with_fault(3, Fault::Mute);
+    let notes = Notes::of(launch, faults).await;
+    for path in ["/", "/dated"] {
+        notes.write(path).await;
+    }
+    notes.settle_on(0..3).await;
+    notes.fault("expired");
+    for replica in [0, 1] {
+        notes.service.kill(replica, Part::App);
+    }
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let approve = async || notes.run(&format!("{command} --yes")).await;
+    until("it is adopted", approve, |it| it.code == Some(0)).await;
+    let read = Call::get("/", notes.key());
+    assert_eq!(notes.service.client().call(&read, 0).await.json(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
+    let (faults, project) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let code = fs::read_to_string(repository().join(PROJECT).join("app.py")).unwrap();
+    fs::write(project.path().join("app.py"), &code).unwrap();
+    let launch = Notes::launch(&faults, CRASH_SAFE).in_project(project.path());
+    let mut notes = Notes::of(launch, faults).await;
+    notes.service.stop().await;
+    // It passes its trial once the write below is made, and fails in the pause.
+    let failing = "import time\nwhile not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
+        if os.environ['BYZANTINE_REPLICA'] != '3':\n    sys.exit(3)\nDATABASE =";
+    fs::write(
+        project.path().join("app.py"),
+        code.replacen("DATABASE =", failing, 1),
+    )
+    .unwrap();
+    let launch = Notes::launch(&notes.faults, CRASH_SAFE).in_project(project.path());
+    notes
+        .service
+        .reconfigure(launch.with_options(&["--switch", "--max-pause=4m"]));
+    notes.service.start_without(Some(3)).await;
+    notes.write("/dated").await;
+    notes.settle_on(0..3).await;
+    notes.fault("expired");
+    notes.service.printed("switching: paused").await;
+    notes.service.printed("was refused").await;
+    notes.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_names_the_edited_files_that_it_replaces_and_no_others() {
+    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    notes.service.stop().await;
+    let files = notes.service.replica_directory(1);
+    fs::write(files.join("app/notes.db"), "by hand").unwrap();
+    notes.service.start().await;
+    notes.has(5).await;
+    let place = files.join("displaced/latest");
+    notes
+        .service
+        .printed(&format!("notes.db. They are now in {}", place.display()))
+        .await;
+    let other = notes.service.status(0).await.unwrap().directory.unwrap();
+    assert_eq!(other.warnings, [""; 0]);
+}
+
 impl Notes {
     fn launch(faults: &TempDir, options: &[&str]) -> Launch {
         let command = ["python3", "-S", "app.py", faults.path().to_str().unwrap()];
-        let project = repository().join("testing/acceptance/apps/projects/notes");
-        let launch = Launch::command(&command).in_project(&project);
+        let launch = Launch::command(&command).in_project(&repository().join(PROJECT));
         launch.with_options(options)
     }
 
     async fn start(options: &[&str]) -> Self {
         let faults = tempfile::tempdir().unwrap();
+        Self::of(Self::launch(&faults, options), faults).await
+    }
+
+    async fn of(launch: Launch, faults: TempDir) -> Self {
         Self {
-            service: Self::launch(&faults, options).start().await,
+            service: launch.start().await,
             faults,
             calls: Cell::new(0),
         }
@@ -309,8 +468,12 @@ impl Notes {
 
     /// Waits until every app has had the requests that the first has.
     async fn settle(&self) {
+        self.settle_on(self.service.replicas()).await;
+    }
+
+    async fn settle_on(&self, replicas: std::ops::Range<u8>) {
         let last = self.service.status(0).await.unwrap().settled_sequence;
-        for replica in self.service.replicas() {
+        for replica in replicas {
             let has_all = |it: &Status| it.executed_sequence >= last;
             self.reports(replica, has_all).await;
         }
@@ -339,7 +502,10 @@ impl Notes {
     async fn lose_all_apps(&mut self) -> String {
         self.service.kill_everything();
         self.service.spawn();
-        let copies = |it: &Status| Some(it.directory.as_ref()?.points.as_ref()?.copies.len());
+        let copies = |it: &Status| {
+            let points = it.directory.as_ref()?.points.as_ref()?;
+            points.remedy.map(|_| points.copies.len())
+        };
         for replica in self.service.replicas() {
             self.reports(replica, |it| copies(it) == Some(4)).await;
         }

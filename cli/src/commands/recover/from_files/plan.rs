@@ -7,16 +7,20 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use byzantine_proof::Digest;
-use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy};
+use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, needs_serving_files};
 use byzantine_status::{KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
+use crate::output::quoted;
 use crate::service::admin::{median, points, remedy, witnesses};
 use crate::service::target::Order;
 
 /// How many digits of a digest tell copies apart in the list.
 const SHORT_DIGEST: usize = 12;
+
+/// How many files a line of the plan names.
+const NAMED_FILES: usize = 3;
 
 /// What the administrator has asked for.
 pub(super) struct Choice<'a> {
@@ -30,7 +34,10 @@ pub(super) struct Choice<'a> {
 pub(super) struct Plan {
     pub(super) text: String,
     pub(super) digest: Digest,
+    /// Whether a loss is known, or cannot be ruled out.
     pub(super) may_lose: bool,
+    /// Whether it is known.
+    pub(super) loses: bool,
     finished: u64,
     /// Whether an acknowledged write is known to follow `finished`.
     lacks_write: bool,
@@ -59,21 +66,47 @@ impl Choice<'_> {
     pub(super) fn of_stopped(
         &self,
         copies: Vec<KeptFiles>,
+        members: usize,
         weak_quorum: usize,
     ) -> Result<Plan, CliError> {
-        if copies.len() < weak_quorum {
-            return Err(failure(
+        let too_few = || {
+            failure(
                 "too few replicas have kept files after a replay that differed",
                 "start the service, which keeps the files before it replays; if it does not \
                  become ready, `byz status` names the next step",
-            ));
+            )
+        };
+        let count = copies.len();
+        if count < weak_quorum {
+            return Err(too_few());
         }
-        self.of_copies(copies, weak_quorum)
+        // Another replica may have served until the stop, and have better files.
+        let plan = self.of_copies(copies, members, weak_quorum)?;
+        (!plan.may_lose || count == members)
+            .then_some(plan)
+            .ok_or_else(too_few)
+    }
+
+    /// The replicas whose serving apps must be stopped for their files before there is a plan.
+    pub(super) fn apps_to_stop(&self, statuses: &[Option<Status>]) -> Vec<u8> {
+        let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
+        let copies = self.judged(&copies_in(statuses), weak_quorum);
+        let reports = || statuses.iter().flatten();
+        let halted = reports().filter_map(|it| points(it)?.remedy).count();
+        let (best, quorum) = (
+            choose_copy(&copies, weak_quorum),
+            median(statuses, |it| it.quorum),
+        );
+        let is_needed = remedy(statuses).is_none_or(|it| it.0 == Remedy::KeptFiles)
+            && needs_serving_files(best.as_ref(), halted, quorum);
+        let serving =
+            reports().filter(|it| is_needed && points(it).is_some_and(|it| it.files_needed));
+        serving.map(|it| it.replica).collect()
     }
 
     pub(super) fn of_running(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
         let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
-        let copies = claims(statuses, |it| &it.copies, |it| it.replica, true);
+        let members = median(statuses, |it| it.members);
         let refused = "the service does not need its kept files";
         match remedy(statuses) {
             None => Err(failure(
@@ -89,7 +122,9 @@ impl Choice<'_> {
                 let why = "too few replicas report that their replays differ";
                 Err(failure(why, Remedy::Wait.next_step(self.service)))
             }
-            Some((Remedy::KeptFiles | Remedy::NoCopy, _)) => self.of_copies(copies, weak_quorum),
+            Some((Remedy::KeptFiles | Remedy::NoCopy, _)) => {
+                self.of_copies(copies_in(statuses), members, weak_quorum)
+            }
             Some((other, _)) => Err(failure(
                 format!("{refused} yet"),
                 other.next_step(self.service),
@@ -97,28 +132,52 @@ impl Choice<'_> {
         }
     }
 
-    fn of_copies(&self, mut all: Vec<KeptFiles>, weak_quorum: usize) -> Result<Plan, CliError> {
+    fn of_copies(
+        &self,
+        mut all: Vec<KeptFiles>,
+        members: usize,
+        weak_quorum: usize,
+    ) -> Result<Plan, CliError> {
         all.retain(|it| Digest::from_hex(&it.digest).is_some());
-        let allowed = |it: &&KeptFiles| self.allows(it.replica, &it.digest);
-        let copies: Vec<KeptCopy> = all.iter().filter(allowed).filter_map(judged).collect();
+        let copies = self.judged(&all, weak_quorum);
         let mut lines = vec!["kept files:".to_owned()];
-        lines.extend(all.iter().map(|it| self.described(it)));
+        lines.extend(all.iter().map(|it| self.described(it, &all, weak_quorum)));
         let Some(chosen) = choose_copy(&copies, weak_quorum) else {
             return Err(self.nothing_left(&lines));
         };
-        // A complete copy ranks first.
-        let lacks_write = copies.iter().all(|it| !it.is_complete);
-        lines.push(basis(&chosen));
-        lines.push(format!("digest: {}", chosen.digest));
-        lines.push(outlook(&chosen, &all, lacks_write));
+        let is_absent = |it: &usize| all.iter().all(|copy| usize::from(copy.replica) != *it);
+        let absent = (0..members).filter(|it| chosen.may_lose && is_absent(it));
+        lines.extend(absent.map(|it| {
+            format!("  replica {it}: names no files. If it has some, start it, or see `byz status`")
+        }));
+        let holders = all.iter().filter(|it| chosen.holders.contains(&it.replica));
+        let holders: Vec<&KeptFiles> = holders.collect();
+        let (outlook, loses) = outlook(&chosen, &holders);
+        lines.extend([
+            basis(&chosen),
+            format!("digest: {}", chosen.digest),
+            outlook,
+        ]);
         Ok(Plan {
             text: lines.join("\n"),
             digest: chosen.digest,
             may_lose: chosen.may_lose,
+            loses,
             finished: chosen.finished,
-            lacks_write,
+            lacks_write: holders.iter().any(|it| it.lacks.is_some()),
             only: None,
         })
+    }
+
+    /// The copies that the options allow.
+    fn judged(&self, all: &[KeptFiles], weak_quorum: usize) -> Vec<KeptCopy> {
+        let allowed = all.iter().filter(|it| self.allows(it.replica, &it.digest));
+        let judge = |files| {
+            let mut copy = judged(files)?;
+            copy.is_contradicted = !contradicted(files, all, weak_quorum).is_empty();
+            Some(copy)
+        };
+        allowed.filter_map(judge).collect()
     }
 
     fn of_snapshots(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
@@ -154,7 +213,9 @@ impl Choice<'_> {
         Ok(Plan {
             text: lines.join("\n"),
             digest,
-            may_lose: false,
+            // So many replicas could outvote those that have the right state.
+            may_lose: only.len() > median(statuses, |it| it.fault_tolerance),
+            loses: false,
             finished,
             lacks_write: false,
             only: Some(only),
@@ -177,7 +238,7 @@ impl Choice<'_> {
         )
     }
 
-    fn described(&self, copy: &KeptFiles) -> String {
+    fn described(&self, copy: &KeptFiles, all: &[KeptFiles], weak_quorum: usize) -> String {
         let (replica, finished) = (copy.replica, copy.finished);
         let range = match copy.begun {
             Some(begun) if begun <= finished => format!("calls up to {finished}"),
@@ -186,6 +247,7 @@ impl Choice<'_> {
             None => format!("calls up to {finished}, and perhaps later ones"),
         };
         let ending = match (copy.begun, copy.crash_safe) {
+            _ if copy.saved => "the app stopped in order",
             (None, _) if finished == 0 => "they may be those of an unfinished replay",
             (None, _) => "its machine has restarted since",
             (_, true) => "the app did not stop cleanly, and is crash-safe",
@@ -199,10 +261,44 @@ impl Choice<'_> {
                 .map(|it| format!("lacks the acknowledged write {it}")),
         );
         parts.extend(copy.outvoted.then(|| "the app was outvoted".to_owned()));
+        let odd = contradicted(copy, all, weak_quorum).join(", ");
+        parts.extend((!odd.is_empty()).then(|| format!("f+1 others agree against it in {odd}")));
         let is_left_out = !self.allows(replica, &copy.digest);
         parts.extend(is_left_out.then(|| "left out".to_owned()));
         format!("  replica {replica}: {}", parts.join("; "))
     }
+}
+
+/// Whether a replica has named its kept files, or has halted without any.
+pub(super) fn has_shown_files(status: &Status) -> bool {
+    let is_own = |it: &KeptFiles| it.replica == status.replica;
+    points(status).is_some_and(|it| it.remedy.is_some() || it.copies.iter().any(is_own))
+}
+
+fn copies_in(statuses: &[Option<Status>]) -> Vec<KeptFiles> {
+    claims(statuses, |it| &it.copies, |it| it.replica, true)
+}
+
+/// The first files of a copy on whose content f+1 credible other copies agree against it. A file
+/// that differs on all replicas, such as a log, counts against none.
+fn contradicted(copy: &KeptFiles, all: &[KeptFiles], weak_quorum: usize) -> Vec<String> {
+    let is_witness = |it: &&KeptFiles| {
+        let can_tell = !it.groups.is_empty() && !copy.groups.is_empty();
+        can_tell && judged(it).is_some_and(|it| it.is_credible())
+    };
+    let witnesses: Vec<&KeptFiles> = all.iter().filter(is_witness).collect();
+    let against = |number: u8| {
+        let (own, said) = (copy.groups.get(&number), witnesses.iter());
+        let said: Vec<_> = said.map(|it| it.groups.get(&number)).collect();
+        let is_agreed = |one| said.iter().filter(|it| **it == one).count() >= weak_quorum;
+        let other = said.iter().find(|it| **it != own && is_agreed(**it))?;
+        let group = other.or(own).filter(|_| !is_agreed(own))?;
+        Some(quoted(&group.path))
+    };
+    (0..=u8::MAX)
+        .filter_map(against)
+        .take(NAMED_FILES)
+        .collect()
 }
 
 /// What is reported about each replica, once. With `own_word`, a replica that has responded speaks
@@ -235,8 +331,8 @@ fn judged(files: &KeptFiles) -> Option<KeptCopy> {
     let digest = Digest::from_hex(&files.digest)?;
     let mut copy = KeptCopy::new(files.replica, digest, files.finished);
     copy.is_complete = files.lacks.is_none();
-    copy.is_saved = files.crash_safe && files.begun.is_some();
-    copy.is_terminated = files.terminated && !files.crash_safe;
+    copy.is_saved = files.saved || (files.crash_safe && files.begun.is_some());
+    (copy.is_crash_safe, copy.is_terminated) = (files.crash_safe, files.terminated);
     copy.is_outvoted = files.outvoted;
     Some(copy)
 }
@@ -254,32 +350,52 @@ fn basis(chosen: &ChosenCopy) -> String {
     }
 }
 
-/// What may be lost.
-fn outlook(chosen: &ChosenCopy, all: &[KeptFiles], lacks_write: bool) -> String {
-    let holders = || all.iter().filter(|it| chosen.holders.contains(&it.replica));
-    if !chosen.may_lose {
-        "No acknowledged write is lost. Keys, policy and epoch stay.".to_owned()
-    } else if lacks_write && holders().any(|it| it.begun.is_none()) {
-        let call = chosen.finished;
-        format!(
-            "Acknowledged writes after call {call} MAY BE LOST: nothing shows that the files have them."
-        )
-    } else if lacks_write {
-        let call = chosen.finished;
-        format!("Acknowledged writes after call {call} ARE LOST, although clients hold proofs.")
-    } else if holders().all(|it| it.outvoted) {
-        "The files MAY BE WRONG: the app had given a response that the others did not.".to_owned()
-    } else {
-        "Acknowledged writes MAY BE LOST: those that the app or its machine had not saved yet."
-            .to_owned()
-    }
+/// What may be lost, and whether that is known.
+fn outlook(chosen: &ChosenCopy, holders: &[&KeptFiles]) -> (String, bool) {
+    let (call, lacking) = (
+        chosen.finished,
+        holders.iter().find(|it| it.lacks.is_some()),
+    );
+    let doubt = match lacking {
+        _ if !chosen.may_lose => {
+            let text = "No acknowledged write is lost. Keys, policy and epoch stay.";
+            return (text.to_owned(), false);
+        }
+        Some(it)
+            if it.begun.is_none() || (it.begun == it.lacks && it.lacking_writes == Some(1)) =>
+        {
+            format!("nothing shows that the files have the writes after call {call}")
+        }
+        Some(it) => {
+            let count = it.lacking_writes.map(|it| format!(" ({it} in all)"));
+            let text = format!(
+                "Acknowledged writes after call {call} ARE LOST{}, although clients hold proofs.",
+                count.unwrap_or_default()
+            );
+            return (text, true);
+        }
+        None if holders.iter().all(|it| it.outvoted) => {
+            "the app had given a response that the others did not".to_owned()
+        }
+        None if holders
+            .iter()
+            .any(|it| judged(it).is_some_and(|it| it.is_saved)) =>
+        {
+            "too few replicas confirm these files".to_owned()
+        }
+        None => "the app or its machine may not have saved its last writes".to_owned(),
+    };
+    (
+        format!("No loss is known, but one cannot be ruled out: {doubt}."),
+        false,
+    )
 }
 
 fn short(digest: &str) -> String {
     digest.chars().take(SHORT_DIGEST).collect()
 }
 
-fn named(replicas: &[u8]) -> String {
+pub(super) fn named(replicas: &[u8]) -> String {
     let plural = if replicas.len() == 1 { "" } else { "s" };
     let names: Vec<String> = replicas.iter().map(u8::to_string).collect();
     format!("replica{plural} {}", names.join(", "))

@@ -2,7 +2,8 @@
 
 A POST to /dated is refused once the directory FAULTS holds the file `expired`. With `unequal`, each
 replica also writes a file of its own. With `unseeded`, the app starts only on an existing database.
-A POST to /deep also makes a folder that is too deep for a snapshot.
+With `expired`, a POST to /quiet is not stored, but has the same response. A POST to /deep also
+makes a folder that is too deep for a snapshot. With `wal`, the database is in WAL mode.
 """
 
 import os
@@ -16,13 +17,15 @@ FAULTS = Path(sys.argv[1])
 if (FAULTS / "unseeded").exists() and not Path("notes.db").exists():
     sys.exit("cannot create the first database")
 DATABASE = sqlite3.connect("notes.db", isolation_level=None)
+if (FAULTS / "wal").exists():
+    DATABASE.execute("pragma journal_mode = wal")
 DATABASE.execute("create table if not exists notes (path)")
 
 
 class Notes(BaseHTTPRequestHandler):
     def respond(self, status: int) -> None:
         (count,) = DATABASE.execute("select count(*) from notes").fetchone()
-        body = str(count).encode()
+        body = b"" if self.path == "/quiet" else str(count).encode()
         self.send_response(status)
         self.send_header("content-length", str(len(body)))
         self.end_headers()
@@ -40,12 +43,18 @@ class Notes(BaseHTTPRequestHandler):
             Path("writer").write_text(os.environ["BYZANTINE_REPLICA"])
         if self.path == "/deep":
             os.makedirs("d/" * 131)
-        DATABASE.execute("insert into notes values (?)", (self.path,))
+        if self.path != "/quiet" or not (FAULTS / "expired").exists():
+            DATABASE.execute("insert into notes values (?)", (self.path,))
         self.respond(200)
 
     def log_message(self, format: str, *args: object) -> None:
         pass
 
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+def stop(*_: object) -> None:
+    DATABASE.close()
+    sys.exit(0)
+
+
+signal.signal(signal.SIGTERM, stop)
 HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Notes).serve_forever()

@@ -28,6 +28,7 @@ fn statuses(points: &[Value]) -> Vec<Option<Status>> {
             replica,
             members: 4,
             fault_tolerance: 1,
+            quorum: 3,
             directory: serde_json::from_value(json!({"points": points})).unwrap(),
             ..Status::default()
         })
@@ -110,9 +111,24 @@ fn the_options_choose_which_replica_is_trusted() {
 fn the_sidecars_may_skip_their_check_only_for_a_loss_that_the_plan_names() {
     for (field, value, warning, accepts_loss) in [
         ("lacks", json!(6), "after call 5 ARE LOST", true),
-        ("crashSafe", json!(false), "MAY BE LOST", false),
-        ("begun", Value::Null, "MAY BE LOST", false),
-        ("outvoted", json!(true), "MAY BE WRONG", false),
+        (
+            "crashSafe",
+            json!(false),
+            "cannot be ruled out: the app or",
+            false,
+        ),
+        (
+            "begun",
+            Value::Null,
+            "cannot be ruled out: the app or",
+            false,
+        ),
+        (
+            "outvoted",
+            json!(true),
+            "cannot be ruled out: the app had",
+            false,
+        ),
     ] {
         let mut copies = copies("aaaa");
         for copy in &mut copies {
@@ -170,10 +186,13 @@ fn a_service_that_needs_no_files_is_told_its_own_next_step() {
 #[test]
 fn a_stopped_service_needs_the_files_of_more_than_f_replicas() {
     let stored = |digits| serde_json::from_value(json!(copies(digits))).unwrap();
-    let error = ANY.of_stopped(stored("a"), 2).unwrap_err().to_string();
+    let error = ANY.of_stopped(stored("a"), 4, 2).unwrap_err().to_string();
     assert!(error.contains("next: start the service"), "{error}");
-    let plan = ANY.of_stopped(stored("aa"), 2).unwrap();
+    let plan = ANY.of_stopped(stored("aa"), 4, 2).unwrap();
     assert_eq!(plan.order(), order('a', 5, false));
+    // The fourth replica may have better files than these.
+    assert!(ANY.of_stopped(stored("abc"), 4, 2).is_err());
+    assert!(ANY.of_stopped(stored("abcd"), 4, 2).unwrap().may_lose);
 }
 
 #[test]
@@ -199,4 +218,54 @@ fn only_the_stuck_replica_gets_a_snapshot_and_a_late_call_wins_no_trust() {
     }
     .of_running(&statuses);
     assert_eq!(other.unwrap().order(), order('c', 9, false));
+}
+
+#[test]
+fn a_file_that_differs_everywhere_does_not_hide_a_damaged_one() {
+    let mut copies = copies("abcd");
+    for (copy, database) in copies.iter_mut().zip(["empty", "full", "full", "full"]) {
+        let log = json!({"path": "log", "digest": copy["digest"]});
+        copy["groups"] = json!({"1": log, "7": {"path": "notes\n.db", "digest": database}});
+    }
+    let plan = plan(&ANY, &copies).unwrap();
+    assert_eq!(
+        (plan.order(), plan.may_lose, plan.loses),
+        (order('b', 5, false), true, false)
+    );
+    let odd: Vec<_> = plan
+        .text
+        .lines()
+        .filter(|it| it.contains("against it in"))
+        .collect();
+    assert!(
+        matches!(odd[..], [it] if it.starts_with("  replica 0") && it.contains(".db")),
+        "{odd:?}"
+    );
+    assert!(plan.text.ends_with("too few replicas confirm these files."));
+}
+
+#[test]
+fn a_known_loss_has_its_number_of_writes_and_names_who_has_shown_no_files() {
+    let mut copies = copies("aaa");
+    for copy in &mut copies {
+        (copy["lacks"], copy["lackingWrites"]) = (json!(6), json!(12));
+    }
+    let plan = plan(&ANY, &copies).unwrap();
+    assert!(
+        plan.loses && plan.text.contains("ARE LOST (12 in all)"),
+        "{plan:?}"
+    );
+    assert!(plan.text.contains("replica 3: names no files"), "{plan:?}");
+}
+
+#[test]
+fn a_serving_app_is_stopped_only_for_better_files_or_for_its_signature() {
+    let serving = json!({"filesNeeded": true});
+    let three = |it: Value| [it.clone(), it.clone(), it, serving.clone()];
+    let to_stop = |reports: &[Value]| ANY.apps_to_stop(&statuses(reports));
+    assert_eq!(to_stop(&three(stuck(&copies("aaa")))), [0; 0]);
+    assert_eq!(to_stop(&three(stuck(&copies("abc")))), [3]);
+    assert_eq!(to_stop(&three(json!({"remedy": "Repair"}))), [0; 0]);
+    let two = stuck(&copies("aa"));
+    assert_eq!(to_stop(&[two.clone(), two, serving, Value::Null]), [2]);
 }

@@ -1,0 +1,76 @@
+//! Gets every replica's files on the table before a plan may offer a loss.
+
+use std::time::{Duration, Instant};
+
+use byzantine_status::Status;
+
+use super::PERIOD;
+use super::plan::{Choice, has_shown_files, named};
+use crate::commands::recover::RecoverArguments;
+use crate::error::CliError;
+use crate::kubernetes::kubectl::failure;
+use crate::output;
+use crate::output::prompt;
+use crate::service::target::{Order, Replicas};
+
+/// How long a replica may take to name its files, or to begin the stop of its app. It may be faulty.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// The replicas' reports, once no better files are to be expected.
+pub(super) async fn gather(
+    replicas: &Replicas,
+    choice: &Choice<'_>,
+    arguments: &RecoverArguments,
+) -> Result<Vec<Option<Status>>, CliError> {
+    let mut statuses = ask(replicas).await?;
+    let serving = choice.apps_to_stop(&statuses);
+    if !serving.is_empty() {
+        output::print(format_args!(
+            "The app still serves on {}, and may have writes that the others lack. It is stopped \
+             in order first, and its files are kept.",
+            named(&serving)
+        ));
+        let is_given = arguments.consent.yes || arguments.consent.accept_loss;
+        if !is_given && prompt::confirm("Stop it?", None) != Some(true) {
+            return Err(failure("nothing is stopped", "to go on, add --yes"));
+        }
+        let is_serving = |number: usize| serving.iter().any(|it| usize::from(*it) == number);
+        replicas.give(Order::Stop, is_serving).await?;
+    }
+    let (began, mut shown) = (Instant::now(), Vec::new());
+    loop {
+        let is_open =
+            !serving.is_empty() || choice.of_running(&statuses).is_ok_and(|it| it.may_lose);
+        let is_awaited = |it: &&Status| {
+            let (is_asked, is_up) = (serving.contains(&it.replica), it.app.healthy);
+            let limit = if is_asked && !is_up {
+                *arguments.files.timeout
+            } else {
+                PATIENCE
+            };
+            is_open && !has_shown_files(it) && (is_asked || !is_up) && began.elapsed() < limit
+        };
+        let awaited = statuses.iter().flatten().filter(is_awaited);
+        let awaited: Vec<u8> = awaited.map(|it| it.replica).collect();
+        // The others learn of a stopped app a moment later.
+        if awaited.is_empty() && shown.is_empty() {
+            return Ok(statuses);
+        }
+        if awaited != shown && !awaited.is_empty() {
+            output::print(format_args!("waiting for the files of {}", named(&awaited)));
+        }
+        shown = awaited;
+        tokio::time::sleep(PERIOD).await;
+        statuses = ask(replicas).await?;
+    }
+}
+
+async fn ask(replicas: &Replicas) -> Result<Vec<Option<Status>>, CliError> {
+    let statuses = replicas.ask::<Status>("/status").await;
+    let mut statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
+    // A faulty replica must not speak in another's name.
+    for (number, status) in replicas.numbers().zip(&mut statuses) {
+        status.take_if(|it| usize::from(it.replica) != number);
+    }
+    Ok(statuses)
+}
