@@ -1,6 +1,6 @@
 //! The administrator of an impolite app, who knows nothing but what `byz status` advises.
 //!
-//! No advice excuses a lost write, unless the app had never saved it when it was killed.
+//! No advice excuses a lost write, unless no correct replica had it any more.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -36,6 +36,10 @@ struct Attempts {
     has_seen_difference: bool,
 }
 
+pub(crate) fn differs(status: &Value) -> bool {
+    status["app"]["replayMismatch"] == true
+}
+
 impl World {
     /// Whether the service recovers, with `patience` after each command. The error is a wrong
     /// response, such as one that lacks an acknowledged write.
@@ -46,7 +50,7 @@ impl World {
                 if attempts.has_seen_difference && attempts.commands + attempts.restarts == 0 {
                     self.exercised.note(Event::Repair);
                 }
-                self.unsaved.clear();
+                self.count_losses();
                 return Ok(true);
             }
             let advice = Advice::of(&self.byz_status().await?);
@@ -80,10 +84,9 @@ impl World {
     /// Requests lead to a restart point, which would hide that an idle service stays broken. So
     /// they are sent only if all replicas are ready, or one needs them to vote again.
     async fn takes_requests(&self, attempts: &mut Attempts) -> bool {
-        let differs = |status: &Value| status["app"]["replayMismatch"] == true;
         let abstains = |status: &Value| status["reasons"].to_string().contains("abstains");
         within(LOOK, async || {
-            let statuses = self.statuses(&REPLICAS).await;
+            let statuses = self.statuses(&self.present()).await;
             if statuses.iter().any(differs) {
                 attempts.has_seen_difference = true;
                 // This takes a while to change, and asking costs processor time.
@@ -112,6 +115,7 @@ impl World {
             Advice::Report => {
                 self.accept_loss();
                 println!("as advised: byz run --replay report");
+                self.accepts_differences = true;
                 self.keep_options(&["--replay", "report"]);
                 self.restart(&[]).await?;
             }
@@ -119,20 +123,15 @@ impl World {
         Ok(())
     }
 
+    /// If no replica serves, a third of the administrators stop the service first.
     async fn continue_from_files(&mut self, words: &[String]) -> Checked {
-        let stops_first = self.random.u8(..3) == 0;
+        let stops_first = self.random.u8(..3) == 0
+            && self.present() == REPLICAS
+            && self.statuses(&REPLICAS).await.iter().all(differs);
         if stops_first {
             self.stop().await?;
         }
-        let mut ran = self.advised(words, &["--yes"]).await?;
-        if ran.code != Some(0) && (ran.output + &ran.errors).contains(ACCEPT_LOSS) {
-            self.accept_loss();
-            ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;
-            if ran.code == Some(0) {
-                self.exercised.note(Event::AcceptedLoss);
-            }
-        }
-        if ran.code == Some(0) {
+        if self.confirm_recovery(words).await?.code == Some(0) {
             self.exercised.note(Event::FromFiles);
         }
         if stops_first {
@@ -141,11 +140,19 @@ impl World {
         Ok(())
     }
 
-    /// Advice that admits a loss may lose the writes of which no copy exists.
-    fn accept_loss(&mut self) {
-        for id in std::mem::take(&mut self.unsaved) {
-            self.clients.void(id);
+    /// Runs a `byz recover`, and again with `--accept-loss` if it asks for that.
+    pub(crate) async fn confirm_recovery(&mut self, words: &[String]) -> Checked<Ran> {
+        let ran = self.advised(words, &["--yes"]).await?;
+        let asks = |text: &String| text.contains(ACCEPT_LOSS);
+        if ran.code == Some(0) || !(asks(&ran.output) || asks(&ran.errors)) {
+            return Ok(ran);
         }
+        self.accept_loss();
+        let ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;
+        if ran.code == Some(0) {
+            self.note_accepted(&ran.output);
+        }
+        Ok(ran)
     }
 
     /// Runs a command as it was advised, and says so in the run's output.

@@ -19,6 +19,13 @@ use crate::readers::MARK;
 use crate::script::{ANY, Defect, FORGED, Id, Script};
 use crate::setup::{Feature, State};
 
+/// The app's files. Like `SQLite`, it applies any journal that it finds beside its database.
+pub(crate) const DATABASE: &str = "state.db";
+pub(crate) const JOURNAL: &str = "state.db-wal";
+
+/// A file of the project that the app only reads.
+pub(crate) const CODE: &str = "code";
+
 const BLOATED_BYTES: usize = 1_000_000;
 
 /// Long enough for a sidecar to send its next call on the same connection.
@@ -41,6 +48,9 @@ pub(crate) struct Options {
     /// numbers would. A replay then differs unless it sends the main process the same reads.
     #[arg(long)]
     counts_reads: bool,
+    /// Its files are beside its code, and it creates its database when it starts.
+    #[arg(long)]
+    in_project: bool,
 }
 
 /// What is saved, and what a snapshot holds.
@@ -74,6 +84,15 @@ struct App {
 /// The body of a write; the app records a write with any other body as [`FORGED`].
 pub(crate) fn body_of(id: Id, length: usize) -> Vec<u8> {
     format!("{id:08}").repeat(length / 8).into_bytes()
+}
+
+/// What the app would have saved in a life of its own.
+pub(crate) fn forged_database() -> Vec<u8> {
+    let data = Data {
+        writes: vec![FORGED],
+        ..Data::default()
+    };
+    serde_json::to_vec(&data).expect("the state is JSON")
 }
 
 pub(crate) fn serve(options: Options) -> io::Result<()> {
@@ -154,7 +173,8 @@ fn number<T: std::str::FromStr>(request: &Message, field: &str) -> Option<T> {
 
 impl Data {
     fn load(directory: &Path) -> io::Result<Self> {
-        match fs::read(directory.join("state.json")) {
+        let read = |name| fs::read(directory.join(name));
+        match read(JOURNAL).or_else(|_| read(DATABASE)) {
             Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(error),
@@ -165,7 +185,7 @@ impl Data {
     fn save(&self, directory: &Path) -> io::Result<()> {
         let new = directory.join("state.new");
         fs::write(&new, serde_json::to_vec(self)?)?;
-        fs::rename(new, directory.join("state.json"))
+        fs::rename(new, directory.join(DATABASE))
     }
 }
 
@@ -185,8 +205,21 @@ impl Reply {
 
 impl App {
     fn open(options: Options) -> io::Result<Self> {
-        let data = Data::load(&options.data)?;
         let (script, replica) = (Script::new(&options.script), variable("BYZANTINE_REPLICA")?);
+        let strikes = |defect| script.strike(replica, defect, options.version.into());
+        while strikes(Defect::DelayStart).is_some() {
+            thread::sleep(Duration::from_millis(100));
+        }
+        if strikes(Defect::FailAtStart).is_some() {
+            exit(1);
+        }
+        let data = Data::load(&options.data)?;
+        if options.in_project {
+            script.show_code(replica, &fs::read(options.data.join(CODE))?)?;
+            if !options.data.join(DATABASE).exists() {
+                data.save(&options.data)?;
+            }
+        }
         let is_reader = env::var_os("BYZANTINE_READER").is_some();
         if !is_reader {
             script.show(replica, &data.writes)?;
@@ -315,6 +348,9 @@ impl App {
         if self.options.state == State::None {
             self.data.writes.clear();
         }
+        if self.strikes(Defect::Forget, id) {
+            self.data.writes.pop();
+        }
         if self.strikes(Defect::Bloat, id) {
             // Equal bodies would be stored once.
             reply.padding = BLOATED_BYTES + id as usize;
@@ -397,6 +433,11 @@ impl App {
         if matches!(self.options.state, State::Directory | State::Durable) {
             let saved = self.data.save(&self.options.data);
             saved.expect("the app's directory is writable");
+        }
+        // Only impolite runs ask.
+        if !self.options.habits.is_empty() {
+            let shown = self.script.show_saved(self.replica, &self.data.writes);
+            shown.expect("the script's directory is writable");
         }
     }
 

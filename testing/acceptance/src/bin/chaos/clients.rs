@@ -180,7 +180,16 @@ impl Clients {
         self.history.borrow_mut().void(id);
     }
 
-    /// All writes that have begun.
+    pub(crate) fn reinstate(&self, id: Id) {
+        self.history.borrow_mut().reinstate(id);
+    }
+
+    /// Whether a certified response has listed this write.
+    pub(crate) fn has_seen(&self, id: Id) -> bool {
+        self.history.borrow().has_seen(id)
+    }
+
+    /// All writes that have begun, and are not void.
     pub(crate) fn writes(&self) -> Vec<Id> {
         self.history.borrow().writes()
     }

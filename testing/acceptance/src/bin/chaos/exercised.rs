@@ -26,8 +26,19 @@ pub(crate) enum Event {
     Snapshot,
     /// The same for `byz recover --from-files`.
     FromFiles,
-    /// It needed `--accept-loss`.
+    /// A recovery, from files or from survivors, has needed `--accept-loss`.
     AcceptedLoss,
+    /// After it, a write that a client had seen was gone.
+    RealLoss,
+    /// Its plan had said that writes are lost, and not only that they may be.
+    AnnouncedLoss,
+    /// A service has recovered from crashes while a replica was silent.
+    BesideSilent,
+    RefusedSwitch,
+    /// Edited code has reached all replicas, and a database beside it none.
+    ProjectEdit,
+    /// A replay has given a write its response without storing it.
+    EqualReplay,
     /// A reader has served a read after a restart point.
     ReaderPoint,
     /// A switch has turned readers on or off, or changed their paths.
@@ -39,7 +50,7 @@ pub(crate) enum Event {
     StaleRead,
 }
 
-const EVENTS: [(Event, &str); 16] = [
+const EVENTS: [(Event, &str); 22] = [
     (Event::HorizonMove, "horizon moves"),
     (Event::Anchor, "joins at an anchor"),
     (Event::IdlePoint, "idle restart points"),
@@ -50,7 +61,13 @@ const EVENTS: [(Event, &str); 16] = [
     (Event::Repair, "repairs without a command"),
     (Event::Snapshot, "advised snapshots"),
     (Event::FromFiles, "advised recoveries from files"),
-    (Event::AcceptedLoss, "of those, with --accept-loss"),
+    (Event::AcceptedLoss, "recoveries that needed --accept-loss"),
+    (Event::RealLoss, "of those, recoveries that lost a write"),
+    (Event::AnnouncedLoss, "of those, plans that said ARE LOST"),
+    (Event::BesideSilent, "recoveries beside a silent replica"),
+    (Event::RefusedSwitch, "refused switches"),
+    (Event::ProjectEdit, "edits of the project"),
+    (Event::EqualReplay, "equal replays without the write"),
     (Event::ReaderPoint, "restart points with readers"),
     (Event::ReaderSwitch, "switches of readers"),
     (Event::ReaderKill, "kills of readers"),

@@ -2,6 +2,7 @@
 
 mod app;
 mod backup;
+mod changes;
 mod disk;
 mod impolite;
 mod quorum;
@@ -111,14 +112,31 @@ const LIFECYCLE_KINDS: &[Kind] = &[
 ];
 
 pub(crate) const FAILED_POINT: &str = "failed-point";
+pub(crate) const BESIDE_SILENT: &str = "beside-silent";
+pub(crate) const EQUAL_REPLAY: &str = "equal-replay";
+pub(crate) const REFUSED_SWITCH: &str = "refused-switch";
+pub(crate) const EDIT_PROJECT: &str = "edit-project";
 
 /// The faults of impolite seeds, which have no others.
 #[rustfmt::skip]
 pub(crate) const IMPOLITE_KINDS: &[Kind] = &[
     kind!("interrupt", impolite::interrupt, reach: ALL, weight: 2),
-    kind!("crash", impolite::crash, reach: &[1, 1, 2, 4], variants: &["app", "sidecar"], weight: 4),
+    kind!("crash", impolite::crash, reach: &[1, 2, 4], variants: &["app", "sidecar"], weight: 3),
+    kind!("crash-three", impolite::crash, reach: &[3],
+        variants: &["app", "app", "sidecar", "app-and-run"], weight: 3),
     kind!("crash-all", impolite::crash_all, reach: ALL, weight: 2),
     kind!("failed-point", impolite::failed_point, reach: ALL, weight: 2),
+    kind!("beside-silent", impolite::crash_beside_silent, reach: &[1, 2, 2, 3],
+        variants: &["mute", "frozen"], weight: 2),
+    kind!("lost-disks", impolite::lose_disks, reach: &[2],
+        variants: &["after-crash", "after-crash", "after-stop"], weight: 2),
+    kind!("equal-replay", impolite::replay_equally, reach: &[3, 4, 4],
+        variants: &["app", "sidecar"], weight: 2),
+    kind!("refused-switch", changes::refuse_switch, reach: ALL,
+        variants: &["pause", "pause", "trial"], weight: 2),
+    kind!("edit-project", changes::edit_project, reach: ALL,
+        variants: &["journal-after-stop", "journal-after-crash", "database-after-stop",
+            "database-after-crash"], weight: 2),
 ];
 
 /// Only `--readers` has these.

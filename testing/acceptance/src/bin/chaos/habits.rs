@@ -46,7 +46,7 @@ const IN_REPLAY: [Habit; 5] = [
     Habit::ReplayCrashes,
 ];
 
-const AT_STOP: [Habit; 3] = [Habit::StopHangs, Habit::StopFails, Habit::StopAwaitsTimer];
+pub(crate) const AT_STOP: [Habit; 3] = [Habit::StopHangs, Habit::StopFails, Habit::StopAwaitsTimer];
 
 /// A third of all apps fail to stop, besides those that must.
 pub(crate) fn draw(must_fail_to_stop: bool, random: &mut fastrand::Rng) -> BTreeSet<Habit> {

@@ -65,9 +65,22 @@ impl History {
         self.voided.insert(id);
     }
 
+    /// A write that was allowed to disappear has survived, so it must stay.
+    pub(crate) fn reinstate(&mut self, id: Id) {
+        self.voided.remove(&id);
+    }
+
+    /// Those that have begun, and are not void.
     pub(crate) fn writes(&self) -> Vec<Id> {
         let writes = self.operations.iter().filter(|(_, it)| it.is_write);
-        writes.map(|(id, _)| *id).collect()
+        let writes = writes.map(|(id, _)| *id);
+        writes.filter(|it| !self.voided.contains(it)).collect()
+    }
+
+    /// Whether a certified response has listed this write.
+    pub(crate) fn has_seen(&self, id: Id) -> bool {
+        let mut outcomes = self.operations.values().map(|it| &it.outcome);
+        outcomes.any(|it| matches!(it, Outcome::Listed(list) if list.contains(&id)))
     }
 
     /// The numbers of all requests, and of those whose outcome is unknown.
@@ -226,6 +239,16 @@ mod tests {
             history.void(voided);
             assert_eq!(history.check_linearizable().is_ok(), passes);
         }
+    }
+
+    #[test]
+    fn a_reinstated_write_must_stay() {
+        let mut history = history("w1 1=1 w2 2=1,2 w3 3=? w4 4=1,4");
+        history.void(2);
+        assert_eq!(history.writes(), [1, 3, 4]);
+        assert!(history.has_seen(2) && !history.has_seen(3));
+        history.reinstate(2);
+        assert!(history.check_linearizable().is_err());
     }
 
     #[test]

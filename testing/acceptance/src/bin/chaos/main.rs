@@ -11,6 +11,7 @@ mod exercised;
 mod faults;
 mod habits;
 mod history;
+mod losses;
 mod maintenance;
 mod readers;
 mod rotation;

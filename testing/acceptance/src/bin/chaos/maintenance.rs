@@ -14,7 +14,7 @@ use crate::schedule::REPLICAS;
 use crate::setup::{Feature, RESTART_EVERY, State};
 use crate::world::{World, harness, within};
 
-const QUORUM: usize = 3;
+pub(crate) const QUORUM: usize = 3;
 
 /// Two snapshots, the newer one's verification and a checkpoint interval, with some to spare.
 pub(crate) const MAX_AGING_REQUESTS: u32 = 330;
@@ -72,9 +72,10 @@ impl World {
         match outcome {
             Outcome::Listed(list) => {
                 let is_stateless = self.setup.state == State::None;
-                let equal = || REPLICAS.iter().all(|it| self.script.shown(*it) == list);
+                let present = self.present();
+                let equal = || present.iter().all(|it| self.script.shown(*it) == list);
                 let equal = within(PAUSE / 2, async || is_stateless || equal()).await;
-                if equal && self.are_ready(&REPLICAS).await {
+                if equal && self.are_ready(&present).await {
                     return Ok(true);
                 }
                 self.clients.traffic(6).await;

@@ -53,7 +53,7 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
         let injected = (fault.kind.inject)(world, fault).await;
         world.clients.check().and(injected).map_err(during(fault))?;
         serves = settle(world, may_stop).await.map_err(during(fault))?;
-        if !serves {
+        if !serves || world.accepts_differences {
             break;
         }
     }
@@ -62,6 +62,7 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
     } else {
         world.describe().await
     };
+    world.end_silence();
     world.restart(&[]).await?;
     if settle(world, may_stop)
         .await

@@ -5,7 +5,10 @@ use std::fmt;
 use clap::ValueEnum as _;
 
 use crate::exercised::Event;
-use crate::faults::{FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind, Needs, READER_KINDS};
+use crate::faults::{
+    BESIDE_SILENT, EDIT_PROJECT, EQUAL_REPLAY, FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind,
+    Needs, READER_KINDS, REFUSED_SWITCH,
+};
 use crate::setup::{Feature, Setup, State};
 
 pub(crate) const REPLICAS: [u8; 4] = [0, 1, 2, 3];
@@ -73,8 +76,16 @@ impl Schedule {
         let mut kinds: Vec<&Kind> = kinds.collect();
         random.shuffle(&mut kinds);
         kinds.truncate(random.usize(1..=2));
-        let fails_to_stop = kinds.iter().any(|it| it.name == FAILED_POINT);
-        let setup = Setup::draw_impolite(fails_to_stop, &mut random);
+        // A switch needs replicas that are ready, and a silence lasts until the last restart.
+        kinds.sort_by_key(|it| (it.name != REFUSED_SWITCH, it.name == BESIDE_SILENT));
+        // After a refusal, a start would take an edit for the next attempt.
+        kinds.dedup_by(|later, first| match first.name {
+            REFUSED_SWITCH => [REFUSED_SWITCH, EDIT_PROJECT].contains(&later.name),
+            name => name == BESIDE_SILENT,
+        });
+        let has = |name| kinds.iter().any(|it| it.name == name);
+        let mut setup = Setup::draw_impolite(has(FAILED_POINT), has(EQUAL_REPLAY), &mut random);
+        setup.has_project = has(EDIT_PROJECT);
         let faults = kinds.into_iter().map(|it| Fault::draw(it, &mut random));
         Self {
             seed,
@@ -263,8 +274,8 @@ mod tests {
     }
 
     #[test]
-    fn sixty_impolite_seeds_have_every_habit_and_fault_with_and_without_crash_safety() {
-        let schedules: Vec<_> = (0..60).map(Schedule::of_impolite).collect();
+    fn a_hundred_impolite_seeds_have_every_habit_and_fault_with_and_without_crash_safety() {
+        let schedules: Vec<_> = (0..100).map(Schedule::of_impolite).collect();
         for is_crash_safe in [false, true] {
             let all = schedules.iter();
             let these = all.filter(|it| it.setup.is_crash_safe == is_crash_safe);
@@ -274,7 +285,9 @@ mod tests {
             }
             for kind in IMPOLITE_KINDS {
                 let mut faults = these.clone().flat_map(|it| &it.faults);
-                assert!(faults.any(|it| it.kind.name == kind.name), "{}", kind.name);
+                let is_possible = is_crash_safe || kind.name != EQUAL_REPLAY;
+                let has_it = faults.any(|it| it.kind.name == kind.name);
+                assert_eq!(has_it, is_possible, "{}", kind.name);
             }
         }
     }
@@ -286,6 +299,9 @@ mod tests {
             assert!(setup.is_impolite());
             assert!(!(setup.is_crash_safe && setup.has(Feature::SavesAtExit)));
             assert!(schedule.faults.iter().all(|it| it.is_survivable(setup)));
+            if let [first, last] = &schedule.faults[..] {
+                assert!(first.kind.name != BESIDE_SILENT && last.kind.name != REFUSED_SWITCH);
+            }
         }
     }
 

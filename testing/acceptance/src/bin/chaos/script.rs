@@ -1,6 +1,8 @@
 //! The files through which a run turns its apps' defects on, and sees their states.
 
-use std::fs;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 /// Names a request. A write adds it to the app's state.
@@ -48,6 +50,12 @@ pub(crate) enum Defect {
     WriteInRead,
     /// A read does not show the last write.
     Cache,
+    /// Responds as if it had executed a write, and changes nothing.
+    Forget,
+    /// The version with this number does not open its files while the switch is on.
+    DelayStart,
+    /// It then exits with status 1.
+    FailAtStart,
 }
 
 #[derive(Debug, Clone)]
@@ -106,37 +114,80 @@ impl Script {
 
     /// For the app: shows its state to the run.
     pub(crate) fn show(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
-        self.write_list(&format!("{replica}-state"), writes)
-    }
-
-    /// For the app: shows what its files hold.
-    pub(crate) fn show_saved(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
-        self.write_list(&format!("{replica}-saved"), writes)
-    }
-
-    fn write_list(&self, name: &str, writes: &[Id]) -> std::io::Result<()> {
-        let file = self.0.join(name);
-        let new = file.with_extension(std::process::id().to_string());
-        fs::write(&new, serde_json::to_vec(writes)?)?;
-        fs::rename(new, file)
+        self.replace(replica, "state", &serde_json::to_vec(writes)?)
     }
 
     /// The state that a replica's app showed last.
     pub(crate) fn shown(&self, replica: u8) -> Vec<Id> {
-        self.read_list(&format!("{replica}-state"))
-    }
-
-    /// What the files of a replica's app held when it last started.
-    pub(crate) fn saved(&self, replica: u8) -> Vec<Id> {
-        self.read_list(&format!("{replica}-saved"))
-    }
-
-    fn read_list(&self, name: &str) -> Vec<Id> {
-        let bytes = fs::read(self.0.join(name)).unwrap_or_default();
+        let bytes = fs::read(self.evidence(replica, "state")).unwrap_or_default();
         serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    /// So that only a later process of the app shows a state.
+    pub(crate) fn clear_shown(&self, replica: u8) -> std::io::Result<()> {
+        fs::remove_file(self.evidence(replica, "state"))
+    }
+
+    /// For the app: shows what its files hold, once they do. A restore does not take that back.
+    pub(crate) fn show_saved(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
+        let path = self.evidence(replica, "saved");
+        let mut file = File::options().create(true).append(true).open(path)?;
+        file.write_all(format!("\n{writes:?}").as_bytes())
+    }
+
+    /// The writes that the files of a replica's app have held at any time.
+    pub(crate) fn saved(&self, replica: u8) -> BTreeSet<Id> {
+        let text = fs::read_to_string(self.evidence(replica, "saved")).unwrap_or_default();
+        // A kill may have cut a line short.
+        let lists = text.lines().map(serde_json::from_str::<Vec<Id>>);
+        lists.flatten().flatten().collect()
+    }
+
+    /// For a replica that has lost its disk.
+    pub(crate) fn clear_saved(&self, replica: u8) -> std::io::Result<()> {
+        fs::remove_file(self.evidence(replica, "saved"))
+    }
+
+    /// For the app: shows the code that it found in its project.
+    pub(crate) fn show_code(&self, replica: u8, code: &[u8]) -> std::io::Result<()> {
+        self.replace(replica, "code", code)
+    }
+
+    /// The code with which a replica's app last started.
+    pub(crate) fn code(&self, replica: u8) -> String {
+        fs::read_to_string(self.evidence(replica, "code")).unwrap_or_default()
+    }
+
+    fn replace(&self, replica: u8, name: &str, content: &[u8]) -> std::io::Result<()> {
+        let file = self.evidence(replica, name);
+        let new = file.with_extension(std::process::id().to_string());
+        fs::write(&new, content)?;
+        fs::rename(new, file)
+    }
+
+    fn evidence(&self, replica: u8, name: &str) -> PathBuf {
+        self.0.join(format!("{replica}-{name}"))
     }
 
     fn switch(&self, replica: u8, defect: Defect, id: Id) -> PathBuf {
         self.0.join(format!("{replica}-{defect:?}-{id}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_write_counts_until_the_disk_is_lost() {
+        let directory = tempfile::tempdir().unwrap();
+        let script = Script::new(directory.path());
+        fs::write(script.evidence(0, "saved"), "[9").unwrap();
+        for writes in [&[1, 2][..], &[1]] {
+            script.show_saved(0, writes).unwrap();
+        }
+        assert_eq!(script.saved(0), [1, 2].into());
+        script.clear_saved(0).unwrap();
+        assert!(script.saved(0).is_empty());
     }
 }

@@ -59,6 +59,8 @@ pub(crate) struct Setup {
     pub(crate) habits: BTreeSet<Habit>,
     /// Whether the manifest declares that.
     pub(crate) is_crash_safe: bool,
+    /// Whether the app keeps its files in a project, beside its code.
+    pub(crate) has_project: bool,
     /// Present in a run with `--readers`, also while they are turned off.
     pub(crate) readers: Option<Readers>,
     /// Of the app's command.
@@ -97,6 +99,7 @@ impl Setup {
             secret_generation: 0,
             habits: BTreeSet::new(),
             is_crash_safe: false,
+            has_project: false,
             readers: None,
             version: 1,
         };
@@ -109,9 +112,18 @@ impl Setup {
         setup
     }
 
-    /// Half of these apps are declared crash-safe, and a quarter would be but are not declared so.
-    pub(crate) fn draw_impolite(must_fail_to_stop: bool, random: &mut fastrand::Rng) -> Self {
-        let saving = random.u8(..4);
+    /// A third of these apps save only at SIGTERM, and a third write through without declaring it,
+    /// besides those that must be crash-safe.
+    pub(crate) fn draw_impolite(
+        must_fail_to_stop: bool,
+        must_be_crash_safe: bool,
+        random: &mut fastrand::Rng,
+    ) -> Self {
+        let saving = if must_be_crash_safe {
+            2
+        } else {
+            random.u8(..3)
+        };
         let features = [
             (Feature::SavesAtExit, saving == 0),
             (Feature::LargeBodies, random.u8(..5) == 0),
@@ -123,7 +135,8 @@ impl Setup {
             features: features.map(|(feature, _)| feature).collect(),
             secret_generation: 0,
             habits: habits::draw(must_fail_to_stop, random),
-            is_crash_safe: saving >= 2,
+            is_crash_safe: saving == 2,
+            has_project: false,
             readers: None,
             version: 1,
         }
@@ -143,6 +156,11 @@ impl Setup {
 
     pub(crate) fn is_impolite(&self) -> bool {
         !self.habits.is_empty()
+    }
+
+    /// Every stop of a crash-safe app counts as clean.
+    pub(crate) fn may_fail_to_stop(&self) -> bool {
+        !self.is_crash_safe && habits::AT_STOP.iter().any(|it| self.habits.contains(it))
     }
 
     fn allows(&self, feature: Feature) -> bool {
@@ -243,14 +261,18 @@ impl Setup {
     fn command(&self, script: &Path) -> String {
         let own = std::env::current_exe().expect("a running program has a path");
         let mut command = format!(
-            "'{}' app {:?} {{data}} '{}' {}",
+            "'{}' app {:?} {} '{}' {}",
             own.display(),
             self.state,
+            if self.has_project { "." } else { "{data}" },
             script.display(),
             self.version
         );
         command.extend(self.features.iter().map(|it| format!(" {it:?}")));
         command.extend(self.habits.iter().map(|it| format!(" --habit {it:?}")));
+        if self.has_project {
+            command.push_str(" --in-project");
+        }
         // An app with read-only paths and no readers has promised that reads change nothing.
         if self.readers.is_some() && !self.has(Feature::UnorderedReads) {
             command.push_str(" --counts-reads");

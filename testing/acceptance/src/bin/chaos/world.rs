@@ -14,8 +14,10 @@ use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::Checked;
+use crate::app::CODE;
 use crate::clients::Clients;
-use crate::exercised::Exercised;
+use crate::exercised::{Event, Exercised};
+use crate::losses::Losses;
 use crate::machine::Machine;
 use crate::schedule::{REPLICAS, Schedule};
 use crate::script::{Id, Script};
@@ -39,11 +41,16 @@ pub(crate) struct World {
     pub(crate) patience: Duration,
     /// An acknowledged write that kills replays, which an administrator may void.
     pub(crate) voidable: Cell<Option<Id>>,
-    /// Writes that only the memory of killed apps held.
-    pub(crate) unsaved: Vec<Id>,
+    pub(crate) losses: Losses,
     pub(crate) has_skipped_time: bool,
+    /// Whether `--replay report` was advised. It stays, and lets any later replay lose a write.
+    pub(crate) accepts_differences: bool,
     /// For an administrator's choices.
     pub(crate) random: fastrand::Rng,
+    /// A replica that is silent or tries another version. Nothing is expected of it.
+    absent: Option<u8>,
+    /// Whether it is started with `--fault mute`.
+    is_mute: bool,
     /// After `service`, whose processes must end first.
     volumes: Vec<Volume>,
     launch: Launch,
@@ -77,15 +84,30 @@ fn write_manifest(setup: &Setup, script: &Script, timeout: &str) -> String {
     file.display().to_string()
 }
 
+fn project_beside(script: &Script) -> PathBuf {
+    script.directory().with_file_name("project")
+}
+
+/// Returns the option that names it, or says that there is none.
+fn create_project(setup: &Setup, script: &Script) -> String {
+    if !setup.has_project {
+        return "--no-project".to_owned();
+    }
+    let project = project_beside(script);
+    let created = fs::create_dir(&project).and_then(|()| fs::write(project.join(CODE), "first"));
+    created.expect("the run's directory is writable");
+    format!("--project={}", project.display())
+}
+
 impl World {
     pub(crate) async fn start(schedule: &Schedule, directory: &Path, patience: Duration) -> Self {
         let (setup, app_timeout) = (schedule.setup.clone(), schedule.app_timeout());
         let script = Script::new(&directory.join("script"));
         fs::create_dir(script.directory()).expect("the run's directory is writable");
         let manifest = write_manifest(&setup, &script, app_timeout);
-        let options = ["-f", &manifest, "--no-project", "--log-level", "info"];
         let launch = Launch::command(&[])
-            .with_options(&options)
+            .with_options(&["-f", &manifest, "--log-level", "info"])
+            .with_options(&[&create_project(&setup, &script)])
             .in_directory(directory);
         let service = launch.clone().start().await;
         Self {
@@ -97,8 +119,11 @@ impl World {
             exercised: Exercised::of_run(directory),
             patience,
             voidable: Cell::default(),
-            unsaved: Vec::new(),
+            losses: Losses::default(),
+            absent: None,
+            is_mute: false,
             has_skipped_time: false,
+            accepts_differences: false,
             random: fastrand::Rng::with_seed(!schedule.seed),
             volumes: Vec::new(),
             launch,
@@ -119,6 +144,44 @@ impl World {
     /// Writes the changes of the setup to the manifest.
     pub(crate) fn edit_manifest(&self) {
         write_manifest(&self.setup, &self.script, self.app_timeout);
+    }
+
+    pub(crate) fn project(&self) -> PathBuf {
+        project_beside(&self.script)
+    }
+
+    /// The replicas that must recover, and whose writes count.
+    pub(crate) fn present(&self) -> Vec<u8> {
+        let all = REPLICAS.into_iter();
+        all.filter(|it| Some(*it) != self.absent).collect()
+    }
+
+    pub(crate) fn set_absent(&mut self, replica: Option<u8>) {
+        self.absent = replica;
+        self.clients.avoid(replica);
+    }
+
+    /// Restarts the service with a replica that hears everything, and tells its peers nothing.
+    pub(crate) async fn mute(&mut self, replica: u8) -> Checked {
+        self.set_absent(Some(replica));
+        self.is_mute = true;
+        self.restart(&[]).await
+    }
+
+    /// Makes a sidecar stand still, so that it does not answer `byz` either.
+    pub(crate) fn freeze(&mut self, replica: u8) {
+        self.set_absent(Some(replica));
+        self.signal(&[replica], Part::Sidecar, Signal::SIGSTOP);
+    }
+
+    /// For a service that has recovered. A mute replica speaks again from the next start on.
+    pub(crate) fn end_silence(&mut self) {
+        if let Some(replica) = self.absent {
+            self.signal(&[replica], Part::Sidecar, Signal::SIGCONT);
+            self.exercised.note(Event::BesideSilent);
+        }
+        self.set_absent(None);
+        self.is_mute = false;
     }
 
     /// Stops `byz run` as Ctrl-C does, if it still runs.
@@ -147,8 +210,11 @@ impl World {
 
     /// Starts `byz run` with more options, and waits for no replica.
     pub(crate) async fn spawn(&mut self, options: &[&str]) {
-        self.service
-            .reconfigure(self.launch.clone().with_options(options));
+        let mut launch = self.launch.clone().with_options(options);
+        if let Some(replica) = self.absent.filter(|_| self.is_mute) {
+            launch = launch.with_options(&["--fault", &format!("{replica}=mute")]);
+        }
+        self.service.reconfigure(launch);
         self.started = (Instant::now(), self.service.console().len());
         self.service.spawn();
         within(LAUNCHED, async || self.run().is_some()).await;
@@ -178,7 +244,7 @@ impl World {
                     .contains("the other replicas continue without it"))
     }
 
-    fn run(&self) -> Option<Pid> {
+    pub(crate) fn run(&self) -> Option<Pid> {
         group::in_file(&self.service.data().with_file_name("run.pid"))
     }
 

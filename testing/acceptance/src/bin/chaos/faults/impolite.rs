@@ -1,20 +1,31 @@
 //! Everyday events that an impolite app survives alone. Before each, the app acknowledges a write
 //! that no replay repeats, and its next stop may be set to fail.
 
+use std::fs;
 use std::time::Duration;
 
+use byzantine_harness::Service;
 use byzantine_harness::service::Part;
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
 
 use super::Fault;
+use super::quorum::start_after;
 use crate::Checked;
+use crate::administrator::differs;
 use crate::clients::{BRIEFLY, Clients};
+use crate::exercised::Event;
 use crate::habits::Habit;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
 use crate::script::{ANY, Defect, Id};
-use crate::setup::{Feature, RESTART_EVERY};
-use crate::world::{World, within};
+use crate::setup::RESTART_EVERY;
+use crate::world::{World, harness, within};
+
+/// For clients to verify the responses that were sent before the service ended.
+const LAST_RESPONSES: Duration = Duration::from_secs(1);
+
+/// For a sidecar to record the end of a call that its status already counts.
+const RECORDING: Duration = Duration::from_millis(500);
 
 /// A habit that an earlier fault has set off can stop the service during each.
 const WRITE_ATTEMPTS: u8 = 3;
@@ -32,28 +43,107 @@ pub(super) async fn interrupt(world: &mut World, fault: &Fault) -> Checked {
 /// SIGKILL to one part of the targets.
 pub(super) async fn crash(world: &mut World, fault: &Fault) -> Checked {
     set_off_habits(world, fault).await?;
-    let part = if fault.variant == "app" {
-        Part::App
-    } else {
-        Part::Sidecar
-    };
-    let saved = saved_by_all(world);
-    let kill = async { world.signal(&fault.targets, part, Signal::SIGKILL) };
-    amid_requests(&world.clients, fault, kill).await;
-    if fault.others().is_empty() {
-        note_unsaved(world, &saved);
+    if fault.variant == "app-and-run" {
+        return crash_with_run(world, fault).await;
     }
+    let kill = async {
+        world.signal(&fault.targets, part(fault), Signal::SIGKILL);
+        world.losses_after(&fault.targets)
+    };
+    world.losses = amid_requests(&world.clients, fault, kill).await;
+    Ok(())
+}
+
+/// SIGKILL to the targets' apps and to `byz run`. The other app is stopped by its guard, so it counts
+/// only with what it then saves.
+async fn crash_with_run(world: &mut World, fault: &Fault) -> Checked {
+    await_rest(world).await;
+    let run = world.run().ok_or("byz run has ended")?;
+    let signal = |signal| harness(kill(run, signal).map_err(Into::into));
+    // It would restart the apps.
+    signal(Signal::SIGSTOP)?;
+    world.signal(&fault.targets, Part::App, Signal::SIGKILL);
+    signal(Signal::SIGKILL)?;
+    let has_ended = |it: &u8| world.service.pid(*it, Part::App).is_none();
+    within(world.patience, async || REPLICAS.iter().all(has_ended)).await;
+    tokio::time::sleep(RECORDING).await;
+    world.service.kill_everything();
+    world.losses = world.losses_after(&REPLICAS);
+    world.spawn(&[]).await;
     Ok(())
 }
 
 /// SIGKILL to every process, `byz run` included, and a new start.
 pub(super) async fn crash_all(world: &mut World, fault: &Fault) -> Checked {
     set_off_habits(world, fault).await?;
-    let saved = saved_by_all(world);
-    let kill = async { world.service.kill_everything() };
-    amid_requests(&world.clients, fault, kill).await;
-    note_unsaved(world, &saved);
+    kill_amid_requests(world, fault).await;
+    world.losses = world.losses_after(&REPLICAS);
     world.spawn(&[]).await;
+    Ok(())
+}
+
+/// The targets' apps are killed while another replica is silent. It stays so until the last restart.
+pub(super) async fn crash_beside_silent(world: &mut World, fault: &Fault) -> Checked {
+    let silent = fault.others()[0];
+    if fault.variant == "mute" {
+        world.mute(silent).await?;
+    } else {
+        world.freeze(silent);
+    }
+    world.recover().await?;
+    crash(world, fault).await
+}
+
+/// The service ends, the targets lose all their files, and `byz recover` begins a new epoch.
+pub(super) async fn lose_disks(world: &mut World, fault: &Fault) -> Checked {
+    let unrepeatable = set_off_habits(world, fault).await?;
+    let killed = if fault.variant == "after-stop" {
+        world.stop().await?;
+        &fault.targets[..]
+    } else {
+        kill_amid_requests(world, fault).await;
+        &REPLICAS
+    };
+    for replica in &fault.targets {
+        harness(fs::remove_dir_all(
+            world.service.replica_directory(*replica),
+        ))?;
+        harness(world.script.clear_saved(*replica))?;
+    }
+    world.losses = world.losses_after(killed);
+    // The last requests are executed again, and no survivor may know their first responses.
+    world.excuse(unrepeatable);
+    let data = world.service.data().display().to_string();
+    let words = ["recover", "--data", &data].map(str::to_owned);
+    let ran = world.confirm_recovery(&words).await?;
+    start_after(world, &ran).await?;
+    world.exercised.note(Event::Recovery);
+    Ok(())
+}
+
+/// A quorum crashes at rest, and its replays answer the last write as before without storing it.
+/// Any later response would show the difference.
+pub(super) async fn replay_equally(world: &mut World, fault: &Fault) -> Checked {
+    let id = last_write(world, &mut fault.random()).await?;
+    await_rest(world).await;
+    world.script.turn_on(&REPLICAS, Defect::Forget, id);
+    for replica in &fault.targets {
+        harness(world.script.clear_shown(*replica))?;
+    }
+    world.signal(&fault.targets, part(fault), Signal::SIGKILL);
+    // Until a sidecar has noticed the crash it is ready, and a request would be a call in flight.
+    let has_forgotten = |it: &u8| world.script.has_struck(*it, Defect::Forget, id);
+    for replica in &fault.targets {
+        let has_replayed = async || {
+            has_forgotten(replica)
+                || world.script.shown(*replica).contains(&id)
+                || differs(&world.status(*replica).await)
+        };
+        within(world.patience, has_replayed).await;
+    }
+    if fault.targets.iter().all(has_forgotten) {
+        world.exercised.note(Event::EqualReplay);
+    }
     Ok(())
 }
 
@@ -64,26 +154,77 @@ pub(super) async fn failed_point(world: &mut World, fault: &Fault) -> Checked {
     Ok(())
 }
 
-/// Half of all faults come while requests are under way.
+fn part(fault: &Fault) -> Part {
+    if fault.variant == "sidecar" {
+        Part::Sidecar
+    } else {
+        Part::App
+    }
+}
+
+/// The apps first stand still, or one might save in the moment between the end of `byz run` and its own.
+pub(super) fn kill_everything(service: &mut Service) {
+    for app in REPLICAS.iter().filter_map(|it| service.pid(*it, Part::App)) {
+        // It may have ended a moment ago.
+        let _ = kill(app, Signal::SIGSTOP);
+    }
+    service.kill_everything();
+}
+
+/// Clients do not wait for the next start. The outcome of a request that is cut off stays unknown.
+async fn kill_amid_requests(world: &mut World, fault: &Fault) {
+    let (requests, delay) = timing(fault);
+    let traffic = tokio::time::timeout(delay + LAST_RESPONSES, world.clients.traffic(requests));
+    let kill = async {
+        tokio::time::sleep(delay).await;
+        kill_everything(&mut world.service);
+    };
+    let _ = tokio::join!(traffic, kill);
+}
+
 async fn amid_requests<T>(clients: &Clients, fault: &Fault, event: impl Future<Output = T>) -> T {
-    let mut random = fastrand::Rng::with_seed(!fault.seed);
-    let requests = if random.bool() { 6 } else { 0 };
+    let (requests, delay) = timing(fault);
     let delayed = async {
-        tokio::time::sleep(Duration::from_millis(random.u64(..150))).await;
+        tokio::time::sleep(delay).await;
         event.await
     };
     tokio::join!(clients.traffic(requests), delayed).1
 }
 
-async fn set_off_habits(world: &mut World, fault: &Fault) -> Checked {
-    let mut random = fault.random();
+/// Half of all faults come while requests are under way: how many, and after how long.
+fn timing(fault: &Fault) -> (u32, Duration) {
+    let mut random = fastrand::Rng::with_seed(!fault.seed);
+    let requests = if random.bool() { 6 } else { 0 };
+    (requests, Duration::from_millis(random.u64(..150)))
+}
+
+/// Waits until all replicas have made the same calls.
+async fn await_rest(world: &World) {
+    let are_level = async || {
+        let statuses = world.statuses(&REPLICAS).await;
+        let is_level = |key: &&str| statuses.iter().all(|it| it[key] == statuses[0][key]);
+        ["ordinal", "executedSequence"].iter().all(is_level)
+    };
+    // A failed stop may have left some behind.
+    within(BRIEFLY, are_level).await;
+    tokio::time::sleep(RECORDING).await;
+}
+
+/// Some requests, and then a write that all apps have executed, and that no restart point follows.
+async fn last_write(world: &mut World, random: &mut fastrand::Rng) -> Checked<Id> {
     // Otherwise the last restart point may be too recent for an automatic repair.
     if random.bool() {
         world.skip_time_between_repairs();
     }
     world.clients.traffic(random.u32(..=12)).await;
     pass_near_point(world).await;
-    let id = executed_write(world).await?;
+    executed_write(world).await
+}
+
+/// Returns the write that no replay repeats.
+pub(super) async fn set_off_habits(world: &mut World, fault: &Fault) -> Checked<Id> {
+    let mut random = fault.random();
+    let id = last_write(world, &mut random).await?;
     let mut some = REPLICAS.to_vec();
     random.shuffle(&mut some);
     some.truncate(random.usize(1..=REPLICAS.len()));
@@ -106,12 +247,12 @@ async fn set_off_habits(world: &mut World, fault: &Fault) -> Checked {
     for _ in 0..random.u8(..3) {
         clients.send(clients.write(), BRIEFLY).await;
     }
-    Ok(())
+    Ok(id)
 }
 
 /// A restart point directly after the write would spare it every replay.
 async fn pass_near_point(world: &World) {
-    let status = world.status(REPLICAS[0]).await;
+    let status = world.status(world.present()[0]).await;
     let point = status["directory"]["certifiedOrdinal"].as_u64();
     let due = point.unwrap_or_default() + u64::from(RESTART_EVERY);
     let left = due.saturating_sub(status["ordinal"].as_u64().unwrap_or_default());
@@ -129,7 +270,7 @@ async fn executed_write(world: &mut World) -> Checked<Id> {
         let outcome = world.clients.send(write, BRIEFLY).await;
         let has_it = |replica: &u8| world.script.shown(*replica).contains(&write.id);
         if matches!(outcome, Outcome::Listed(_))
-            && within(BRIEFLY, async || REPLICAS.iter().all(has_it)).await
+            && within(BRIEFLY, async || world.present().iter().all(has_it)).await
         {
             return Ok(write.id);
         }
@@ -137,17 +278,4 @@ async fn executed_write(world: &mut World) -> Checked<Id> {
     }
     let described = world.describe().await;
     Err(format!("no write reaches all apps\n{described}"))
-}
-
-fn saved_by_all(world: &World) -> Vec<Id> {
-    let saved = REPLICAS.map(|it| world.script.saved(it));
-    saved.into_iter().min_by_key(Vec::len).unwrap_or_default()
-}
-
-/// An app that saves only at SIGTERM would lose these writes alone too.
-fn note_unsaved(world: &mut World, saved: &[Id]) {
-    if world.setup.has(Feature::SavesAtExit) {
-        world.unsaved = world.clients.writes();
-        world.unsaved.retain(|it| !saved.contains(it));
-    }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use byzantine_harness::machine::files_below;
-use byzantine_harness::programs::byz;
+use byzantine_harness::programs::{Ran, byz};
 use byzantine_harness::service::Part;
 use byzantine_proof::Digest;
 use nix::sys::signal::Signal;
@@ -48,6 +48,11 @@ pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
 pub(super) async fn start_recovered(world: &mut World, options: &[&str]) -> Checked {
     let data = world.service.data().display().to_string();
     let ran = byz([&["recover", "--data", &data], options].concat());
+    start_after(world, &ran).await
+}
+
+/// The same for a `byz recover` that has run.
+pub(super) async fn start_after(world: &mut World, ran: &Ran) -> Checked {
     let digest = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
     let digest = digest
         .and_then(Digest::from_hex)

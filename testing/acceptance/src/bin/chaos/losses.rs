@@ -1,0 +1,100 @@
+//! Which writes an impolite run may lose: only those whose last holder the run itself has destroyed.
+//!
+//! What a replica held is taken from its app's own evidence, and never from a status or a plan.
+
+use std::collections::BTreeSet;
+
+use crate::exercised::Event;
+use crate::script::Id;
+use crate::world::World;
+
+/// What is at stake between a fault and the recovery from it.
+#[derive(Debug, Default)]
+pub(crate) struct Losses {
+    /// Writes that no correct replica had after the fault, on its disk or in its running app.
+    unheld: Vec<Id>,
+    /// The correct replicas whose apps the fault left running.
+    spared: Vec<u8>,
+    /// Whether a `byz recover` has needed `--accept-loss`.
+    is_accepted: bool,
+    /// Whether its plan called the loss certain.
+    is_announced: bool,
+}
+
+impl World {
+    /// Directly after the apps of these replicas, or their sidecars, were killed. Later, a replay
+    /// would add to the evidence.
+    pub(crate) fn losses_after(&self, killed: &[u8]) -> Losses {
+        let mut spared = self.present();
+        spared.retain(|it| !killed.contains(it));
+        let (mut held, mut counts) = (BTreeSet::new(), Vec::new());
+        for replica in self.present() {
+            let saved = self.script.saved(replica);
+            let mut count = format!("replica {replica} has saved {}", saved.len());
+            held.extend(saved);
+            if spared.contains(&replica) {
+                let shown = self.script.shown(replica);
+                count = format!("{count} and runs with {}", shown.len());
+                held.extend(shown);
+            }
+            counts.push(count);
+        }
+        let mut unheld = self.clients.writes();
+        unheld.retain(|it| !held.contains(it));
+        println!("writes: {}; none has {unheld:?}", counts.join(", "));
+        Losses {
+            unheld,
+            spared,
+            ..Losses::default()
+        }
+    }
+
+    /// Lets this write disappear without anybody's consent, unless a replica held it.
+    pub(crate) fn excuse(&self, id: Id) {
+        if self.losses.unheld.contains(&id) {
+            self.clients.void(id);
+        }
+    }
+
+    /// Advice that admits a loss may lose the writes that no replica held.
+    pub(crate) fn accept_loss(&mut self) {
+        // These apps have gone on to execute the writes that were under way.
+        for replica in &self.losses.spared {
+            let shown = self.script.shown(*replica);
+            self.losses.unheld.retain(|it| !shown.contains(it));
+        }
+        for id in &self.losses.unheld {
+            self.clients.void(*id);
+        }
+    }
+
+    /// A `byz recover` that printed this plan has succeeded only with `--accept-loss`.
+    pub(crate) fn note_accepted(&mut self, plan: &str) {
+        self.losses.is_accepted = true;
+        self.losses.is_announced |= plan.contains("ARE LOST");
+    }
+
+    /// The service has recovered, and all its apps have the same state.
+    pub(crate) fn count_losses(&mut self) {
+        let losses = std::mem::take(&mut self.losses);
+        let state = self.script.shown(self.present()[0]);
+        let unheld = losses.unheld.into_iter();
+        let (kept, mut lost): (Vec<Id>, Vec<Id>) = unheld.partition(|it| state.contains(it));
+        for id in kept {
+            self.clients.reinstate(id);
+        }
+        lost.retain(|it| self.clients.has_seen(*it));
+        if !lost.is_empty() {
+            println!("lost, and excused: {lost:?}");
+        }
+        for (event, has_happened) in [
+            (Event::AcceptedLoss, losses.is_accepted),
+            (Event::RealLoss, losses.is_accepted && !lost.is_empty()),
+            (Event::AnnouncedLoss, losses.is_announced),
+        ] {
+            if has_happened {
+                self.exercised.note(event);
+            }
+        }
+    }
+}
