@@ -1,6 +1,7 @@
 //! Recovery from a lost quorum, in steps that each run where their files are.
 //!
 //! 1. [`Report::inspect`] reads one stopped replica, which may have no data, and gives it new keys.
+//!    Before that, [`Survivor::keep_files`] copies the files of a `Directory` app.
 //! 2. [`Plan::decide`] is a function of all reports, so each administrator can repeat it.
 //! 3. [`prepare`] builds a replica's new data beside the old, from the [`Survivor`]s that it can read.
 //! 4. [`complete`] erases the old keys, sets the old data aside, and puts the new in its place.
@@ -9,9 +10,11 @@
 
 mod agreement;
 mod app_data;
+mod app_files;
 mod assemble;
 mod bodies;
 mod confirmation;
+mod copies;
 mod error;
 mod files;
 mod holdings;

@@ -34,8 +34,8 @@ pub(super) const SHARED_RECORDS: [&str; 4] = [
     "reader-paths",
 ];
 
-/// The files of a store of directory snapshots that are about the service. The store's kept and
-/// staged copies belong to one replica.
+/// The files of a store of directory snapshots that are about the service. The plan says which
+/// kept copy a member gets.
 const SHARED_IN_STORE: [&str; 3] = ["reader-paths", "restart-rule", "skipped-points"];
 
 const COPY_MORE: &str = "add --from with a copy of the data directory of each survivor that the \
@@ -50,7 +50,8 @@ struct Assembly<'a> {
     target: &'a Path,
 }
 
-/// Rule 73: fills the empty directory `target` with the log, the snapshots and the carried batches.
+/// Rule 73: fills the empty directory `target` with the log, the snapshots, the kept files and the
+/// carried batches.
 pub(super) fn assemble(
     plan: &Plan,
     replica: ReplicaId,
@@ -83,6 +84,7 @@ pub(super) fn assemble(
     };
     assembly.copy_log()?;
     assembly.copy_snapshots()?;
+    copy_kept_files(plan, replica, survivors, target)?;
     assembly.write_journal()?;
     // The source of the format may have stopped in an earlier configuration.
     for configuration in plan.chain.configurations() {
@@ -231,6 +233,27 @@ impl Assembly<'_> {
         };
         Ok(log.compact(&[&[Record::Base(self.plan.end.sequence)], &carried[..]].concat())?)
     }
+}
+
+fn copy_kept_files(
+    plan: &Plan,
+    replica: ReplicaId,
+    survivors: &[&Survivor],
+    target: &Path,
+) -> Result<()> {
+    let Some((donor, copy)) = plan.copies.of(replica) else {
+        return Ok(());
+    };
+    for survivor in survivors {
+        if copy.install(&survivor.data, target)? {
+            return Ok(());
+        }
+    }
+    Err(refused(
+        format!("no data here has the copy of the app's files that replica {donor} has reported"),
+        "add --from with a copy of that replica's data directory that was made after its report; \
+         if that survivor is faulty, move its directories away",
+    ))
 }
 
 /// Leaves corrupt chunks out, because the next snapshot would use them again.

@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Digest, Member};
+use byzantine_status::KEPT_FILES_FILE;
 
 use super::assemble::{SHARED_RECORDS, assemble};
 use super::error::{failed, refused};
@@ -21,7 +22,7 @@ use crate::storage::serving_record::SERVING_FILES;
 use crate::storage::versions::{self, INSTANCE_RECORD, VERSIONS};
 
 /// What a data directory holds besides the files of the first app version. Evidence stays in place.
-const OLD_FILES: [&str; 10] = [
+const OLD_FILES: [&str; 11] = [
     LEDGER,
     "ledger.corrupt",
     "ledger.unchecked",
@@ -32,6 +33,7 @@ const OLD_FILES: [&str; 10] = [
     FILES_APPROVED,
     SNAPSHOT_REQUESTED,
     SERVING_FILES,
+    KEPT_FILES_FILE,
 ];
 
 /// Whether [`prepare`] has nothing left to do for a replica, and so needs no survivors.

@@ -1,5 +1,6 @@
 //! Decides from the reports where the log continues, and what that may lose. It does no I/O.
 
+mod directory;
 mod durable;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use byzantine_proof::{
 use byzantine_recovery::Floor;
 
 use super::confirmation::{Confirmation, Trusted};
+use super::copies::Copies;
 use super::error::{LEAVE_OUT, refused};
 use super::holdings::{Goal, Preference};
 use super::pins::Pins;
@@ -52,6 +54,8 @@ pub struct Plan {
     pub(super) usable_calls: BTreeMap<ReplicaId, u64>,
     /// What becomes of the data of a `Durable` app.
     pub(super) app_data: Option<String>,
+    /// The kept files of a `Directory` app.
+    pub(super) copies: Copies,
     pub(super) risks: Vec<String>,
 }
 
@@ -91,8 +95,12 @@ impl Plan {
             let last = app_data::last_usable_call(it.remains, label, (end.ordinal, &carried));
             Some((it.report.replica, last?))
         };
+        let log = (&chain, &end, &carried);
+        let copies = directory::copies(log, &proved, sources.start, !risks.is_empty());
+        risks.extend_from_slice(&copies.risks);
         Ok(Self {
-            sources: sources.survivors,
+            sources: directory::with_donor(sources.survivors, &copies, &proved),
+            copies,
             preference: sources.preference,
             remarks: sources.remarks,
             usable_calls: proved.iter().filter_map(usable_call).collect(),
@@ -168,12 +176,23 @@ impl fmt::Display for Plan {
             sources.join(" and "),
             self.carried.batches.len(),
         )?;
-        for line in self.remarks.iter().chain(&self.app_data) {
+        for line in self
+            .remarks
+            .iter()
+            .chain(&self.copies.remarks)
+            .chain(&self.app_data)
+        {
             writeln!(out, "{line}")?;
         }
-        if self.risks.is_empty() {
-            let but = "unless a survivor was faulty or was restored from an old copy";
-            writeln!(out, "No acknowledged request is lost, {but}.")?;
+        let but = "unless a survivor was faulty or was restored from an old copy";
+        match (self.risks.is_empty(), self.repeats_unchecked_writes()) {
+            (true, false) => writeln!(out, "No acknowledged request is lost, {but}.")?,
+            (true, true) => {
+                writeln!(out, "Every acknowledged request stays in the log, {but}.")?;
+                writeln!(out, "{}", directory::NOT_CHECKED)?;
+            }
+            (false, true) => writeln!(out, "{}", directory::NOT_CHECKED)?,
+            (false, false) => {}
         }
         for risk in &self.risks {
             writeln!(out, "MAY BE LOST: {risk}.")?;

@@ -1,6 +1,7 @@
 //! A recovery on Kubernetes, as the pod of one replica carries it out for `byz recover`.
 //!
-//! Every member continues on a new volume. The old one is only read, until its keys are erased.
+//! Every member continues on a new volume. The old one gains only a copy of the app's files, until
+//! its keys are erased.
 
 use std::fs;
 use std::io::BufRead;
@@ -54,7 +55,10 @@ impl Pod {
             let _ = Keystore::withhold_from_group(&keys);
         }
         let copy = self.scratch.join("opened");
-        let found = Survivor::open(&self.service(&case)?, &earlier.data, &copy)?;
+        let mut found = Survivor::open(&self.service(&case)?, &earlier.data, &copy)?;
+        if let Ok(survivor) = &mut found {
+            survivor.keep_files(&self.config(&case)?)?;
+        }
         Ok(Report::inspect_moving(&earlier, &site, &found)?.encode())
     }
 
@@ -115,14 +119,19 @@ impl Pod {
         files::sync_all(&self.new)
     }
 
+    /// With the paths of the replica's own pod. This one has only the app's volume at the same path.
+    fn config(&self, case: &Case) -> Result<Config> {
+        let settings = files::Scratch::new(&self.scratch.join("configuration"))?;
+        let file = settings.path().join("sidecar.yaml");
+        files::write(&file, &case.request.config)?;
+        let config = Config::load_for(&file, Some(case.request.replica));
+        Ok(config.map_err(SidecarError::from)?)
+    }
+
     /// The volume of a lost replica has no pins, so those of the reports stand in for them.
     fn service(&self, case: &Case) -> Result<Service> {
         let (request, place) = (&case.request, self.scratch.join("settings"));
-        let settings = files::Scratch::new(&place)?;
-        let file = settings.path().join("sidecar.yaml");
-        files::write(&file, &request.config)?;
-        let config = Config::load_for(&file, Some(request.replica));
-        let mut config = config.map_err(SidecarError::from)?;
+        let (_settings, mut config) = (files::Scratch::new(&place)?, self.config(case)?);
         for (name, text) in agreement::pins(&case.reports, &[])? {
             files::write(&place.join(name), &text)?;
         }
@@ -160,7 +169,12 @@ impl Pod {
             };
             found?.map_err(|why| refused(format!("cannot use {name}: {why}"), "try again"))
         };
-        plan.sources.iter().map(open).collect()
+        let (own, mut sources) = (ReplicaId(case.request.replica), plan.sources.clone());
+        let has_own_files = plan.copies.of(own).is_some_and(|(donor, _)| donor == own);
+        if has_own_files && sources.iter().all(|(id, _)| *id != own) {
+            sources.push((own, format!("replica {own}")));
+        }
+        sources.iter().map(open).collect()
     }
 
     /// The other members fetch it from those that have it.

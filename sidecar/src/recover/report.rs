@@ -9,6 +9,7 @@ use byzantine_proof::{
     Digest, MAX_RECONFIGURATION_BYTES, MAX_RECONFIGURATIONS, Member, PublicKey, ReplicaId,
 };
 
+use super::app_files::AppFiles;
 use super::error::refused;
 use super::holdings::Holdings;
 use super::pins::{self, PINS};
@@ -25,9 +26,11 @@ pub const MAX_REPORT_BYTES: u64 = 128 << 20;
 /// In the key directory: the keys of the next epoch, until the recovery is complete.
 pub(super) const NEW_KEYS: &str = "recovery";
 
-/// The first lines of the two formats. The second has [`Additions`] before the body of the first.
+/// The first lines of the formats. The second has [`Additions`] before the body of the first. The
+/// third, which only a report with [`AppFiles`] has, begins with those and with optional additions.
 const FORMAT_1: &[u8] = b"byzantine-recovery-report/1\n";
 const FORMAT_2: &[u8] = b"byzantine-recovery-report/2\n";
+const FORMAT_3: &[u8] = b"byzantine-recovery-report/3\n";
 
 /// A member's vote, cosigner and link key in base64.
 type Keys = [String; 3];
@@ -63,6 +66,8 @@ pub(super) struct Remains {
     /// The versions of a `Durable` app against whose data nothing is recorded.
     #[borsh(skip)]
     pub(super) sound_versions: Vec<String>,
+    #[borsh(skip)]
+    pub(super) app_files: AppFiles,
 }
 
 /// The parts of [`Remains`] that the first format lacks. A report without any is written in that
@@ -127,6 +132,7 @@ impl Report {
                 configuration: survivor.ledger.configuration()?,
                 corrupt_body: survivor.corrupt_body,
                 sound_versions: survivor.sound_versions.clone(),
+                app_files: survivor.app_files.clone(),
             }),
             Err(why) => Err(why.clone()),
         };
@@ -151,9 +157,10 @@ impl Report {
 
     /// The contents of its file.
     pub fn encode(&self) -> Vec<u8> {
-        let (line, body) = match self.additions() {
-            Some(additions) => (FORMAT_2, borsh::to_vec(&(additions, self))),
-            None => (FORMAT_1, borsh::to_vec(self)),
+        let (line, body) = match (self.app_files(), self.additions()) {
+            (Some(files), additions) => (FORMAT_3, borsh::to_vec(&(files, additions, self))),
+            (None, Some(additions)) => (FORMAT_2, borsh::to_vec(&(additions, self))),
+            (None, None) => (FORMAT_1, borsh::to_vec(self)),
         };
         let body = body.expect("writing to memory cannot fail");
         [line, Digest::of(&body).as_bytes(), &body].concat()
@@ -171,6 +178,7 @@ impl Report {
                 .and_then(|(additions, report)| report.with_additions(additions)),
             None => body(FORMAT_1).and_then(|it| borsh::from_slice(it).ok()),
         };
+        let report = report.or_else(|| Self::of_format_3(body(FORMAT_3)?));
         report.ok_or_else(|| {
             let next = "copy the file that `byz recover inspect` wrote, unchanged";
             refused(
@@ -178,6 +186,20 @@ impl Report {
                 next,
             )
         })
+    }
+
+    fn of_format_3(body: &[u8]) -> Option<Self> {
+        let (files, additions, mut report): (_, Option<_>, Self) = borsh::from_slice(body).ok()?;
+        if let Some(additions) = additions {
+            report = report.with_additions(additions)?;
+        }
+        report.remains.as_mut().ok()?.app_files = files;
+        report.app_files().is_some().then_some(report)
+    }
+
+    fn app_files(&self) -> Option<&AppFiles> {
+        let files = &self.remains.as_ref().ok()?.app_files;
+        (*files != AppFiles::default()).then_some(files)
     }
 
     fn additions(&self) -> Option<Additions> {

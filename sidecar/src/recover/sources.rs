@@ -25,6 +25,8 @@ pub(super) struct Sources {
     /// The survivor to begin with and those that have what it lacks, and how messages call them.
     pub(super) survivors: Vec<(ReplicaId, String)>,
     pub(super) preference: Preference,
+    /// The last call in the snapshot with which the apps begin.
+    pub(super) start: u64,
     /// The unconfirmed snapshot that is used, and the risk of that.
     pub(super) trusted: Option<(Snapshot, String)>,
     /// Lines for the plan.
@@ -50,6 +52,10 @@ impl Sources {
             trusted: match start {
                 Some(Start::Trusted(it)) => Some((it.clone(), risk(base, it))),
                 _ => None,
+            },
+            start: match start {
+                Some(Start::Confirmed(it) | Start::Trusted(it)) => it.ordinal,
+                _ => 0,
             },
             preference,
             remarks,

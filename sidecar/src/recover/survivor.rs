@@ -1,19 +1,21 @@
-//! Reads a stopped replica's data directory without changing it. Opening a ledger or a journal repairs
-//! it, so copies are opened.
+//! Reads a stopped replica's data directory, and adds nothing to it but a copy of its app's files.
+//! Opening a ledger or a journal repairs it, so copies are opened.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_config::Config;
 use byzantine_consensus::{Blob, Ending, Record, Recovered, Request, Sequence};
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use prometheus::{Histogram, HistogramOpts};
 
+use super::app_files::{self, AppFiles};
 use super::bodies::{self, large_bodies};
 use super::error::failed;
 use super::files::{self, BLOBS, Scratch};
 use super::holdings::Holdings;
-use super::snapshots::{self, Snapshot};
+use super::snapshots::{self, Mark, Snapshot};
 use super::{RecoveryError, Result, Service};
 use crate::config::StateKind;
 use crate::driver::{JournalLog, Opening};
@@ -37,6 +39,7 @@ pub struct Survivor {
     pub(super) corrupt_body: Option<Digest>,
     /// The versions of a `Durable` app against whose data nothing is recorded.
     pub(super) sound_versions: Vec<String>,
+    pub(super) app_files: AppFiles,
     /// After `ledger`, whose file is in it.
     _scratch: Scratch,
     _lock: Option<File>,
@@ -51,6 +54,25 @@ impl Survivor {
         scratch: &Path,
     ) -> Result<std::result::Result<Self, String>> {
         Self::open_through(service, data, scratch, files::copy)
+    }
+
+    /// Keeps a copy of the files from which its `Directory` app has served, as its next start would,
+    /// so that the recovery carries them forward. `config` is the replica's own. If the data directory
+    /// is no longer where that says, the directories beside it must have moved with it.
+    pub fn keep_files(&mut self, config: &Config) -> Result<()> {
+        if config.directory.is_none() {
+            return Ok(());
+        }
+        directory::check_not_recovering(&self.data)?;
+        // A plan may leave out any other snapshot.
+        let is_safe =
+            |it: &&Snapshot| it.label == config.app.label() && it.mark() == Mark::Certified;
+        let newest = self.holdings.snapshots.iter().rfind(is_safe);
+        let (covered, time) = (newest.map_or(0, |it| it.ordinal), self.ledger.tip().time.0);
+        let kept = app_files::keep(config, &self.data, (covered, time));
+        self.app_files = AppFiles::read(&self.data)?;
+        self.app_files.failure = kept.err().map(|it| it.to_string());
+        Ok(())
     }
 
     /// Like `open`, for a copy that nothing else needs. Its own ledger is opened, which saves
@@ -141,6 +163,7 @@ impl Survivor {
                 StateKind::Durable => sound_versions(data)?,
                 _ => Vec::new(),
             },
+            app_files: AppFiles::read(data)?,
             remembers_votes: remembers_votes && records.len() == count,
             window: records,
             data: data.to_owned(),

@@ -1,6 +1,6 @@
 //! `byz recover NAME`: a service on Kubernetes that has lost its quorum continues on new volumes.
 //!
-//! Every member gets the claim of a new incarnation, so the survivors' claims stay as they are and
+//! Every member gets the claim of a new incarnation, so the survivors' claims keep their data and
 //! the apps start empty. The operator learns the new epoch from the sidecars, as it does any other.
 
 mod blueprint;

@@ -120,7 +120,10 @@ pub(super) fn refusal(why: impl Into<String>, next: &'static str) -> CliError {
 fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
     let host = Host::of(replica)?;
     host.check_quorum_is_silent()?;
-    let found = host.open(&host.config.data, 0)?;
+    let mut found = host.open(&host.config.data, 0)?;
+    if let Ok(survivor) = &mut found {
+        survivor.keep_files(&host.config)?;
+    }
     let report = Report::inspect(&host.site, &found)?.with_secret(&host.config.app.secret)?;
     files::write_private(file, &report.encode())?;
     output::print(format_args!(

@@ -22,6 +22,7 @@ use crate::files::paths::{
     NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
 };
 use crate::files::{self, write_error};
+use crate::host::project::home;
 use crate::kubernetes::kubectl::failure;
 use crate::local::reconfiguration::Local;
 use crate::local::versions::Description;
@@ -122,7 +123,8 @@ impl Stopped {
             (plan, None)
         } else {
             self.apps.discard()?;
-            let survivors = self.open_all()?;
+            let mut survivors = self.open_all()?;
+            self.keep_files(&mut survivors)?;
             let found = (0..self.count).zip(&survivors);
             let reports = found.map(|(replica, it)| Report::inspect(&self.site(replica), it));
             let reports = reports.collect::<Result<Vec<_>, _>>()?;
@@ -135,6 +137,20 @@ impl Stopped {
         files::move_over(&stored, &stored.with_extension("done"))?;
         files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
         Ok(plan)
+    }
+
+    /// Copies the files of each survivor's `Directory` app into its data directory.
+    fn keep_files(&self, found: &mut [Result<Survivor, String>]) -> Result<(), CliError> {
+        for (replica, survivor) in found.iter_mut().enumerate() {
+            let replica = ReplicaDirectory::of(&self.directory, replica);
+            let config = Config::load_for(&replica.configuration(), None).ok();
+            let config = config.filter(|it| it.directory.is_some());
+            if let (Ok(survivor), Some(config)) = (survivor, config) {
+                home::pack(&replica.0)?;
+                survivor.keep_files(&config)?;
+            }
+        }
+        Ok(())
     }
 
     /// Obtains the consent to a plan, and copies the app data that it names.

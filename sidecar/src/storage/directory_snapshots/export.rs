@@ -1,18 +1,106 @@
-//! Lists the chunks of a snapshot for a backup.
+//! What backups and recoveries take from a store, and how kept files get into another one.
 
 use std::collections::HashSet;
+use std::path::Path;
 
 use byzantine_proof::Digest;
 
-use super::{DirectorySnapshots, Summary};
+use super::record::Record;
+use super::{
+    CHUNKS, DirectorySnapshots, FileTime, Kept, Listing, Node, Summary, Tree, intact_chunk,
+};
 use crate::error::SnapshotError;
+
+const KEPT: &str = "kept";
 
 impl DirectorySnapshots {
     /// Each chunk once, in an order that a [`Download`](super::Download) takes: the listing's first.
     pub(crate) fn chunks_of(&self, summary: &Summary) -> Result<Vec<Digest>, SnapshotError> {
-        let (listing, mut seen) = (self.listing(summary)?, HashSet::new());
-        let contents = [&summary.listing].into_iter().chain(listing.contents());
-        let chunks = contents.flat_map(|it| it.chunks.iter().copied());
-        Ok(chunks.filter(|it| seen.insert(*it)).collect())
+        Ok(chunks_of(summary, &self.listing(summary)?))
+    }
+}
+
+impl Kept {
+    /// The copy in a store that is not open, whether or not it is intact.
+    pub(crate) fn read_from(store: &Path) -> Option<Self> {
+        Record::<Option<Self>>::load(store.join(KEPT)).get().clone()
+    }
+
+    /// Makes it the copy of a store that is not open, and that has its chunks.
+    pub(crate) fn write_to(self, store: &Path) -> Result<(), SnapshotError> {
+        Record::load(store.join(KEPT)).set(Some(self))
+    }
+
+    /// If it is intact in a store that must not be changed: its chunks, and a digest that is equal
+    /// for copies with the same data.
+    pub(crate) fn examine(&self, store: &Path) -> Option<(Vec<Digest>, Digest)> {
+        let directory = store.join(CHUNKS);
+        let read = |digest: &Digest| intact_chunk(&directory, digest);
+        let listing = Some(&self.summary).filter(|it| it.is_copy() && it.is_valid())?;
+        let parts: Option<Vec<_>> = listing.listing.chunks.iter().map(read).collect();
+        let listing = Listing::parse(&parts?.concat()).ok()?;
+        let chunks = chunks_of(&self.summary, &listing);
+        let is_intact = chunks.iter().all(|it| read(it).is_some());
+        is_intact.then(|| (chunks, data_digest(listing)))
+    }
+}
+
+fn chunks_of(summary: &Summary, listing: &Listing) -> Vec<Digest> {
+    let mut seen = HashSet::new();
+    let contents = [&summary.listing].into_iter().chain(listing.contents());
+    let chunks = contents.flat_map(|it| it.chunks.iter().copied());
+    chunks.filter(|it| seen.insert(*it)).collect()
+}
+
+fn data_digest(mut listing: Listing) -> Digest {
+    listing.0.values_mut().for_each(reduce_to_data);
+    let bytes = borsh::to_vec(&listing.0).expect("writing to memory cannot fail");
+    Digest::of(&bytes)
+}
+
+/// Leaves out the times, and the index that SQLite derives from a write-ahead log.
+fn reduce_to_data(tree: &mut Tree) {
+    let databases = tree.keys().filter_map(|it| it.strip_suffix(b"-wal"));
+    let indexes: HashSet<_> = databases.map(|it| [it, b"-shm"].concat()).collect();
+    tree.retain(|path, _| !indexes.contains(path));
+    for node in tree.values_mut() {
+        if let Node::File { modified, .. }
+        | Node::Symlink { modified, .. }
+        | Node::Fifo { modified, .. } = node
+        {
+            *modified = FileTime::default();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::directory_snapshots::tests::Replica;
+    use crate::storage::serving_record::Extent;
+
+    fn examined(files: &[(&str, &str)], time: u64, corrupt: Option<&str>) -> Option<Digest> {
+        let replica = Replica::new();
+        for (name, content) in files {
+            replica.write(name, content);
+        }
+        replica.store.keep(Extent::default(), time, true).unwrap();
+        let chunk = replica.chunk_path(corrupt.unwrap_or_default().as_bytes());
+        if corrupt.is_some() {
+            std::fs::write(&chunk, "corrupt").unwrap();
+        }
+        let store = chunk.ancestors().nth(2).unwrap();
+        let found = Kept::read_from(store).unwrap().examine(store);
+        found.map(|(_, digest)| digest)
+    }
+
+    #[test]
+    fn copies_are_told_apart_by_their_data_alone() {
+        let files = |log, index| [("db", "rows"), ("db-wal", log), ("db-shm", index)];
+        let first = examined(&files("log", "index"), 1000, None);
+        assert!(first.is_some());
+        assert_eq!(examined(&files("log", "other"), 2000, None), first);
+        assert_ne!(examined(&files("longer", "index"), 1000, None), first);
+        assert_eq!(examined(&files("log", "index"), 1000, Some("log")), None);
     }
 }

@@ -41,6 +41,18 @@ pub(super) struct Template {
     pub(super) security_context: Value,
     /// The text of the sidecar's configuration file.
     pub(super) config: String,
+    /// Only a survivor has one, so a backup leaves it out.
+    #[serde(skip)]
+    pub(super) app: Option<AppVolume>,
+}
+
+/// The volume of a `Directory` app, as its sidecar mounts it.
+#[derive(Debug, Clone)]
+pub(super) struct AppVolume {
+    pub(super) claim: String,
+    pub(super) path: String,
+    /// The claim with the record of what this one holds.
+    pub(super) ledger: String,
 }
 
 impl Blueprint {
@@ -154,6 +166,26 @@ impl Template {
             resources: sidecar["resources"].clone(),
             security_context: sidecar["securityContext"].clone(),
             config: revision["config"].as_str()?.to_owned(),
+            app: AppVolume::of(&template["spec"], sidecar),
+        })
+    }
+}
+
+impl AppVolume {
+    fn of(pod: &Value, sidecar: &Value) -> Option<Self> {
+        let claim = |name: &str| {
+            let volume = items(&pod["volumes"]).find(|it| it["name"] == name)?;
+            Some(
+                volume["persistentVolumeClaim"]["claimName"]
+                    .as_str()?
+                    .to_owned(),
+            )
+        };
+        let mount = items(&sidecar["volumeMounts"]).find(|it| it["name"] == "app")?;
+        Some(Self {
+            claim: claim("app")?,
+            path: mount["mountPath"].as_str()?.to_owned(),
+            ledger: claim("ledger")?,
         })
     }
 }

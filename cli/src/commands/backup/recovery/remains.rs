@@ -8,7 +8,7 @@ use super::super::copy_pods::COPY_LABEL;
 use super::super::preflight::{self, has_ended};
 use super::super::secrets;
 use super::Task;
-use super::blueprint::{Blueprint, INCARNATION, ledger_claim, wanted_incarnation};
+use super::blueprint::{AppVolume, Blueprint, INCARNATION, ledger_claim, wanted_incarnation};
 use super::workshop::Layout;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
@@ -64,7 +64,38 @@ pub(super) async fn layout(
     blueprint.check(count)?;
     check_secrets(task, resource).await?;
     let barred = barriers(task, blueprint, layout.survivors.clone()).await?;
-    refuse_unless_empty(&barred).map(|()| layout)
+    refuse_unless_empty(&barred)?;
+    if resource["spec"]["app"]["state"]["type"] == "Directory" {
+        layout.apps = app_volumes(task, blueprint, &layout, &claims).await?;
+    }
+    Ok(layout)
+}
+
+/// Those of the survivors that a pod can mount. A lost one does not keep a ledger from being used.
+async fn app_volumes(
+    task: Task<'_>,
+    blueprint: &Blueprint,
+    layout: &Layout,
+    claims: &[Value],
+) -> Result<BTreeMap<usize, AppVolume>, CliError> {
+    let is_bound = |name: &str| {
+        let mut named = claims.iter().filter(|it| name_of(it) == name);
+        named.any(|it| it["status"]["phase"] == "Bound" && !preflight::is_going(it))
+    };
+    let volume = |(ordinal, ledger): (&usize, &String)| {
+        let app = blueprint.templates()[*ordinal].app.clone()?;
+        (app.ledger == *ledger && is_bound(&app.claim)).then_some((*ordinal, app))
+    };
+    let mut apps: BTreeMap<_, _> = layout.survivors.iter().filter_map(volume).collect();
+    let names = apps.iter().map(|(it, app)| (*it, app.claim.clone()));
+    let barred = barriers(task, blueprint, names.collect()).await?;
+    apps.retain(|it, _| !barred.contains_key(it));
+    for ordinal in layout.survivors.keys().filter(|it| !apps.contains_key(it)) {
+        output::warn(format_args!(
+            "the app's volume of replica {ordinal} cannot be read, so its files are not carried forward"
+        ));
+    }
+    Ok(apps)
 }
 
 /// What is left of the volumes of an interrupted recovery. Every new one has the whole log.

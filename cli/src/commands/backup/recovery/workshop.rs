@@ -1,4 +1,4 @@
-//! The pods in which a recovery runs. Each has a replica's new volume, and its old one if that is left.
+//! The pods in which a recovery runs. Each has a replica's new volume, and its old ones if those are left.
 //!
 //! Private keys never leave a pod. Reports and ledgers pass through this process, and are not stored.
 
@@ -15,7 +15,7 @@ use super::super::exec::{Exec, RETRY};
 use super::super::placement::{allow_avoided_node, keep_to_architecture};
 use super::super::source::{POD_FIELDS, only};
 use super::Task;
-use super::blueprint::{Blueprint, ledger_claim};
+use super::blueprint::{AppVolume, Blueprint, ledger_claim};
 use super::scratch::Scratch;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{KubectlError, failure};
@@ -34,6 +34,9 @@ pub(super) struct Layout {
     pub(super) incarnations: Vec<u64>,
     /// The old ledger claims that are read.
     pub(super) survivors: BTreeMap<usize, String>,
+    /// The volumes of the survivors' `Directory` apps. Only an inspection reads them.
+    #[serde(skip)]
+    pub(super) apps: BTreeMap<usize, AppVolume>,
     /// The replicas that have lost their new volumes since those were prepared.
     #[serde(skip)]
     pub(super) absent: BTreeSet<usize>,
@@ -230,24 +233,29 @@ impl Workshop<'_> {
         }
         spec["restartPolicy"] = json!("Never");
         spec["automountServiceAccountToken"] = json!(false);
-        spec["volumes"] = json!([
-            old.map_or_else(|| scratch.substitute(ordinal, resource), |it| claim("old", it)),
+        let mut volumes = vec![
+            old.map_or_else(
+                || scratch.substitute(ordinal, resource),
+                |it| claim("old", it),
+            ),
             claim("new", new),
             scratch.volume(resource),
-            {"name": "secret", "secret": {"secretName": format!("{service}-randomness")}},
-        ]);
+            json!({"name": "secret", "secret": {"secretName": format!("{service}-randomness")}}),
+        ];
+        let mut mounts = Vec::from(["old", "new", "scratch"].map(mount));
+        mounts.push(json!({"name": "secret", "mountPath": SECRET_MOUNT, "readOnly": true}));
+        if let Some(app) = self.layout.apps.get(&ordinal) {
+            volumes.push(claim("app", app.claim.clone()));
+            mounts.push(json!({"name": "app", "mountPath": app.path}));
+        }
+        spec["volumes"] = json!(volumes);
         spec["containers"] = json!([{
             "name": "recovery",
             "image": image,
             "args": ["volume", "hold"],
             "resources": template.resources,
             "securityContext": template.security_context,
-            "volumeMounts": [
-                mount("old"),
-                mount("new"),
-                mount("scratch"),
-                {"name": "secret", "mountPath": SECRET_MOUNT, "readOnly": true},
-            ],
+            "volumeMounts": mounts,
         }]);
         let mut labels = template.labels.clone();
         labels.insert(COPY_LABEL.to_owned(), service.to_owned());

@@ -123,7 +123,8 @@ impl AppData {
         Ok(synced.map_err(write_error(&staged))?)
     }
 
-    /// An app may have executed requests that the recovered log lacks, so none keeps its files.
+    /// An app may have executed requests that the recovered log lacks, so none keeps its files. Those
+    /// of a `Directory` app continue as a kept copy.
     pub(super) fn set_aside(&self, plan: &Plan) -> Result<(), CliError> {
         if self.own(DUE).exists() {
             return Ok(());
