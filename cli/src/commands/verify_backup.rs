@@ -123,5 +123,8 @@ fn unchecked(backup: &Unpacked) -> Vec<String> {
             state.unwrap_or_default()
         ));
     }
+    lines.extend(backup.kept_files.map(|call| {
+        format!("the kept copy of the app's files after call {call}: only replica {replica} speaks for it")
+    }));
     lines
 }

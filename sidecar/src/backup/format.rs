@@ -10,12 +10,15 @@ use serde::{Deserialize, Serialize};
 
 use super::error::invalid;
 use super::{BackupError, Result};
-use crate::storage::directory_snapshots::Summary;
+use crate::storage::directory_snapshots::{Kept, Summary};
 use crate::storage::ledger::OldHashes;
 use crate::storage::snapshots::{CHUNK_BYTES, Manifest};
 
-/// It also begins the signed text, which no cosignature or signed read does.
-const FORMAT: &[u8] = b"byzantine-online-backup/1\n";
+/// The first line also begins the signed text, which no cosignature or signed read does.
+const FORMAT_1: &[u8] = b"byzantine-online-backup/1\n";
+
+/// That of a backup with [`Record::KeptFiles`], which earlier releases cannot read.
+const FORMAT_2: &[u8] = b"byzantine-online-backup/2\n";
 
 /// More than the longest piece of a ledger.
 const MAX_RECORD_BYTES: u32 = 32 << 20;
@@ -48,6 +51,8 @@ pub(super) enum Record {
     Data(Vec<u8>),
     /// The replica's signature, with its cosigner key.
     End([u8; 64]),
+    /// With data: the chunks of a `Directory` app's kept files.
+    KeptFiles(Kept),
 }
 
 /// What a backup says of itself.
@@ -70,6 +75,7 @@ pub(super) struct Description {
 
 pub(super) struct Writer<W> {
     output: W,
+    format: &'static [u8],
     hasher: ContentHasher,
 }
 
@@ -78,15 +84,21 @@ pub(super) struct Data<'a, W>(&'a mut Writer<W>);
 
 pub(super) struct Reader<R> {
     input: R,
+    format: &'static [u8],
     /// Has everything but `End`.
     hasher: ContentHasher,
 }
 
 impl<W: Write> Writer<W> {
-    pub(super) fn new(output: W) -> io::Result<Self> {
+    pub(super) fn new(output: W, has_kept_files: bool) -> io::Result<Self> {
+        let format = if has_kept_files { FORMAT_2 } else { FORMAT_1 };
         let hasher = ContentHasher::default();
-        let mut writer = Self { output, hasher };
-        writer.write(FORMAT).map(|()| writer)
+        let mut writer = Self {
+            output,
+            format,
+            hasher,
+        };
+        writer.write(format).map(|()| writer)
     }
 
     pub(super) fn put(&mut self, record: &Record) -> io::Result<()> {
@@ -109,7 +121,7 @@ impl<W: Write> Writer<W> {
     }
 
     pub(super) fn finish(mut self, key: &SecretKey) -> io::Result<W> {
-        let signature = key.sign(&signed_text(self.hasher.clone()));
+        let signature = key.sign(&signed_text(self.format, self.hasher.clone()));
         self.put(&Record::End(*signature.as_bytes()))?;
         Ok(self.output)
     }
@@ -144,12 +156,20 @@ impl<W: Write> Write for Data<'_, W> {
 impl<R: Read> Reader<R> {
     pub(super) fn new(input: R) -> Result<Self> {
         let hasher = ContentHasher::default();
-        let mut reader = Self { input, hasher };
-        if reader.at_most(FORMAT.len() as u64)? != FORMAT {
-            return Err(BackupError::Format);
-        }
-        reader.hasher.update(FORMAT);
+        let mut reader = Self {
+            input,
+            format: FORMAT_1,
+            hasher,
+        };
+        let line = reader.at_most(FORMAT_1.len() as u64)?;
+        let known = [FORMAT_1, FORMAT_2].into_iter().find(|it| *it == line);
+        reader.format = known.ok_or(BackupError::Format)?;
+        reader.hasher.update(reader.format);
         Ok(reader)
+    }
+
+    pub(super) fn admits_kept_files(&self) -> bool {
+        self.format == FORMAT_2
     }
 
     pub(super) fn next(&mut self) -> Result<Record> {
@@ -187,8 +207,11 @@ impl<R: Read> Reader<R> {
         if !self.at_most(1)?.is_empty() {
             return Err(invalid("it continues after its signature"));
         }
-        key.verify_strict(&signed_text(self.hasher), &Signature::from_bytes(signature))
-            .map_err(|_| invalid("the signature of its replica does not match"))
+        key.verify_strict(
+            &signed_text(self.format, self.hasher),
+            &Signature::from_bytes(signature),
+        )
+        .map_err(|_| invalid("the signature of its replica does not match"))
     }
 
     fn at_most(&mut self, length: u64) -> io::Result<Vec<u8>> {
@@ -198,6 +221,6 @@ impl<R: Read> Reader<R> {
     }
 }
 
-fn signed_text(hasher: ContentHasher) -> Vec<u8> {
-    [FORMAT, hasher.finish().digest.as_bytes()].concat()
+fn signed_text(format: &[u8], hasher: ContentHasher) -> Vec<u8> {
+    [format, hasher.finish().digest.as_bytes()].concat()
 }

@@ -112,10 +112,17 @@ impl Source {
             let why = format!("the app could not be rebuilt from a backup: {why}");
             return Err(refused(why, next));
         }
-        let mut writer = Writer::new(Encryptor::new(output, &recipients)?)?;
+        let store = self.snapshots.directories();
+        let kept = store.and_then(|it| Some((it, it.kept()?)));
+        let mut writer = Writer::new(Encryptor::new(output, &recipients)?, kept.is_some())?;
         self.put_head(&mut writer, &chain, end.sequence)?;
         if let Some(snapshot) = snapshot {
             snapshot.put(&mut writer, self.replica())?;
+        }
+        if let Some((store, kept)) = kept {
+            let summary = kept.summary.clone();
+            let record = Record::KeptFiles(kept);
+            put_chunks(&mut writer, &record, (store, &summary), self.replica())?;
         }
         self.put_files(&mut writer, request)?;
         let mut copied = |sequence| progress(sequence, end.sequence);
@@ -334,9 +341,7 @@ impl Snapshot<'_> {
         }
     }
 
-    /// A store keeps a snapshot for whoever fetches it, and no peer has the number `replica`.
     fn put(self, writer: &mut Writer<impl Write>, replica: ReplicaId) -> Result<()> {
-        let lost = || refused("its snapshot is corrupt, or was replaced", "try again");
         match self {
             Self::App(manifest, file) => {
                 writer.put_with(&Record::Snapshot(manifest.clone()), |data| {
@@ -344,7 +349,7 @@ impl Snapshot<'_> {
                         let mut chunk = Vec::new();
                         let read = (&file).take(CHUNK_BYTES as u64).read_to_end(&mut chunk);
                         if read.is_err() || !manifest.is_chunk(index, &chunk) {
-                            return Err(lost());
+                            return Err(lost_snapshot());
                         }
                         data.chunk(chunk)?;
                     }
@@ -352,16 +357,38 @@ impl Snapshot<'_> {
                 })
             }
             Self::Directory(store, summary) => {
-                let (digest, chunks) = (summary.digest(), store.chunks_of(&summary)?);
-                writer.put_with(&Record::DirectorySnapshot(summary), |data| {
-                    for chunk in chunks {
-                        data.chunk(store.serve(replica, digest, &chunk).ok_or_else(lost)?)?;
-                    }
-                    Ok(())
-                })
+                let record = Record::DirectorySnapshot(summary.clone());
+                put_chunks(writer, &record, (store, &summary), replica)
             }
         }
     }
+}
+
+/// Writes the record of a directory snapshot or of kept files. A store keeps a snapshot for whoever
+/// fetches it, and no peer has the number `replica`.
+fn put_chunks(
+    writer: &mut Writer<impl Write>,
+    record: &Record,
+    (store, summary): (&DirectorySnapshots, &Summary),
+    replica: ReplicaId,
+) -> Result<()> {
+    let (digest, chunks) = (summary.digest(), store.chunks_of(summary)?);
+    let lost = || match record {
+        Record::KeptFiles(_) => {
+            refused("its kept files are corrupt, or were released", "try again")
+        }
+        _ => lost_snapshot(),
+    };
+    writer.put_with(record, |data| {
+        for chunk in chunks {
+            data.chunk(store.serve(replica, digest, &chunk).ok_or_else(lost)?)?;
+        }
+        Ok(())
+    })
+}
+
+fn lost_snapshot() -> BackupError {
+    refused("its snapshot is corrupt, or was replaced", "try again")
 }
 
 fn recipients(request: &BackupRequest) -> Result<Vec<Recipient>> {

@@ -53,6 +53,9 @@ pub struct Unpacked {
     pub first_bodies: Sequence,
     /// Absent if the app has no state, or is rebuilt from all calls.
     pub snapshot: Option<UnpackedSnapshot>,
+    /// If it has the kept files of a `Directory` app: the call up to which they have every write,
+    /// according to the member.
+    pub kept_files: Option<u64>,
 }
 
 /// The snapshot of a verified backup.
@@ -168,8 +171,10 @@ impl Target<'_> {
         let member = self.chain.current().membership().member(replica);
         let member = member.ok_or_else(|| invalid("its replica is not a member"))?;
         let mut log = Log::create(&data, &self.chain, replica)?;
-        let (mut point, mut trees) = (None, Vec::new());
+        let (mut point, mut kept, mut trees) = (None, None, Vec::new());
         let is_directory = self.description.state == StateKind::Directory;
+        let admits_kept_files = is_directory && reader.admits_kept_files();
+        let roots = &self.description.roots;
         let signature = loop {
             match reader.next()? {
                 Record::File(name) if admits_file(&name, label) => {
@@ -185,8 +190,11 @@ impl Target<'_> {
                 }
                 Record::DirectorySnapshot(summary) if point.is_none() && is_directory => {
                     point = Some(Point::from(&summary));
-                    let roots = &self.description.roots;
                     snapshot::of_directories(&mut reader, &version, roots, summary)?;
+                }
+                Record::KeptFiles(files) if kept.is_none() && admits_kept_files => {
+                    kept = Some(files.extent.finished);
+                    snapshot::kept_files(&mut reader, &version, roots, files)?;
                 }
                 Record::Anchor(certificate) => log.begin_at(certificate)?,
                 Record::Hashes(hashes) => log.take_hashes(&hashes)?,
@@ -199,12 +207,17 @@ impl Target<'_> {
         };
         reader.finish(signature, &member.cosigner)?;
         let ledger = log.finish(Sequence(self.description.sequence))?;
-        let unpacked = self.describe(&ledger, point)?;
+        let unpacked = self.describe(&ledger, point, kept)?;
         drop(ledger);
         self.complete(trees).map(|()| unpacked)
     }
 
-    fn describe(&self, ledger: &Ledger, point: Option<Point>) -> Result<Unpacked> {
+    fn describe(
+        &self,
+        ledger: &Ledger,
+        point: Option<Point>,
+        kept_files: Option<u64>,
+    ) -> Result<Unpacked> {
         let (end, state) = (ledger.tip(), self.description.state);
         let first_bodies = ledger.first_bodies().max(Sequence(1));
         let extent = Extent {
@@ -235,6 +248,7 @@ impl Target<'_> {
             horizon: ledger.horizon(),
             first_bodies,
             snapshot: point.map(snapshot).transpose()?,
+            kept_files,
         })
     }
 

@@ -1,4 +1,4 @@
-//! Stores the snapshot of a backup as if peers had sent it, which checks each chunk.
+//! Stores the snapshot and the kept files of a backup as if peers had sent them, which checks each chunk.
 
 use std::io::Read;
 use std::path::Path;
@@ -10,7 +10,9 @@ use byzantine_proof::Digest;
 use crate::backup::error::invalid;
 use crate::backup::format::Reader;
 use crate::backup::{BackupError, Result};
-use crate::storage::directory_snapshots::{DirectorySnapshots, Download, Offer, Summary};
+use crate::storage::directory_snapshots::{
+    DirectorySnapshots, Download, Kept, Offer, STORE, Summary,
+};
 use crate::storage::snapshots::{Manifest, Snapshots};
 use crate::storage::versions::SNAPSHOTS;
 
@@ -56,6 +58,20 @@ pub(super) fn of_directories(
     reader.data(|chunk| Ok(download.put(Digest::of(chunk), chunk).map(drop)?))?;
     let is_complete = download.missing().len() == 0;
     is_complete.then_some(()).ok_or_else(mismatch)
+}
+
+pub(super) fn kept_files(
+    reader: &mut Reader<impl Read>,
+    version: &Path,
+    roots: &[String],
+    kept: Kept,
+) -> Result<()> {
+    // Anything else would become a certified snapshot.
+    if !kept.summary.is_copy() {
+        return Err(mismatch());
+    }
+    of_directories(reader, version, roots, kept.summary.clone())?;
+    Ok(kept.write_to(&version.join(STORE))?)
 }
 
 fn mismatch() -> BackupError {
