@@ -1,6 +1,7 @@
 //! `byz recover`: a service that has lost its quorum serves again, and says what that has cost.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod app_files;
 mod hosts;
 mod state;
 mod survivors;
