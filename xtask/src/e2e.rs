@@ -32,6 +32,9 @@ const ON_NODES: &str = "nodes::";
 /// The module of the tests that need an earlier operator.
 const OPERATOR_UPGRADE: &str = "operator_upgrade::";
 
+/// Part of the names of those that also need an earlier sidecar.
+const SIDECAR_UPGRADE: &str = "_the_earlier_sidecar_";
+
 /// Images that the tests on four nodes do without.
 const NOT_ON_NODES: [&str; 2] = ["sidecar-test", "e2e"];
 
@@ -59,6 +62,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     images::require_linux("e2e")?;
     let (context, arguments) = options::take(arguments, "--context")?;
     let (earlier, arguments) = options::take(&arguments, "--earlier-operator")?;
+    let (earlier_sidecar, arguments) = options::take(&arguments, "--earlier-sidecar")?;
     let (nodes, arguments) = options::flag(&arguments, "--nodes");
     let (programs, arguments) = Programs::take(&arguments)?;
     let (share, arguments) = Share::take(&arguments)?;
@@ -88,7 +92,10 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let only_long = names.iter().all(|name| long.iter().any(|it| it == name));
     let tested = prepare(&mut cluster, programs, &names).and_then(|()| {
         if names.iter().any(|it| it.starts_with(OPERATOR_UPGRADE)) {
-            load_earlier_operator(&cluster, earlier)?;
+            load_earlier(&cluster, "operator", earlier, releases::last_operator)?;
+        }
+        if names.iter().any(|it| it.contains(SIDECAR_UPGRADE)) {
+            load_earlier(&cluster, "sidecar", earlier_sidecar, releases::last_sidecar)?;
         }
         let readme = if readme {
             run_readme(&cluster, programs)
@@ -133,20 +140,25 @@ fn prepare(cluster: &mut Cluster, programs: &Path, tests: &[&str]) -> Done {
     output(cluster.environment(&mut restart)).map(drop)
 }
 
-/// Loads the given program, or the last release's, as the operator's image with the tag `earlier`.
-fn load_earlier_operator(cluster: &Cluster, program: Option<String>) -> Done {
-    let program = program.map_or_else(releases::last_operator, |it| Ok(PathBuf::from(it)))?;
-    let scratch = Scratch::new("earlier-operator")?;
+/// Loads the given program, or the last release's, as this image with the tag `earlier`.
+fn load_earlier(
+    cluster: &Cluster,
+    image: &str,
+    program: Option<String>,
+    of_last_release: fn() -> Result<PathBuf, String>,
+) -> Done {
+    let program = program.map_or_else(of_last_release, |it| Ok(PathBuf::from(it)))?;
+    let scratch = Scratch::new(&format!("earlier-{image}"))?;
     let directory = scratch.path();
-    std::fs::copy(&program, directory.join("byzantine-operator")).map_err(|error| {
+    std::fs::copy(&program, directory.join(format!("byzantine-{image}"))).map_err(|error| {
         format!(
-            "cannot copy {}: {error}\nLeave out --earlier-operator to build the last release here.",
+            "cannot copy {}: {error}\nLeave out --earlier-{image} to build the last release here.",
             program.display()
         )
     })?;
-    let reference = format!("{}/operator:earlier", images::LOCAL);
-    images::named("operator", directory, &reference, directory)?;
-    cluster.load(&directory.join("operator.tar"))
+    let reference = format!("{}/{image}:earlier", images::LOCAL);
+    images::named(image, directory, &reference, directory)?;
+    cluster.load(&directory.join(format!("{image}.tar")))
 }
 
 /// Writes a release outside the checkout, and runs the README's Kubernetes commands in it.

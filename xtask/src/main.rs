@@ -90,6 +90,7 @@ Usage: cargo xtask TASK
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   e2e --ignored [WORD]           the long ones
   e2e --earlier-operator FILE    the operator that operator_upgrade:: starts from
+  e2e --earlier-sidecar FILE     the sidecar that it starts from
   e2e --nodes [WORD]             those that need kind with four nodes
   helm-test --in-container       `helm test` on kind, with images from the Dockerfile's compile stage
   helm-test --release [FOLDER]   `helm test` on kind, with a new release or the one in FOLDER

@@ -32,6 +32,9 @@ const BUILD_CLIENT: &str = "cargo build --locked --package byz \
 
 const BUILD_OPERATOR: &str = "cargo build --locked --package byzantine-operator";
 
+const BUILD_SIDECAR: &str =
+    "cargo build --locked --package byzantine-sidecar --bin byzantine-sidecar";
+
 /// One at a time: each test runs a service of its own.
 const TEST: &str =
     "cargo test --locked --workspace --test releases -- --test-threads 1 --nocapture";
@@ -92,6 +95,11 @@ pub(crate) fn programs(release: &str, profile: &str) -> Result<PathBuf, String> 
 pub(crate) fn last_operator() -> Result<PathBuf, String> {
     let directory = build(LAST, "dev", BUILD_OPERATOR)?;
     Ok(directory.join("byzantine-operator"))
+}
+
+/// Builds the sidecar of the last release, and returns the program.
+pub(crate) fn last_sidecar() -> Result<PathBuf, String> {
+    Ok(build(LAST, "dev", BUILD_SIDECAR)?.join("byzantine-sidecar"))
 }
 
 fn build(release: &str, profile: &str, cargo: &str) -> Result<PathBuf, String> {

@@ -1,11 +1,14 @@
-//! An upgrade from an earlier build of the operator, with the same sidecar image.
+//! An upgrade from an earlier build of the operator, with the same sidecar image or from an earlier one.
 //!
-//! `cargo xtask e2e` loads that build: the last release, or the program of `--earlier-operator`.
+//! `cargo xtask e2e` loads those builds: the last release, or the programs of `--earlier-operator` and
+//! `--earlier-sidecar`.
 
 use std::collections::BTreeMap;
 
 use byzantine_e2e::chart::{self, DefaultChart};
 use byzantine_e2e::cluster::eventually;
+use byzantine_e2e::payer::Payer;
+use byzantine_e2e::replicas::all_agree;
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Cluster, Namespace, Service};
 use serde_json::{Value, json};
@@ -46,6 +49,60 @@ fn no_replica_is_replaced_or_restarted() {
         assert_eq!(replicas(service), before, "{}", service.name());
         println!("    {}: {} pods kept", service.name(), before.len());
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_none() {
+    let namespace = Namespace::new("e2e-sidecar-upgrade");
+    let _chart = DefaultChart;
+    let tags = ["image.tag", "sidecar.image.tag"].map(|it| format!("{it}={EARLIER_TAG}"));
+    chart::upgrade(&[&tags[0], &tags[1]]);
+    wait_for_operator(|tag| tag == EARLIER_TAG);
+    let mut manifest = directory(namespace.name());
+    // Sidecars of both builds pass restart points together, and each new one replays after one.
+    manifest["spec"]["app"]["state"]["restartEvery"] = json!(64);
+    manifest["spec"]["app"]["state"]["crashSafe"] = json!(true);
+    let service = Service::apply(namespace.cluster(), &manifest);
+    service.full_strength();
+    service.comes_to("Progressing", "UpToDate");
+    assert_eq!(upgraded(&service), 0);
+    let mut payer = Payer::start(&service).await;
+    while payer.so_far() < 80 {
+        payer.longest_since(0).await;
+    }
+
+    chart::upgrade(&[]);
+    for count in 1..=4 {
+        eventually("one more pod is upgraded", LIMIT * 2, || {
+            let status = || format!("{:#}", service.object()["status"]);
+            (upgraded(&service) >= count)
+                .then_some(())
+                .ok_or_else(status)
+        });
+        let longest = payer.longest_since(0).await;
+        let paid = payer.so_far();
+        println!("    {count} upgraded: {paid} payments, longest wait {longest:.1?}");
+    }
+    service.comes_to("Progressing", "UpToDate");
+    service.full_strength();
+    payer.settle().await;
+    all_agree(&service).await;
+}
+
+/// How many replicas are ready, and do not have the earlier sidecar.
+fn upgraded(service: &Service) -> usize {
+    let list = |it: &Value| it.as_array().cloned().unwrap_or_default();
+    let is_earlier = |it: &Value| {
+        it["image"]
+            .as_str()
+            .is_some_and(|it| it.ends_with(EARLIER_TAG))
+    };
+    let is_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
+    let pods = (0..4).filter_map(|it| service.find_pod(it));
+    let pods = pods.filter(|it| !list(&it["spec"]["initContainers"]).iter().any(is_earlier));
+    pods.filter(|it| list(&it["status"]["conditions"]).iter().any(is_ready))
+        .count()
 }
 
 /// With a pod template that has a helper container, a volume and a quantity that is a number.

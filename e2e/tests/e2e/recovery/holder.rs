@@ -30,8 +30,7 @@ impl Holder {
         };
         fs::write(holder.file("policy"), service.policy().to_string()).expect("it is writable");
         for owner in ["payer", "payee"] {
-            let account = json!({"owner": owner, "opening": OPENING}).to_string();
-            holder.insist(|| holder.call("/accounts", &["--json", &account, "--key", owner]));
+            holder.open_account(owner);
         }
         holder
     }
@@ -117,6 +116,11 @@ impl Holder {
 
     pub(crate) fn read(&self, path: &str) -> Ran {
         self.insist(|| self.call(path, &[]))
+    }
+
+    pub(crate) fn open_account(&self, owner: &str) {
+        let account = json!({"owner": owner, "opening": OPENING}).to_string();
+        self.insist(|| self.call("/accounts", &["--json", &account, "--key", owner]));
     }
 
     fn balance(&self, owner: &str) -> usize {

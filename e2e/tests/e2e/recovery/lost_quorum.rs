@@ -72,7 +72,7 @@ fn wallet(namespace: &Namespace) -> Service {
 }
 
 /// Deletes the volumes and the pods of these replicas.
-fn destroy(namespace: &Namespace, service: &Service, replicas: &str) {
+pub(super) fn destroy(namespace: &Namespace, service: &Service, replicas: &str) {
     let name = service.name();
     let selector =
         format!("--selector=byzantine.dev/service={name},byzantine.dev/replica in ({replicas})");
@@ -83,7 +83,7 @@ fn destroy(namespace: &Namespace, service: &Service, replicas: &str) {
     );
 }
 
-fn await_loss(service: &Service) {
+pub(super) fn await_loss(service: &Service) {
     eventually("the operator names the way out", LIMIT, || {
         let ready = service.condition("Ready").map(|it| it.message);
         let is_told = ready.as_ref().is_some_and(|it| it.contains("byz recover"));
@@ -311,7 +311,8 @@ async fn memory_and_directory_apps_keep_their_time_and_their_random_numbers() {
         destroy(&namespace, service, "1,2");
         await_loss(service);
         let recovered = recover(service, &["--yes"]);
-        says(&recovered, 0, &[LOSSLESS]);
+        // The words depend on whether a write is ordered again, and `--yes` accepts no loss.
+        says(&recovered, 0, &["acknowledged request"]);
         serves_in(service, 1);
         holder.refuses(service);
         holder.accept(&digest(&recovered), &[]);

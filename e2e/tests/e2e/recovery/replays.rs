@@ -8,9 +8,11 @@ use byzantine_e2e::service::{LIMIT, TEST_SIDECAR};
 use byzantine_e2e::{Customer, Namespace, Service, replicas};
 use byzantine_harness::Call;
 use byzantine_harness::programs::byz;
+use byzantine_proof::HttpSettings;
 use serde_json::json;
 
-use super::lost_quorum::says;
+use super::holder::Holder;
+use super::lost_quorum::{await_loss, destroy, digest, recover, says, serves_in};
 use super::{apps, are_gone, kubectl};
 
 /// Both containers mount its directory.
@@ -27,6 +29,13 @@ struct Accounts {
 impl Accounts {
     /// Starts one whose history has a write that cannot be replayed.
     async fn start(namespace: &str) -> Self {
+        let mut accounts = Self::empty(namespace);
+        accounts.open("member").await;
+        accounts.invite().await;
+        accounts
+    }
+
+    fn empty(namespace: &str) -> Self {
         let namespace = Namespace::new(namespace);
         let manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
@@ -46,15 +55,13 @@ impl Accounts {
                 "storage": {"retention": "Delete"},
             },
         });
-        let mut accounts = Self {
+        let accounts = Self {
             service: Service::apply(namespace.cluster(), &manifest),
             node: Node::enter(),
             owners: Vec::new(),
             namespace,
         };
         accounts.service.full_strength();
-        accounts.open("member").await;
-        accounts.invite().await;
         accounts
     }
 
@@ -66,6 +73,13 @@ impl Accounts {
 
     /// Opens an account that every replay refuses, and one after it.
     async fn invite(&mut self) {
+        self.admit_guest().await;
+        self.open("member").await;
+        replicas::all_agree(&self.service).await;
+    }
+
+    /// Opens an account that is refused whenever its request runs again.
+    async fn admit_guest(&mut self) {
         let pods = self.pods();
         for pod in &pods {
             self.node.write(pod, INVITATION, "valid");
@@ -75,8 +89,6 @@ impl Accounts {
         for pod in &pods {
             self.node.remove(pod, INVITATION);
         }
-        self.open("member").await;
-        replicas::all_agree(&self.service).await;
     }
 
     fn pods(&self) -> [String; 4] {
@@ -180,14 +192,52 @@ async fn after_all_pods_are_killed_the_advised_command_restores_every_write() {
     kubectl(&accounts.namespace, &["delete", "pods", "--all"]);
     let command = eventually("the condition names a command", LIMIT, || {
         let message = service.condition("Ready").map(|it| it.message);
-        let message = message.unwrap_or_default();
-        let mut quoted = message.split('`').skip(1).step_by(2);
-        let command =
-            quoted.find(|it| it.starts_with("byz recover") && it.contains("--from-files"));
-        command.map(str::to_owned).ok_or(message)
+        advice_in(message.unwrap_or_default())
     });
     let words = command.split_whitespace().skip(1).chain(["--yes"]);
     says(&byz(words), 0, &[]);
     accounts.are_replaced(&killed);
     accounts.has_every_write().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn after_two_volumes_are_lost_the_advised_commands_restore_the_last_write() {
+    let mut accounts = Accounts::empty("e2e-replay-lost");
+    let behavior = accounts.service.object()["status"]["behavior"].take();
+    assert_eq!(behavior, HttpSettings::LATEST_BEHAVIOR);
+    let mut holder = Holder::open_accounts(&accounts.service);
+    accounts.owners = ["payer", "payee"].map(str::to_owned).into();
+    accounts.admit_guest().await;
+    let service = &accounts.service;
+    destroy(&accounts.namespace, service, "2,3");
+    await_loss(service);
+
+    let recovered = recover(service, &["--yes"]);
+    let plan = [
+        "from these replicas: 0, 1.",
+        "No acknowledged request is lost",
+    ];
+    says(&recovered, 0, &plan);
+    let command = eventually("`byz status` names a command", LIMIT * 2, || {
+        advice_in(byz(["status", service.name(), "-n", service.namespace()]).output)
+    });
+    let words = command.split_whitespace().skip(1).chain(["--yes"]);
+    says(&byz(words), 0, &["f+1 replicas agree"]);
+
+    serves_in(service, 1);
+    holder.refuses(service);
+    holder.accept(&digest(&recovered), &[]);
+    holder.open_account("late");
+    accounts.owners.push("late".to_owned());
+    let listed = serde_json::from_str::<Vec<String>>(&holder.read("/accounts").output);
+    assert_eq!(listed.expect("it is a list of names"), accounts.owners);
+    replicas::all_agree(service).await;
+}
+
+/// The command in a message that continues from the kept files, or else the message.
+fn advice_in(message: String) -> Result<String, String> {
+    let mut quoted = message.split('`').skip(1).step_by(2);
+    let command = quoted.find(|it| it.starts_with("byz recover") && it.contains("--from-files"));
+    command.map(str::to_owned).ok_or(message)
 }
