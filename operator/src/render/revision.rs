@@ -3,6 +3,7 @@
 //! A revision is kept whole, so that a pod that comes back is the one that was, whatever the spec
 //! or the operator say by then.
 
+use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::{Application, Cors, Http, StateType};
 use k8s_openapi::api::apps::v1::ControllerRevision;
@@ -17,6 +18,10 @@ use crate::names;
 use crate::object::{Existing, Object};
 
 const APP_VOLUME: &str = "/var/lib/byzantine-app";
+
+/// Seconds of a pod's stop in which a `Directory` app does not save: up to 21 for its hook and 20 for
+/// the sidecar before, and the sync of its files afterwards.
+const STOP_SECONDS: u64 = 50;
 
 /// What one replica runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -74,7 +79,21 @@ impl Revision {
         let app = &mut self.template["spec"]["containers"][0];
         app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
         placement::prefer_own_node(&mut self.template["spec"], subject);
+        self.extend_termination(subject);
         self.watching_volume_of(&subject.service.spec.app)
+    }
+
+    /// Keeps the kubelet from killing a `Directory` app within its `stopGrace`.
+    fn extend_termination(&mut self, subject: Subject<'_>) {
+        let spec = &subject.service.spec;
+        if spec.app.state.kind == StateType::Directory {
+            let grace = (subject.service.view().app.state.stop_grace)
+                .and_then(|it| it.duration())
+                .unwrap_or(StateDirectory::default().stop_grace);
+            let needed = STOP_SECONDS + grace.as_secs() + u64::from(grace.subsec_nanos() > 0);
+            let seconds = &mut self.template["spec"]["terminationGracePeriodSeconds"];
+            *seconds = json!(seconds.as_u64().max(Some(needed)));
+        }
     }
 
     /// Lets the sidecar of a `Durable` app see how full the app's volume is. Sidecars of earlier

@@ -152,6 +152,7 @@ fn moving_to_the_fields_replaces_no_pod() {
     });
     world.settle();
     assert_eq!(config(&world.observed, 0)["directory"]["stopGrace"], "2m");
+    assert_eq!(world.pod(0)["terminationGracePeriodSeconds"], 170);
     assert_eq!(
         (world.deleted_pods.len(), json!(world.label(0))),
         (4, before[2].clone())
