@@ -72,8 +72,9 @@ use replay::{Replayer, Voids};
 use snapshot_schedule::SnapshotSchedule;
 
 pub use app::caller::LATE_TIMEOUT;
+pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
+pub(crate) use app::custody::Custody;
 pub use app::idleness::{Idleness, wait_until_idle};
-pub use app::supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub use byzantine_status::OUTVOTED_IN_MEMORY;
 pub(crate) use readers::ReaderParts;
 pub use recovery::rebuild_backoff::RebuildBackoff;
@@ -254,6 +255,15 @@ impl Executor {
         if let Some((points, record)) = points {
             *self.app.serving() = record;
             self.recovery.set_restart_points(points);
+        }
+        self
+    }
+
+    /// Places the main process of a `Directory` app in custody.
+    #[must_use]
+    pub(crate) fn with_custody(self, custody: Option<Arc<Custody>>) -> Self {
+        if let Some(custody) = custody {
+            self.app.instances().place_in(custody);
         }
         self
     }

@@ -49,6 +49,7 @@ use crate::config::limits::{REQUEST_OVERHEAD, TRANSFER_BYTES, buffered_bytes};
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::{RequestRules, check_sha512, names_sha512};
 use crate::runtime::connection_limit::{Visitor, Work};
+use crate::runtime::gate::Gate;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::{BlobReader, NoSpace};
@@ -134,7 +135,7 @@ enum Served {
     Whole(Reply),
     /// A reply with the first chunk of its body, and the other chunks.
     Stored(Reply, Box<BlobReader>, Charge),
-    Streamed(http::Response<Incoming>, (Work, Charge)),
+    Streamed(http::Response<StreamedBody>, (Work, Charge)),
 }
 
 /// What the body of a request occupies until the request is ordered.
@@ -176,7 +177,19 @@ impl Gateway {
     /// what it sees as `Host`.
     #[must_use]
     pub fn passing(self, paths: BTreeSet<String>, address: String, host: String) -> Self {
-        let unordered = (!paths.is_empty()).then(|| Unordered::new(address, host, paths));
+        self.passing_through(paths, (address, None), host)
+    }
+
+    /// The same, but with a gate the app has such connections only while that is open.
+    #[must_use]
+    pub(crate) fn passing_through(
+        self,
+        paths: BTreeSet<String>,
+        (address, gate): (String, Option<Gate>),
+        host: String,
+    ) -> Self {
+        let gate = gate.unwrap_or_else(|| Gate::new(true));
+        let unordered = (!paths.is_empty()).then(|| Unordered::new(address, gate, host, paths));
         Self { unordered, ..self }
     }
 
@@ -199,8 +212,9 @@ impl Gateway {
         server::serve(Arc::new(self), listener, stop, drain).await;
     }
 
-    /// From now on, each HTTP/1.1 response closes its connection.
+    /// From now on, each HTTP/1.1 response closes its connection. Event streams end.
     fn close_after_responses(&self) {
+        self.unordered.iter().for_each(Unordered::end_event_streams);
         self.stopping.store(true, Ordering::Release);
     }
 
@@ -325,7 +339,7 @@ impl Gateway {
         unordered: &Unordered,
         request: &Request,
         visitor: &Visitor,
-    ) -> Result<(http::Response<Incoming>, Charge), Problem> {
+    ) -> Result<(http::Response<StreamedBody>, Charge), Problem> {
         let charge = self.memory.streamed.charge(visitor, REQUEST_OVERHEAD).await;
         let charge = charge.map_err(|_| overloaded())?;
         Ok((
@@ -527,12 +541,12 @@ impl Gateway {
 }
 
 /// A body from the app, and what is kept until its end.
-fn lasting(body: Incoming, kept: impl Send + 'static) -> StreamedBody {
+fn lasting(body: StreamedBody, kept: impl Send + 'static) -> StreamedBody {
     let body = body.map_frame(move |frame| {
         let _ = &kept;
         frame
     });
-    body.map_err(std::io::Error::other).boxed_unsync()
+    body.boxed_unsync()
 }
 
 /// A problem with the key under which the request is to be sent again.

@@ -3,6 +3,7 @@
 pub mod atomic_file;
 pub(crate) mod backoff;
 pub(crate) mod connection_limit;
+pub(crate) mod gate;
 pub mod interposer;
 pub mod listeners;
 pub(crate) mod process;

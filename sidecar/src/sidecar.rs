@@ -46,7 +46,7 @@ use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapsho
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
-use crate::executor::{self, Executor, ExecutorParts, Placing, RestartPoints, Tentative};
+use crate::executor::{self, Custody, Executor, ExecutorParts, Placing, RestartPoints, Tentative};
 use crate::gateway::{Front, Gateway, GatewayParts};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::interposer::Interposer;
@@ -193,6 +193,7 @@ struct Foundation {
     /// Present if the ledger is public.
     published: Option<ReplaySettings>,
     stores: Stores,
+    custody: Option<Arc<Custody>>,
     /// Held until the process ends.
     _lock: File,
 }
@@ -284,6 +285,7 @@ impl Foundation {
             rules: Arc::new(rules),
             fingerprint: fingerprint::configured(&config)?,
             version: Arc::new(VersionSettings::open(&config)?),
+            custody: Custody::of(&config),
             config: Arc::new(config),
             _lock: lock,
         };
@@ -462,6 +464,7 @@ impl Foundation {
             interposer,
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
         })
+        .with_custody(self.custody.clone())
         .checking_replays(self.config.replay_check())
         .reading_at(self.config.read_paths.clone())
         .reporting_to(Arc::clone(&self.stores.telemetry))
@@ -470,11 +473,9 @@ impl Foundation {
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {
         let paths = self.config.http.unordered_paths.iter().cloned();
         let host = self.rules.at(Sequence(0)).host.clone();
-        Gateway::following(parts, fronts).passing(
-            paths.collect(),
-            self.config.app.address.clone(),
-            host,
-        )
+        let gate = self.custody.as_ref().map(|it| it.gate.clone());
+        let app = (self.config.app.address.clone(), gate);
+        Gateway::following(parts, fronts).passing_through(paths.collect(), app, host)
     }
 }
 
@@ -553,7 +554,7 @@ impl Stores {
 
 impl Running {
     /// Serves until `stop` resolves; then the gateway finishes, then the driver, which also waits
-    /// for other replicas that are stopping.
+    /// for other replicas that are stopping, and then the app.
     async fn until(
         self,
         foundation: &Foundation,
@@ -604,6 +605,9 @@ impl Running {
             () = executor.ended() => Err(SidecarError::ExecutorLost),
         };
         executor.stop().await;
+        if let Some(custody) = foundation.custody.clone().filter(|_| ended.is_ok()) {
+            custody.leave().await;
+        }
         self.admin.abort();
         ended
     }

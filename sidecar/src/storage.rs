@@ -30,4 +30,4 @@ pub mod void_approval;
 pub(crate) mod void_log;
 
 #[doc(hidden)]
-pub use serving_record::has_served_files;
+pub use serving_record::{StopRecord, has_served_files};

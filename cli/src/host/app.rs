@@ -23,6 +23,7 @@ pub(crate) mod process_table;
 pub(crate) mod read_paths;
 pub(crate) mod reader;
 pub(crate) mod renewal;
+pub(crate) mod saving;
 pub(crate) mod shared_files;
 pub(crate) mod shared_port;
 pub(crate) mod transcript;

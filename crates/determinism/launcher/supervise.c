@@ -20,9 +20,10 @@
 
 enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000, FOREVER = -1 };
 enum { MAX_GRACE_MS = 100000000 };
-enum { HOLD_MS = 20000 }; // a stopping sidecar leaves after 18 s
+enum { HOLD_MS = 20000 }; // a stopping sidecar leaves, or stops the app, after 18 s
 enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
 enum { DONE = 'D', FAILED = 'F', OVERDUE = 'K' };
+enum { ENDED = 'E', SIGNALED = 'X' }; // sent unasked
 
 #define BIT(signal) (1ULL << ((signal) - 1))
 static const uint64_t ENDING = BIT(SIGTERM) | BIT(SIGINT) | BIT(SIGQUIT);
@@ -36,6 +37,7 @@ struct supervisor {
     int was_killed;  // whether SIGKILL ended that process
     int failure;     // the first exit code that was neither 0 nor that of SIGTERM
     int is_ending;   // a signal has asked the container to stop
+    int is_saving;   // the app has got SIGTERM at the sidecar's request
     int is_reader;
     int64_t held_until;        // unless 0, SIGTERM waits for the sidecar's end until then
     struct sockaddr_un notice; // where the sidecar is told of SIGTERM
@@ -88,6 +90,8 @@ static void forward(struct supervisor *self, int signal) {
         self->is_ending = 1;
         self->held_until = 0;
     }
+    // A second SIGTERM makes some apps give up their save.
+    if (signal == SIGTERM && self->is_saving) return;
     if (signal != SIGCHLD && self->app) SYSTEM(kill, self->app, signal);
 }
 
@@ -154,6 +158,7 @@ static void start(struct supervisor *self, char **options, char **command, uint6
 /// Returns the reply that says how the app ended.
 static char terminate_all(struct supervisor *self, int64_t grace_ms) {
     self->failure = 0;
+    self->is_saving = 1;
     terminate_descendants();
     int64_t deadline = monotonic_ms() + grace_ms;
     while (reap(self)) {
@@ -182,10 +187,12 @@ static void send_reply(const struct supervisor *self, char reply) {
 static int watch(struct supervisor *self) {
     int event;
     int64_t grace_ms = 0;
+    self->is_saving = 0;
     do {
         event = next_event(self, FOREVER);
         if (event >= '0' && event <= '9' && grace_ms < MAX_GRACE_MS)
             grace_ms = grace_ms * 10 + (event - '0');
+        self->failure = 0;
         reap(self);
     } while (self->app && event != TERMINATE && event != CLOSED);
     int was_stopped = self->app != 0;
@@ -194,6 +201,8 @@ static int watch(struct supervisor *self) {
         reply = terminate_all(self, grace_ms ? grace_ms : GRACE_MS);
         // A sidecar that names no grace period is of an earlier release, and knows no other reply.
         if (!grace_ms) reply = DONE;
+    } else if (!was_stopped && !self->is_reader) {
+        reply = !reap(self) && !self->failure ? ENDED : self->is_ending ? SIGNALED : 0;
     }
     // A SIGKILL from elsewhere, such as the OOM killer, may have left the app's files incomplete.
     if (!self->app && self->was_killed) reply = 0;

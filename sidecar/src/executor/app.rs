@@ -4,6 +4,8 @@ pub(super) mod app_state;
 pub(super) mod caller;
 pub(super) mod client;
 mod closing;
+pub(super) mod control;
+pub(super) mod custody;
 pub(super) mod failure;
 pub(super) mod health;
 pub(super) mod idleness;

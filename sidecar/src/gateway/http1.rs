@@ -6,6 +6,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::Request;
@@ -26,6 +27,7 @@ use super::budget::{Charge, Exhausted};
 use super::strict_http1::Violation;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::strict_http1::{Next, READ_BYTES, Screened};
+use super::unordered::Endless;
 use crate::message::problem::PROBLEM_MEDIA_TYPE;
 use crate::runtime::connection_limit::Visitor;
 
@@ -141,10 +143,16 @@ impl Connection {
     /// Lets the HTTP library serve the request whose head is held; whether another may follow.
     async fn exchange(&mut self, admission: Admission) -> bool {
         let (gateway, visitor, admission) = (&self.gateway, &self.visitor, Arc::new(admission));
+        let is_endless = &self.stream.watch_for_end();
         let service = service_fn(|request: Request<Incoming>| {
             let request = request.map(Either::Left);
             let admission = Arc::clone(&admission);
-            async move { Ok::<_, Infallible>(gateway.handle(request, visitor, admission).await) }
+            async move {
+                let response = gateway.handle(request, visitor, admission).await;
+                let endless = response.extensions().get::<Endless>();
+                is_endless.store(endless.is_some(), Ordering::Relaxed);
+                Ok::<_, Infallible>(response)
+            }
         });
         let served = Builder::new()
             // Only complete heads reach the parser.

@@ -5,26 +5,33 @@
 //! one app alone.
 
 use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request};
 use byzantine_proof::is_hop_by_hop;
-use http::{HeaderMap, HeaderName, Response};
-use http_body_util::{Either, Full};
-use hyper::body::Incoming;
+use http::{HeaderMap, HeaderName, Response, header};
+use http_body_util::{BodyExt as _, Either, Full};
+use hyper::body::{Body as _, Frame, Incoming};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 
+use super::StreamedBody;
 use crate::config::limits::SLOWEST_CLIENT;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::RequestRules;
+use crate::runtime::gate::Gate;
 use crate::runtime::progress::Progress;
 use crate::storage::blobs::{BlobReader, BlobStore};
 
 /// How long the head of a response may take; its body may take for ever.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a request waits for an app that is restarting. A browser would not repeat the request for
+/// an event stream after a 503.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 type SentBody = Either<Full<Bytes>, BlobReader>;
 
@@ -34,13 +41,27 @@ pub(super) struct Unordered {
     address: String,
     host: String,
     paths: BTreeSet<String>,
+    /// Open while the app may have connections.
+    app: Gate,
+    /// Open until the gateway stops.
+    serving: Gate,
+}
+
+/// Marks the response that is an event stream. Nobody can wait for its end.
+#[derive(Clone, Copy)]
+pub(super) struct Endless;
+
+/// The body of such a response, which ends when the gateway stops.
+struct EventStream {
+    events: Incoming,
+    stopped: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
 impl Unordered {
     /// `address` is the app's `host:port`, `host` what it sees as `Host`.
-    pub(super) fn new(address: String, host: String, paths: BTreeSet<String>) -> Self {
+    pub(super) fn new(address: String, app: Gate, host: String, paths: BTreeSet<String>) -> Self {
         // An app may leave a body unread; on a second use of its connection that would be a request.
-        let client = Client::builder(TokioExecutor::new())
+        let client = Client::builder(app.clone())
             .pool_max_idle_per_host(0)
             .build_http();
         Self {
@@ -48,7 +69,13 @@ impl Unordered {
             address,
             host,
             paths,
+            app,
+            serving: Gate::new(true),
         }
+    }
+
+    pub(super) fn end_event_streams(&self) {
+        self.serving.close();
     }
 
     /// Whether a target in canonical form is unordered.
@@ -63,7 +90,10 @@ impl Unordered {
         request: &Request,
         rules: &RequestRules,
         blobs: &BlobStore,
-    ) -> Result<Response<Incoming>, Problem> {
+    ) -> Result<Response<StreamedBody>, Problem> {
+        let started = self.serving.run(self.app.wait_until(true));
+        // If the app still does not run, the request fails below.
+        let _ = tokio::time::timeout(START_TIMEOUT, started).await;
         let progress = Progress::new(SLOWEST_CLIENT);
         let body = match &request.body {
             Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
@@ -80,13 +110,44 @@ impl Unordered {
             .unordered(request, &self.host, &url, body)
             .ok_or_else(|| unavailable("the request has no URL"))?;
         let answered = progress
-            .within(HEAD_TIMEOUT, self.client.request(sent))
+            .within(HEAD_TIMEOUT, self.app.run(self.client.request(sent)))
             .await;
         let answered = answered.map_err(|_| unavailable("it did not respond within 30 seconds"))?;
+        let answered = answered.ok_or_else(|| unavailable("it is not running"))?;
         let mut response = answered.map_err(|error| unavailable(&error.to_string()))?;
         drop_connection_fields(response.headers_mut());
-        Ok(response)
+        if !is_event_stream(&response) {
+            return Ok(response.map(|it| it.map_err(std::io::Error::other).boxed_unsync()));
+        }
+        response.extensions_mut().insert(Endless);
+        let serving = self.serving.clone();
+        let stopped = Box::pin(async move { serving.wait_until(false).await });
+        Ok(response.map(|events| EventStream { events, stopped }.boxed_unsync()))
     }
+}
+
+impl hyper::body::Body for EventStream {
+    type Data = Bytes;
+    type Error = std::io::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<std::io::Result<Frame<Bytes>>>> {
+        if self.stopped.as_mut().poll(context).is_ready() {
+            self.stopped = Box::pin(std::future::ready(()));
+            return Poll::Ready(None);
+        }
+        let frame = Pin::new(&mut self.events).poll_frame(context);
+        frame.map_err(std::io::Error::other)
+    }
+}
+
+fn is_event_stream(response: &Response<Incoming>) -> bool {
+    let value = response.headers().get(header::CONTENT_TYPE);
+    let media_type = value.and_then(|it| it.to_str().ok()?.split(';').next());
+    media_type.is_some_and(|it| it.trim().eq_ignore_ascii_case("text/event-stream"))
+        && response.body().size_hint().exact().is_none()
 }
 
 /// What belongs to the app's connection, and what only certified answers carry.
@@ -113,7 +174,12 @@ mod tests {
     #[test]
     fn only_the_exact_paths_count() {
         let paths = BTreeSet::from(["/events".to_owned()]);
-        let unordered = Unordered::new("127.0.0.1:1".to_owned(), "a.b".to_owned(), paths);
+        let unordered = Unordered::new(
+            "127.0.0.1:1".to_owned(),
+            Gate::new(true),
+            "a.b".to_owned(),
+            paths,
+        );
         assert!(unordered.serves("/events") && unordered.serves("/events?since=1"));
         for target in [
             "/events/",

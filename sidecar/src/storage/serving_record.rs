@@ -4,7 +4,10 @@
 //! restarts. Whether the files are those of a serving app at all is always durable. The versions of
 //! the app may share their directories, so they share one record.
 
+mod stop;
+
 use std::fs::{self, File, OpenOptions};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -12,10 +15,17 @@ use std::path::{Path, PathBuf};
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
+use stop::Stop;
+pub use stop::StopRecord;
+
 /// The name of the record in the data directory.
 pub(crate) const SERVING_FILES: &str = "serving-files";
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+/// The length of a record without its checksum. It never changes, so an update needs no space and is
+/// a single write.
+const BYTES: usize = 124;
 
 /// Which writes some files contain. The default says nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -28,6 +38,12 @@ pub(crate) struct Extent {
     pub(crate) is_outvoted: bool,
     /// Whether it got SIGTERM after its last write.
     pub(crate) is_terminated: bool,
+}
+
+impl Extent {
+    fn is_writing(self) -> bool {
+        self.begun > Some(self.finished)
+    }
 }
 
 /// What the app's directories hold.
@@ -47,9 +63,11 @@ pub(crate) struct ServingRecord {
     place: Option<Place>,
     file: Option<File>,
     held: Held,
+    stamp: u64,
 }
 
 struct Place {
+    data: PathBuf,
     path: PathBuf,
     version: Digest,
     boot: Option<Digest>,
@@ -60,6 +78,8 @@ struct Stored {
     version: Digest,
     boot: Option<Digest>,
     extent: Option<Extent>,
+    /// Changes with each restore, and when a write begins or ends. Earlier releases leave it 0.
+    stamp: u64,
 }
 
 /// Whether the app's directories hold the files from which the version with this label has served.
@@ -76,11 +96,13 @@ impl ServingRecord {
 
     fn open_during(data: &Path, label: &str, boot: Option<&[u8]>) -> Self {
         let place = Place {
+            data: data.to_owned(),
             path: data.join(SERVING_FILES),
             version: Digest::of(label.as_bytes()),
             boot: boot.map(Digest::of),
         };
-        let stored = fs::read(&place.path).ok().and_then(|it| Stored::parse(&it));
+        let stored: Option<Stored> = fs::read(&place.path).ok().and_then(|it| decode(&it));
+        let stamp = stored.as_ref().map_or(0, |it| it.stamp);
         let held = stored.map_or(Held::Unknown, |stored| {
             let is_exact = place.boot.is_some() && stored.boot == place.boot;
             let extent = stored.extent.filter(|_| stored.version == place.version);
@@ -93,11 +115,32 @@ impl ServingRecord {
             place: Some(place),
             file: None,
             held,
+            stamp,
         }
     }
 
-    pub(crate) const fn held(&self) -> Held {
-        self.held
+    /// Includes a stop that another process has recorded meanwhile.
+    pub(crate) fn held(&self) -> Held {
+        match self.held {
+            Held::Served(extent) if self.stop().is_some() => Held::Served(Extent {
+                is_terminated: true,
+                ..extent
+            }),
+            held => held,
+        }
+    }
+
+    /// Whether the app got SIGTERM after its last write, then ended in order within its grace period,
+    /// and no power failure can have undone what it wrote.
+    #[cfg_attr(not(test), allow(dead_code, reason = "no copy records it yet"))]
+    pub(crate) fn has_saved(&self) -> bool {
+        self.stop().is_some_and(|it| it.has_saved)
+    }
+
+    fn stop(&self) -> Option<Stop> {
+        let place = self.place.as_ref()?;
+        let is_served = matches!(self.held, Held::Served(_));
+        is_served.then(|| Stop::read(&place.data, self.stamp, place.boot))?
     }
 
     /// Must precede any change to the files that is not the app's own.
@@ -107,6 +150,7 @@ impl ServingRecord {
 
     /// The app has all calls up to this one, and serves.
     pub(crate) fn begin_serving(&mut self, applied: u64, is_outvoted: bool) -> io::Result<()> {
+        self.stamp = RandomState::new().hash_one(applied);
         self.set_durably(Held::Served(Extent {
             finished: applied,
             begun: Some(applied),
@@ -117,6 +161,7 @@ impl ServingRecord {
 
     /// A write is about to be sent.
     pub(crate) fn begin(&mut self, call: u64) {
+        self.stamp = self.stamp.wrapping_add(1);
         self.update(|it| {
             (it.finished, it.begun) = (call.saturating_sub(1), Some(call));
             it.is_terminated = false;
@@ -125,11 +170,18 @@ impl ServingRecord {
 
     /// The app has responded to that write.
     pub(crate) fn finish(&mut self, call: u64) {
+        if matches!(self.held, Held::Served(it) if it.is_writing()) {
+            self.stamp = self.stamp.wrapping_add(1);
+        }
         self.update(|it| it.finished = call);
     }
 
+    /// The app got SIGTERM. This adds nothing to a stop that is recorded already.
     pub(crate) fn note_terminated(&mut self) {
-        self.update(|it| it.is_terminated = true);
+        let place = self.place.as_ref().filter(|_| self.stop().is_none());
+        if let Some(record) = place.and_then(|it| StopRecord::begin(&it.data)) {
+            record.finish(false);
+        }
     }
 
     pub(crate) fn note_outvoted(&mut self) {
@@ -146,7 +198,7 @@ impl ServingRecord {
 
     fn set_durably(&mut self, held: Held) -> io::Result<()> {
         // What this process has not written may be the record of another version.
-        if held != self.held || self.file.is_none() {
+        if (held, self.held) != (Held::Unfinished, Held::Unfinished) || self.file.is_none() {
             self.write(held)?;
             if let Some((file, place)) = self.file.as_ref().zip(self.place.as_ref()) {
                 file.sync_data()?;
@@ -168,32 +220,28 @@ impl ServingRecord {
                 Held::Served(extent) => Some(extent),
                 Held::Unknown | Held::Unfinished => None,
             },
+            stamp: self.stamp,
         };
         let mut options = OpenOptions::new();
         let file = match &mut self.file {
             Some(file) => file,
             closed => closed.insert(options.write(true).create(true).open(&place.path)?),
         };
-        file.write_all_at(&stored.encode()?, 0)
+        file.write_all_at(&encode(&stored)?, 0)
     }
 }
 
-impl Stored {
-    /// The length never changes, so an update needs no space and is a single write.
-    const BYTES: usize = 124;
+fn encode(record: &impl BorshSerialize) -> io::Result<Vec<u8>> {
+    let mut bytes = borsh::to_vec(record)?;
+    bytes.resize(BYTES, 0);
+    bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+    Ok(bytes)
+}
 
-    fn encode(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = borsh::to_vec(self)?;
-        bytes.resize(Self::BYTES, 0);
-        bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
-        Ok(bytes)
-    }
-
-    fn parse(bytes: &[u8]) -> Option<Self> {
-        let (mut body, checksum) = bytes.split_at_checked(Self::BYTES)?;
-        let is_intact = crc32c::crc32c(body).to_be_bytes() == checksum;
-        Self::deserialize(&mut body).ok().filter(|_| is_intact)
-    }
+fn decode<T: BorshDeserialize>(bytes: &[u8]) -> Option<T> {
+    let (mut body, checksum) = bytes.split_at_checked(BYTES)?;
+    let is_intact = crc32c::crc32c(body).to_be_bytes() == checksum;
+    T::deserialize(&mut body).ok().filter(|_| is_intact)
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! The processes of a replica, as the plan describes them.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use byzantine_behavior::Feature;
+use byzantine_config::StateDirectory;
 use byzantine_resource::{Determinism, StateType};
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
 
@@ -39,12 +41,20 @@ pub(super) fn app(
         .variables(&variables)
         .preload(preload(plan, run, replica)?)
         .restart_points(plan.has_directory_state())
+        .stop_grace(plan.has_directory_state().then(|| stop_grace(plan)))
         .durable(plan.service.spec.app.state.kind == StateType::Durable);
     if let Some(files) = reader {
         let name = format!("reader {} of replica {replica}", files.number());
         launch = launch.reader(files).name(name);
     }
     Ok(launch.build()?)
+}
+
+/// How long a `Directory` app has to save after SIGTERM.
+pub(super) fn stop_grace(plan: &Plan) -> Duration {
+    (plan.service.view().app.state.stop_grace)
+        .and_then(|it| it.duration())
+        .unwrap_or(StateDirectory::default().stop_grace)
 }
 
 /// The sidecar of a replica.

@@ -8,11 +8,10 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_adversary::Fault;
-use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::StateType;
 use byzantine_sidecar::executor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, RebuildBackoff};
-use byzantine_sidecar::storage::has_served_files;
+use byzantine_sidecar::storage::{StopRecord, has_served_files};
 use http::Uri;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -32,6 +31,7 @@ use crate::host::app::process::{
     Echo, Ending, Launch, Process, describe_exit, is_orderly, was_killed,
 };
 use crate::host::app::renewal::renew_instance;
+use crate::host::app::saving::Saving;
 use crate::host::app::shared_port::{FALLBACK, SharedPort};
 use crate::host::app::transcript::Transcript;
 use crate::host::project::ProjectCopy;
@@ -45,6 +45,10 @@ const APP_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an app that its sidecar no longer uses may take to end. It may be hung.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long the guard of an earlier run may take to let its app save: the longest grace period, and
+/// a minute to sync.
+const EARLIER_SAVE_TIMEOUT: Duration = Duration::from_mins(11);
 
 /// How often a sidecar is asked whether its replica works, until it has.
 const WORKING_PERIOD: Duration = Duration::from_millis(250);
@@ -126,9 +130,7 @@ impl ProcessMonitor {
                     .then(|| Control::of(&run.replica(replica))),
                 ledger: run.replica(replica).ledger(),
                 label: version.label.clone(),
-                stop_grace: (plan.service.view().app.state.stop_grace)
-                    .and_then(|it| it.duration())
-                    .unwrap_or(StateDirectory::default().stop_grace),
+                stop_grace: launch::stop_grace(plan),
             }),
         })
     }
@@ -157,8 +159,37 @@ impl ProcessMonitor {
 
     /// An error ends the whole run.
     pub(super) async fn run(mut self) -> Result<(), CliError> {
+        if self.is_stopped_during_earlier_save().await {
+            return Ok(());
+        }
         let ended = self.restart_until_stopped().await;
-        ended.inspect_err(|_| self.shared.fail())
+        let ended = ended.inspect_err(|_| self.shared.fail());
+        if let Some(app) = self.app.as_ref().filter(|_| self.must_save()) {
+            let sync = || StopRecord::sync(&app.ledger, std::slice::from_ref(&app.data));
+            if let Err(error) = block_in_place(sync) {
+                let text = format!("cannot sync the files of {}: {error}", self.launch.what);
+                self.shared.console.warn(text).await;
+            }
+        }
+        ended
+    }
+
+    /// Waits for the app of a `byz run` that was killed, which would otherwise be killed as it saves.
+    async fn is_stopped_during_earlier_save(&self) -> bool {
+        let Some(app) = self.app.as_ref().filter(|it| it.control.is_some()) else {
+            return false;
+        };
+        let started = Instant::now();
+        if Saving::is_under_way(&app.ledger) {
+            let text = format!("waiting for {} to finish saving", self.launch.what);
+            self.shared.console.announce(text).await;
+        }
+        while Saving::is_under_way(&app.ledger) && started.elapsed() < EARLIER_SAVE_TIMEOUT {
+            if self.is_stopped_within(WORKING_PERIOD).await {
+                return true;
+            }
+        }
+        false
     }
 
     async fn restart_until_stopped(&mut self) -> Result<(), CliError> {
@@ -350,6 +381,7 @@ impl ProcessMonitor {
             process.reap().await;
             return;
         };
+        let record = (self.app.as_ref()).and_then(|it| StopRecord::begin(&it.ledger));
         let is_killed = async {
             if let Some(open) = &mut session {
                 open.stop_wanted().await;
@@ -366,6 +398,11 @@ impl ProcessMonitor {
         process.reap().await;
         let has_exited = matches!(&exit, Some(Ok(status)) if !was_killed(status));
         let is_settled = has_exited && block_in_place(|| control.settle_files());
+        let is_clean = is_settled && matches!(&exit, Some(Ok(Ok(it))) if is_orderly(*it));
+        // An app that something else has killed may have died before the signal.
+        if let Some(record) = record.filter(|_| has_exited || !matches!(exit, Some(Ok(_)))) {
+            record.finish(is_clean);
+        }
         let what = &self.launch.what;
         let Some(session) = session else {
             let how = match exit {
@@ -381,9 +418,7 @@ impl ProcessMonitor {
                 let text = format!("{what} was killed while it shut down; restarting it");
                 self.shared.console.announce(text).await;
             }
-            Some(Ok(Ok(status))) if is_orderly(status) && is_settled => {
-                session.reply(APP_TERMINATED).await;
-            }
+            _ if is_clean => session.reply(APP_TERMINATED).await,
             Some(Ok(Ok(status))) if !is_orderly(status) => session.reply_failure(status).await,
             Some(Ok(_)) => session.reply(APP_FAILED).await,
             Some(Err(_)) => session.reply(APP_OVERDUE).await,

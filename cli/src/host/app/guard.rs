@@ -5,6 +5,8 @@
 //! the guard itself is killed, `byz run` kills the group. Only an app that leaves its process
 //! group (setsid), or a SIGKILL for both of them, can leave something running, and neither can in a
 //! [PID namespace](super::pid_namespace).
+//!
+//! A `Directory` app that has served gets its whole grace period, and its end is [recorded](Saving).
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -29,6 +31,7 @@ use super::control;
 use super::launcher;
 use super::pid_namespace::{self, Init};
 use super::process::{is_orderly, was_killed};
+use super::saving::Saving;
 use super::wrappers;
 use crate::files;
 use crate::files::write_error;
@@ -55,6 +58,9 @@ pub(crate) struct GuardArguments {
     /// A file that stays locked while a process of the app is alive
     #[arg(long)]
     lock: Option<PathBuf>,
+    /// Where the end of a replica's Directory app is recorded, and its grace period, as JSON
+    #[arg(long, value_parser = Saving::parse)]
+    saving: Option<Saving>,
     /// The app's private home directory, as JSON
     #[arg(long)]
     home: Option<String>,
@@ -169,6 +175,7 @@ fn isolate(arguments: &GuardArguments) -> std::io::Result<(Role, Option<File>)> 
     if let Some(lock) = &arguments.lock {
         inner.arg("--lock").arg(lock);
     }
+    inner.args(arguments.saving.as_ref().and_then(Saving::option));
     inner.args(arguments.durable.then_some("--durable"));
     inner.args(arguments.expendable.then_some("--expendable"));
     inner.args(arguments.probe.then_some("--probe"));
@@ -177,6 +184,8 @@ fn isolate(arguments: &GuardArguments) -> std::io::Result<(Role, Option<File>)> 
 }
 
 fn supervise(arguments: &GuardArguments, init: Option<Arc<Init>>) -> Result<ExitCode, AppError> {
+    let saving = arguments.saving.as_ref();
+    let announcement = saving.and_then(Saving::announce);
     let app = start(arguments)?;
     let id = Pid::from_raw(i32::try_from(app.id()).expect("process ids are positive"));
     let outer_id = init.as_ref().map_or(Ok(id.to_string()), |it| it.outer_id());
@@ -191,15 +200,33 @@ fn supervise(arguments: &GuardArguments, init: Option<Arc<Init>>) -> Result<Exit
     } else {
         watch_app(app, events.clone());
     }
-    watch_input(init.clone(), is_stopping, events);
+    watch_input(init.clone(), Arc::clone(&is_stopping), events);
     // Both senders live until their event.
     let status = match received.recv() {
-        Ok(Event::Ended(status)) => Some(status),
+        Ok(Event::Ended(status)) => {
+            if let Some(saving) = saving.filter(|_| !is_stopping.load(Ordering::SeqCst)) {
+                saving.note_exit(&status);
+            }
+            Some(status)
+        }
         _ if arguments.expendable => None,
         Ok(Event::Abandoned) | Err(_) => {
-            // It may have ended in this moment.
-            let _ = kill(id, Signal::SIGTERM);
-            let _ = received.recv_timeout(STOP_TIMEOUT);
+            let wait = |limit| match received.recv_timeout(limit) {
+                Ok(Event::Ended(status)) => Some(status),
+                _ => None,
+            };
+            if let Some((saving, record)) = saving.zip(saving.and_then(Saving::begin)) {
+                // A second signal makes some apps give up their save.
+                if !is_stopping.swap(true, Ordering::SeqCst) {
+                    terminate_all(init.as_deref());
+                }
+                saving.finish(&record, wait);
+            } else {
+                drop(announcement);
+                // It may have ended in this moment.
+                let _ = kill(id, Signal::SIGTERM);
+                wait(STOP_TIMEOUT);
+            }
             None
         }
     };
@@ -322,15 +349,19 @@ fn watch_input(init: Option<Arc<Init>>, is_stopping: Arc<AtomicBool>, events: mp
             .is_ok_and(|count| count > 0)
         {
             is_stopping.store(true, Ordering::SeqCst);
-            wrappers::end(init.is_some());
-            match &init {
-                Some(init) => init.signal_all(Signal::SIGTERM),
-                // A process may always signal its own group.
-                None => drop(killpg(getpgrp(), Signal::SIGTERM)),
-            }
+            terminate_all(init.as_deref());
         }
         let _ = events.send(Event::Abandoned);
     });
+}
+
+fn terminate_all(init: Option<&Init>) {
+    wrappers::end(init.is_some());
+    match init {
+        Some(init) => init.signal_all(Signal::SIGTERM),
+        // A process may always signal its own group.
+        None => drop(killpg(getpgrp(), Signal::SIGTERM)),
+    }
 }
 
 /// As a shell tells it: the exit code, or 128 and the signal's number.

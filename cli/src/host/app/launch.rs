@@ -18,6 +18,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use byzantine_behavior::Feature;
 use byzantine_sidecar::Behavior;
@@ -27,6 +28,7 @@ use super::control::Control;
 use super::process::Launch;
 use super::reader::{self, ReaderFiles};
 use super::renewal::TEMPORARY;
+use super::saving::Saving;
 use super::shared_port::{SHARED_PORT, SharedPort};
 use super::{AppError, identity, launcher, write_log};
 use crate::files::paths::ReplicaDirectory;
@@ -66,6 +68,7 @@ pub(crate) struct AppLaunch<'a> {
     variables: &'a [(String, String)],
     preload: Option<Preload>,
     has_restart_points: bool,
+    stop_grace: Option<Duration>,
     is_durable: bool,
     spares_home: bool,
     reader: Option<ReaderFiles>,
@@ -88,6 +91,7 @@ impl<'a> AppLaunch<'a> {
             variables: &[],
             preload: None,
             has_restart_points: false,
+            stop_grace: None,
             is_durable: false,
             spares_home: false,
             reader: None,
@@ -115,6 +119,11 @@ impl<'a> AppLaunch<'a> {
             has_restart_points,
             ..self
         }
+    }
+
+    /// Gives the `Directory` app of a replica this long to save if `byz` is killed; see [`Saving`].
+    pub(crate) fn stop_grace(self, stop_grace: Option<Duration>) -> Self {
+        Self { stop_grace, ..self }
     }
 
     /// Says that the app's own files must survive a crash, as those of a `Durable` app must.
@@ -202,6 +211,12 @@ impl<'a> AppLaunch<'a> {
                 workspace.path(Control::of(directory).lock()),
             ]);
         }
+        let saving = self.stop_grace.map(|grace| Saving {
+            ledger: workspace.path(&directory.ledger()).into(),
+            replica: workspace.path(&directory.0).into(),
+            grace,
+        });
+        options.extend(saving.as_ref().and_then(Saving::option));
         // The guard passes these on to the app, and does not get them itself.
         let mut app_only = self.preload_variables(None);
         if let Workspace::Project(copy) = workspace {

@@ -227,9 +227,42 @@ fn a_sidecar_that_is_told_of_sigterm_can_restart_the_app_before_it_leaves() {
 fn a_second_sigterm_does_not_wait_for_the_sidecar() {
     let (mut pod, stream) = stopping_pod();
     pod.supervisor.terminate();
-    assert_eq!(last_words(stream), "");
+    // The app leaves a process behind.
+    assert_eq!(last_words(stream), "X");
     assert!(pod.supervisor.exit_code().is_some());
     assert_eq!(pod.take("stopped"), "clean");
+}
+
+#[test]
+fn an_end_in_order_is_reported_unasked() {
+    for (script, words) in [
+        ("exit 0", "E"),
+        ("kill $$", "E"),
+        ("sleep 600 & kill $$", ""),
+    ] {
+        let pod = Pod::new(script);
+        assert_eq!(last_words(pod.start()), words, "{script}");
+    }
+}
+
+#[test]
+fn an_app_that_is_saving_gets_no_second_sigterm() {
+    let pod = Pod::new(
+        "trap 'echo >> signals' TERM; trap 'exit 0' USR1; echo $$ > app; \
+         while :; do sleep 0.05; done",
+    );
+    let mut stream = pod.start();
+    pod.take("app");
+    stream.write_all(b"600000T").unwrap();
+    pod.take("signals");
+    pod.supervisor.terminate();
+    // The shell would run the trap for SIGTERM in the meantime.
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    let mut kill = Command::new("sh");
+    kill.args(["-c", &format!("kill -USR1 {}", pod.supervisor.0.id())]);
+    assert!(kill.status().unwrap().success());
+    assert_eq!(last_words(stream), "D");
+    assert!(!pod.path("signals").exists());
 }
 
 #[test]

@@ -6,10 +6,11 @@
 
 use std::io::Read as _;
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use super::custody::Custody;
 use super::listening::ListeningSockets;
 use crate::config::{App, StateKind};
 use crate::runtime::tasks::lock;
@@ -67,6 +68,7 @@ pub(in crate::executor) struct Instances {
     record: PathBuf,
     downtimes: AtomicU64,
     supervised: AtomicU64,
+    custody: OnceLock<Arc<Custody>>,
     last: Mutex<Option<(Instant, Option<Instance>)>>,
 }
 
@@ -103,6 +105,7 @@ impl Instances {
             record,
             downtimes: AtomicU64::new(0),
             supervised: AtomicU64::new(0),
+            custody: OnceLock::new(),
             last: Mutex::default(),
         }
     }
@@ -181,6 +184,24 @@ impl Instances {
     /// Nothing listened: where instances have no other sign, the next answer is a new one's.
     pub(in crate::executor) fn note_down(&self) {
         self.downtimes.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Only the main process of a `Directory` app has one.
+    pub(in crate::executor) fn custody(&self) -> Option<&Arc<Custody>> {
+        self.custody.get()
+    }
+
+    pub(in crate::executor) fn place_in(&self, custody: Arc<Custody>) {
+        self.custody.get_or_init(|| custody);
+    }
+
+    /// This supervised instance listens, so clients may reach it.
+    pub(in crate::executor) fn note_up(&self, instance: &Instance) {
+        if let Some(custody) = self.custody()
+            && self.current().as_ref() == Some(instance)
+        {
+            custody.gate.open();
+        }
     }
 
     /// The supervisor starts the app: returns the new instance.

@@ -103,6 +103,7 @@ impl Prober {
             match self.check_start().await {
                 Ok(()) => {
                     self.try_leftovers(instance).await;
+                    self.instances.note_up(instance);
                     return true;
                 }
                 Err(detail) if began.elapsed() >= silent_for => health.unhealthy(detail),

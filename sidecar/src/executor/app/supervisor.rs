@@ -5,40 +5,22 @@
 //! held. If the sidecar dies, its connection closes and the supervisor kills the app.
 
 use std::io;
+use std::net::Shutdown;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::unix::OwnedWriteHalf;
+use socket2::SockRef;
+use tokio::io::Interest;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinHandle;
 
+use super::control::{LOG_TARGET, LONGEST_REPLY, START_APP, termination};
+use super::custody::Custody;
 use super::instance::{Instance, Instances};
 use crate::runtime::unix_socket;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::supervisor";
-
-/// Tells the supervisor to start the app.
-pub const START_APP: u8 = b'S';
-
-/// Tells the supervisor to send the app SIGTERM, and SIGKILL if it does not exit. The grace period
-/// precedes it in decimal milliseconds, which the launchers of earlier releases ignore.
-pub const TERMINATE_APP: u8 = b'T';
-
-/// The supervisor's reply when the app has shut down. It is not sent if something else killed the
-/// app meanwhile, because the files may then lack what the app had acknowledged.
-pub const APP_TERMINATED: u8 = b'D';
-
-/// The reply when a process of the app ended otherwise than with status 0 or 143, or by SIGTERM.
-/// Its exit code follows in the same write, in decimal and as a shell tells it. The launchers of
-/// earlier releases omit it, and their sidecars ignore it.
-pub const APP_FAILED: u8 = b'F';
-
-/// The reply when the app was killed at the end of the grace period.
-pub const APP_OVERDUE: u8 = b'K';
-
-const LONGEST_REPLY: usize = "F255".len();
+pub(in crate::executor) use super::control::Ending;
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
@@ -52,29 +34,11 @@ pub(in crate::executor) struct Supervisor {
 /// Evidence that no process of the app is alive.
 pub(in crate::executor) struct Stopped(UnixStream);
 
-/// How an app ended after SIGTERM.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::executor) enum Ending {
-    Orderly,
-    /// With the exit code, if the supervisor has named it.
-    Failed(Option<u8>),
-    Overdue,
-}
-
-impl Ending {
-    fn of(reply: &[u8]) -> Option<Self> {
-        match reply.split_first()? {
-            (&APP_TERMINATED, _) => Some(Self::Orderly),
-            (&APP_FAILED, code) => Some(Self::Failed(String::from_utf8_lossy(code).parse().ok())),
-            (&APP_OVERDUE, _) => Some(Self::Overdue),
-            _ => None,
-        }
-    }
-}
-
-/// The connection of a started app. Dropping it kills the app.
+/// The connection of a started app. Dropping it kills the app, unless that is in custody.
 struct Running {
-    commands: OwnedWriteHalf,
+    connection: Arc<UnixStream>,
+    /// Absent for a reader.
+    custody: Option<Arc<Custody>>,
     /// Ends with the connection; `None` if the app crashed.
     exit: JoinHandle<Option<Ending>>,
 }
@@ -98,10 +62,14 @@ impl Supervisor {
         &mut self,
         grace: Duration,
     ) -> Option<(Stopped, Ending)> {
-        let mut running = self.running.take()?;
-        let command = format!("{}{}", grace.as_millis(), char::from(TERMINATE_APP));
-        running.commands.write_all(command.as_bytes()).await.ok()?;
-        let ending = (&mut running.exit).await.ok()??;
+        let running = self.running.as_mut()?;
+        if let Some(custody) = &running.custody {
+            custody.gate.clear().await;
+        }
+        send(&running.connection, termination(grace).as_bytes());
+        let ending = (&mut running.exit).await;
+        self.disconnect();
+        let ending = ending.ok()??;
         Some((self.kill().await, ending))
     }
 
@@ -112,7 +80,30 @@ impl Supervisor {
 
     /// Kills the app if it runs, and waits for a supervisor.
     pub(in crate::executor) async fn kill(&mut self) -> Stopped {
-        self.running = None;
+        let last = self.disconnect();
+        let stopped = self.accept().await;
+        // The app may have ended just before.
+        let mut reply = [0; LONGEST_REPLY];
+        if let Some(last) = last
+            && let Some(custody) = &last.custody
+            && let Ok(length) = nix::unistd::read(&last.connection, &mut reply)
+        {
+            custody.record(&reply[..length]);
+        }
+        stopped
+    }
+
+    /// Makes the supervisor kill the app.
+    fn disconnect(&mut self) -> Option<Running> {
+        let running = self.running.take()?;
+        running.exit.abort();
+        running.custody.iter().for_each(|it| it.end());
+        // The supervisor may be gone.
+        let _ = SockRef::from(&running.connection).shutdown(Shutdown::Write);
+        Some(running)
+    }
+
+    async fn accept(&self) -> Stopped {
         loop {
             match self.listener.accept().await {
                 Ok((stream, _)) => return Stopped(stream),
@@ -125,43 +116,45 @@ impl Supervisor {
     }
 
     /// Starts the app. The returned instance is the current one until the app exits.
+    #[allow(clippy::unused_async, reason = "it must be called in a runtime")]
     pub(in crate::executor) async fn start(
         &mut self,
         stopped: Stopped,
         instances: Arc<Instances>,
     ) -> Instance {
-        let (mut events, mut commands) = stopped.0.into_split();
+        let (connection, custody) = (Arc::new(stopped.0), instances.custody().cloned());
         let instance = instances.advance();
-        // If the supervisor is gone, the read below ends at once.
-        let _ = commands.write_u8(START_APP).await;
-        let started = instance.clone();
-        let exit = tokio::spawn(async move {
-            let mut reply = [0; LONGEST_REPLY];
-            let length = events.read(&mut reply).await;
-            instances.retire(&started);
-            Ending::of(&reply[..length.ok()?])
+        custody.iter().for_each(|it| it.begin(&connection));
+        send(&connection, &[START_APP]);
+        let exit = await_exit(Arc::clone(&connection), instances, instance.clone());
+        self.running = Some(Running {
+            connection,
+            custody,
+            exit: tokio::spawn(exit),
         });
-        self.running = Some(Running { commands, exit });
         instance
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// A connection carries so few bytes that this never has to wait.
+fn send(connection: &UnixStream, command: &[u8]) {
+    // If the supervisor is gone, the wait for its reply ends at once.
+    let _ = nix::unistd::write(connection, command);
+}
 
-    #[test]
-    fn a_reply_may_name_the_exit_code() {
-        for (reply, ending) in [
-            ("D", Some(Ending::Orderly)),
-            ("K", Some(Ending::Overdue)),
-            ("F", Some(Ending::Failed(None))),
-            ("F134", Some(Ending::Failed(Some(134)))),
-            ("F999", Some(Ending::Failed(None))),
-            ("", None),
-            ("1", None),
-        ] {
-            assert_eq!(Ending::of(reply.as_bytes()), ending, "{reply}");
-        }
+async fn await_exit(
+    connection: Arc<UnixStream>,
+    instances: Arc<Instances>,
+    started: Instance,
+) -> Option<Ending> {
+    let mut reply = [0; LONGEST_REPLY];
+    let read = || Ok(nix::unistd::read(&connection, &mut reply)?);
+    let length = connection.async_io(Interest::READABLE, read).await;
+    let reply = &reply[..length.unwrap_or(0)];
+    if let Some(custody) = instances.custody() {
+        custody.record(reply);
+        custody.end();
     }
+    instances.retire(&started);
+    Ending::of(reply)
 }

@@ -6,6 +6,8 @@
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -35,6 +37,8 @@ pub(in crate::gateway) struct Screened<S> {
     unread: bool,
     /// Who wants to read meanwhile.
     reader: Option<Waker>,
+    /// Whether the current response ends only with the connection.
+    is_endless: Option<Arc<AtomicBool>>,
 }
 
 /// What a connection continues with.
@@ -58,6 +62,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
             paused: false,
             unread: false,
             reader: None,
+            is_endless: None,
         }
     }
 
@@ -97,8 +102,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         self.request(Some(0))
     }
 
+    /// Once the returned flag is set, a client that closes its side has gone, and the next flush fails.
+    /// Until then it may be waiting for its response.
+    pub(in crate::gateway) fn watch_for_end(&mut self) -> Arc<AtomicBool> {
+        Arc::clone(self.is_endless.insert(Arc::default()))
+    }
+
     /// After the parser has ended: whether the connection can carry another request.
     pub(in crate::gateway) fn resume(&mut self) -> bool {
+        self.is_endless = None;
         std::mem::take(&mut self.paused)
     }
 
@@ -234,6 +246,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Screened<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // The HTTP library flushes whenever it is woken, but reads nothing during a response.
+        if (self.is_endless.as_ref()).is_some_and(|it| it.load(Ordering::Relaxed))
+            && self.held.is_empty()
+            && self.poll_fill(context)? == Poll::Ready(false)
+        {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
         Pin::new(&mut self.stream).poll_flush(context)
     }
 

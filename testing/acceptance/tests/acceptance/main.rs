@@ -32,6 +32,7 @@ mod large_bodies;
 mod memory_apps;
 mod nondeterminism;
 mod online_backups;
+mod orderly_stops;
 mod outbound;
 mod packs;
 mod parsing;

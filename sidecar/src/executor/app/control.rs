@@ -1,0 +1,78 @@
+//! The messages on the control socket, between the sidecar and the supervisor of a `Directory` app.
+
+use std::time::Duration;
+
+pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::supervisor";
+
+/// Tells the supervisor to start the app.
+pub const START_APP: u8 = b'S';
+
+/// Tells the supervisor to send the app SIGTERM, and SIGKILL if it does not exit. The grace period
+/// precedes it in decimal milliseconds, which the launchers of earlier releases ignore.
+pub const TERMINATE_APP: u8 = b'T';
+
+/// The supervisor's reply when the app has shut down. It is not sent if something else killed the
+/// app meanwhile, because the files may then lack what the app had acknowledged.
+pub const APP_TERMINATED: u8 = b'D';
+
+/// The reply when a process of the app ended otherwise than with status 0 or 143, or by SIGTERM.
+/// Its exit code follows in the same write, in decimal and as a shell tells it. The launchers of
+/// earlier releases omit it, and their sidecars ignore it.
+pub const APP_FAILED: u8 = b'F';
+
+/// The reply when the app was killed at the end of the grace period.
+pub const APP_OVERDUE: u8 = b'K';
+
+/// What the launcher sends unasked when all processes of the app have ended in order.
+pub(super) const APP_ENDED: u8 = b'E';
+
+/// What it sends unasked when the app has ended otherwise, after a signal to stop the container.
+pub(super) const APP_SIGNALED: u8 = b'X';
+
+pub(super) const LONGEST_REPLY: usize = "F255".len();
+
+/// How an app ended after SIGTERM.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::executor) enum Ending {
+    Orderly,
+    /// With the exit code, if the supervisor has named it.
+    Failed(Option<u8>),
+    Overdue,
+}
+
+impl Ending {
+    pub(super) fn of(reply: &[u8]) -> Option<Self> {
+        match reply.split_first()? {
+            (&APP_TERMINATED, _) => Some(Self::Orderly),
+            (&APP_FAILED, code) => Some(Self::Failed(String::from_utf8_lossy(code).parse().ok())),
+            (&APP_OVERDUE, _) => Some(Self::Overdue),
+            _ => None,
+        }
+    }
+}
+
+pub(super) fn termination(grace: Duration) -> String {
+    format!("{}{}", grace.as_millis(), char::from(TERMINATE_APP))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_may_name_the_exit_code() {
+        for (reply, ending) in [
+            ("D", Some(Ending::Orderly)),
+            ("K", Some(Ending::Overdue)),
+            ("F", Some(Ending::Failed(None))),
+            ("F134", Some(Ending::Failed(Some(134)))),
+            ("F999", Some(Ending::Failed(None))),
+            ("E", None),
+            ("X", None),
+            ("", None),
+            ("1", None),
+        ] {
+            assert_eq!(Ending::of(reply.as_bytes()), ending, "{reply}");
+        }
+    }
+}
