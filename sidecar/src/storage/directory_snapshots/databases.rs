@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 
 use super::displaced::Displaced;
 use super::scan::walk;
+use super::{DirectorySnapshots, Listing, Offer, Summary};
 use crate::config::limits::{EXCLUDED_BYTES, EXCLUDED_POINTS};
 use crate::error::SnapshotError;
+use crate::runtime::tasks::lock;
 
 const ENDINGS: [&str; 12] = [
     "-wal", "-journal", ".wal", ".aof", ".rdb", ".ldb", ".sst", ".mdb", ".ibd", ".db", ".sqlite",
@@ -23,6 +25,35 @@ const BEGINNINGS: [&str; 5] = [
     "#ib_redo",
     "WiredTiger",
 ];
+
+impl DirectorySnapshots {
+    /// Offers a snapshot once more, with empty `-shm` files. Replicas whose snapshots differ in nothing
+    /// else then have the same one. A capture itself leaves those files as they are, because replicas
+    /// of earlier releases do, and must get the same digest.
+    pub(crate) fn offer_with_empty_indexes(&self, own: &Summary) -> Result<(), SnapshotError> {
+        let listing = self.listing(own)?.with_empty_indexes();
+        let mut staging = self.chunks.stage("indexes");
+        let summary = Summary {
+            point: own.point,
+            bytes: listing.contents().map(|it| it.bytes).sum(),
+            listing: staging.put_all(&listing.encode())?,
+        };
+        staging.commit()?;
+        // An outvoted replica may have discarded it meanwhile.
+        let mut catalog = lock(&self.catalog);
+        if !catalog.is_clean(own.digest()) || catalog.is_clean(summary.digest()) {
+            return Ok(());
+        }
+        let certified = false;
+        catalog.insert(Offer { summary, certified })
+    }
+
+    /// Whether a snapshot has the files of a kept copy, whose `-shm` files are empty.
+    pub(super) fn has_files_of(&self, snapshot: &Summary, copy: &Listing) -> bool {
+        let listing = self.listing(snapshot);
+        listing.is_ok_and(|it| it.with_empty_indexes() == *copy)
+    }
+}
 
 /// The path of a database file with content that is the entry `path`, or lies below it.
 pub(super) fn find(place: &Path, path: &[u8], about: &Metadata) -> Option<Vec<u8>> {
@@ -166,6 +197,28 @@ fn size(directory: &Path) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::directory_snapshots::tests::{Replica, point};
+    use crate::storage::serving_record::Extent;
+
+    #[test]
+    fn a_kept_copy_does_not_depend_on_an_index() {
+        let copies = [1, 2].map(|mark| {
+            let replica = Replica::new();
+            replica.write("db-wal", "rows");
+            replica.write("db-shm", vec![0; 32 << 10]);
+            replica.capture(1);
+            replica.write("db-shm", vec![mark; 32 << 10]);
+            let extent = Extent {
+                finished: 150,
+                ..Extent::default()
+            };
+            replica.store.keep(extent, point(2).time, false).unwrap();
+            replica.store.kept().unwrap()
+        });
+        assert_eq!(copies[0], copies[1]);
+        // The app has saved nothing since the snapshot.
+        assert_eq!(copies[0].extent.finished, point(1).ordinal);
+    }
 
     #[test]
     fn databases_are_told_from_logs() {

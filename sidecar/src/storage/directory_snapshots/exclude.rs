@@ -1,5 +1,7 @@
 //! The patterns of `state.exclude` and of log files, with the rules of `.gitignore`.
 
+use std::path::Path;
+
 use glob::{MatchOptions, Pattern};
 
 use crate::error::SnapshotError;
@@ -14,7 +16,7 @@ const OPTIONS: MatchOptions = MatchOptions {
 };
 
 /// Decides which paths are disposable.
-pub(super) struct Exclude(Patterns);
+pub struct Exclude(Patterns);
 
 /// The last one that matches counts.
 pub(super) struct Patterns(Vec<Rule>);
@@ -30,8 +32,20 @@ struct Rule {
 }
 
 impl Exclude {
-    pub(super) fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
+    /// Fails if one of the patterns of `state.exclude` is invalid.
+    pub fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
         Patterns::new(patterns.iter().map(String::as_str).chain([ALWAYS])).map(Self)
+    }
+
+    /// Whether a path below a root matches, or one of its directories does.
+    pub fn covers(&self, path: &Path, is_directory: bool) -> bool {
+        let mut paths = path.ancestors().filter(|it| !it.as_os_str().is_empty());
+        paths.any(|it| {
+            self.matches(
+                it.as_os_str().as_encoded_bytes(),
+                is_directory || it != path,
+            )
+        })
     }
 
     /// Whether `path` itself matches. The caller skips what is below an excluded directory.

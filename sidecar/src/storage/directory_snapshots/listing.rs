@@ -19,6 +19,9 @@ const MAGIC: &[u8] = b"byzantine-listing/1\n";
 const NAME_BYTES: usize = 255;
 const TARGET_BYTES: usize = 4095;
 
+/// The `-shm` file of `SQLite` grows by this much at a time.
+const INDEX_REGION_BYTES: u64 = 32 << 10;
+
 /// Belongs to the file system when it is at the top of a root.
 pub(super) const LOST_AND_FOUND: &[u8] = b"lost+found";
 
@@ -187,6 +190,32 @@ impl Listing {
             .ok_or(ListingError::Malformed)
     }
 
+    /// Whether the entry `path` is the `-shm` file of an `SQLite` database. It indexes the write-ahead
+    /// log beside it: every reader may change it, and the first connection builds it again.
+    pub(crate) fn is_sqlite_index(tree: &Tree, path: &[u8]) -> bool {
+        let content = tree.get(path).and_then(Node::content);
+        content.is_some_and(|it| it.bytes.is_multiple_of(INDEX_REGION_BYTES))
+            && log_of_index(tree, path).is_some()
+    }
+
+    /// The same with each `-shm` file empty, and as old as its log. An app still finds every name.
+    pub(crate) fn with_empty_indexes(mut self) -> Self {
+        for tree in self.0.values_mut() {
+            let indexes = tree.keys().filter(|it| Self::is_sqlite_index(tree, it));
+            let times = indexes.filter_map(|it| Some((it.clone(), log_of_index(tree, it)?)));
+            for (path, time) in times.collect::<Vec<_>>() {
+                if let Some(Node::File {
+                    modified, content, ..
+                }) = tree.get_mut(&path)
+                {
+                    (*modified, content.bytes) = (time, 0);
+                    content.chunks.clear();
+                }
+            }
+        }
+        self
+    }
+
     /// The content of every listed file.
     pub(super) fn contents(&self) -> impl Iterator<Item = &Content> {
         self.0
@@ -209,6 +238,14 @@ impl Listing {
                 Some(format!("{path} ({kind})"))
             })
         })
+    }
+}
+
+/// The modification time of `NAME-wal`, if `path` is `NAME-shm`.
+fn log_of_index(tree: &Tree, path: &[u8]) -> Option<FileTime> {
+    match tree.get(&[path.strip_suffix(b"-shm")?, b"-wal"].concat())? {
+        Node::File { modified, .. } => Some(*modified),
+        _ => None,
     }
 }
 
