@@ -72,6 +72,7 @@ pub(crate) use board::Board;
 pub(crate) use chunks::intact_chunk;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
+pub use exclude::Exclude;
 pub(crate) use kept::{Ended, Kept};
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
@@ -368,6 +369,7 @@ impl DirectorySnapshots {
         limit: usize,
     ) -> Result<(Vec<String>, usize), SnapshotError> {
         let (own, other) = (self.listing(own)?, Listing::parse(other)?);
+        let (own, other) = (own.with_empty_indexes(), other.with_empty_indexes());
         let mut all = own.differences(&other);
         let first: Vec<String> = all.by_ref().take(limit).collect();
         let count = first.len() + all.count();
@@ -434,12 +436,14 @@ impl DirectorySnapshots {
         let mut staging = self.chunks.stage("capture");
         let mut stored = Ok(());
         let mut omitted = Omitted::new();
-        let listing = roots.list(point, &mut omitted, &mut |digest, bytes| {
+        let mut listing = roots.list(point, &mut omitted, &mut |digest, bytes| {
             if stored.is_ok() {
                 stored = staging.put(digest, bytes);
             }
         })?;
-        if point.sequence != kept::NO_POINT.sequence {
+        if point.sequence == kept::NO_POINT.sequence {
+            listing = listing.with_empty_indexes();
+        } else {
             roots.check_depth(&listing)?;
         }
         if let Some(warning) = omitted.warning() {

@@ -141,7 +141,9 @@ impl DirectorySnapshots {
             return Ok(false);
         }
         // An app that saves only at SIGTERM has left the files as it found them.
-        let unchanged = self.newest_summary().filter(|it| it.as_copy() == summary);
+        let unchanged = self
+            .newest_summary()
+            .filter(|it| self.has_files_of(it, &listing));
         if let Some(snapshot) = unchanged.filter(|_| !is_crash_safe) {
             extent.finished = extent.finished.min(snapshot.point.ordinal);
         }

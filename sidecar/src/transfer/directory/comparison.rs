@@ -102,6 +102,13 @@ impl Comparisons {
             ..
         } = self.current.take()?;
         match store.differences(&own, &listing, NAMED_PATHS) {
+            // They differ only in `-shm` files. Until one is certified, the next peer is asked too.
+            Ok((_, 0)) if difference.from_certified => self.finished = Some(own.digest()),
+            Ok((_, 0)) => {
+                if let Err(error) = store.offer_with_empty_indexes(&own) {
+                    tracing::warn!(%error, "cannot store a snapshot without SQLite's indexes");
+                }
+            }
             Ok((files, count)) => {
                 self.finished = Some(own.digest());
                 (difference.count, difference.files) = (count, files);

@@ -392,3 +392,49 @@ fn a_replica_that_differs_alone_fetches_the_certified_snapshot() {
     assert_eq!(group.replicas[0].store.status().difference, None);
     group.assert_last_recovers(1);
 }
+
+#[test]
+fn snapshots_that_differ_only_in_an_index_of_sqlite_are_certified() {
+    // The content of each replica's index, and whether the certified snapshot still has one.
+    for (marks, has_content) in [
+        ([0, 0, 0, 0], true),
+        ([0, 0, 0, 1], true),
+        ([0, 0, 1, 1], false),
+        ([0, 1, 2, 3], false),
+    ] {
+        let mut group = Group::new();
+        group.capture(4, 1, |index, replica| {
+            replica.write("db-wal", "rows");
+            replica.write("db-shm", vec![marks[index]; 32 << 10]);
+        });
+        group.settle();
+        assert_eq!(group.certified(), [Some(100); 4], "{marks:?}");
+        for replica in &group.replicas {
+            assert_eq!(replica.store.status().difference, None);
+            replica.store.restore().unwrap();
+            let index = std::fs::read(replica.path("db-shm")).unwrap();
+            assert_eq!(!index.is_empty(), has_content, "{marks:?}");
+            assert_eq!(replica.view(), group.replicas[0].view());
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_only_named_like_an_index_is_compared() {
+    let mut group = Group::new();
+    group.capture(4, 1, |index, replica| {
+        for name in ["db-wal", "other-wal"] {
+            replica.write(name, "rows");
+        }
+        let mark = u8::from(index < 2);
+        replica.write("db-shm", vec![mark; 32 << 10]);
+        replica.write("lone-shm", vec![mark; 32 << 10]);
+        replica.write("other-shm", [mark]);
+    });
+    group.settle();
+    assert_eq!(group.certified(), [None; 4]);
+    let store = &group.replicas[0].store;
+    let files = store.status().difference.unwrap().files;
+    assert_eq!(files, ["/lone-shm (content)", "/other-shm (content)"]);
+    assert_eq!(store.offers().len(), 1);
+}
