@@ -10,6 +10,7 @@ mod base;
 pub(crate) mod duplicate;
 mod error;
 pub(crate) mod home;
+mod journals;
 mod mounts;
 mod progress;
 mod read_only;

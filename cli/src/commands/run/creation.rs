@@ -8,8 +8,9 @@ use std::path::Path;
 
 use byzantine_behavior::Feature;
 use byzantine_resource::{ByzantineService, Http, StateType};
-use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateDirectory;
+use byzantine_sidecar::storage::directory_snapshots::Exclude;
+use byzantine_sidecar::{Behavior, SidecarError};
 
 use super::legacy;
 use super::responses::{self, LEDGER_FILE};
@@ -78,8 +79,10 @@ pub(super) fn record(
         Base::forget(directory)?;
     }
     let mut scan = Scan::new(project, directory)?;
-    if service.spec.app.state.kind == StateType::Directory {
-        scan.keep_databases(replicas(directory));
+    let state = &service.spec.app.state;
+    if state.kind == StateType::Directory {
+        let exclude = Exclude::new(&state.exclude).map_err(SidecarError::from)?;
+        scan.keep_data(replicas(directory), &exclude);
     }
     Ok(Some(scan))
 }

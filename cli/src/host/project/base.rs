@@ -4,13 +4,16 @@
 //! made from the record alone, so an edit during a run reaches no replica.
 
 mod audited;
+mod data;
 mod databases;
 mod restored;
+mod written;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_sidecar::storage::directory_snapshots::Exclude;
 use byzantine_sidecar::storage::has_served_files;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +47,9 @@ const STORE_DIRECTORY: &str = "base/files";
 
 /// Earlier contents of edited project files.
 const REPLACED_DIRECTORY: &str = "base/replaced";
+
+/// The most paths that a warning about data names.
+const MAX_NAMED: usize = 50;
 
 /// The recorded files of a service.
 pub(crate) struct Base {
@@ -86,13 +92,16 @@ pub(crate) enum Stage {
 }
 
 /// The contents of [`RECORD_FILE`].
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Record {
     /// Where the data directory was. If it has moved, the project probably has too.
     directory: StoredPath,
     project: Option<StoredPath>,
     version: Tree,
     seed: Tree,
+    /// The edits of the app's data that `version` lacks.
+    #[serde(default, rename = "leftOut", skip_serializing_if = "Vec::is_empty")]
+    left_out: Vec<StoredPath>,
 }
 
 /// The project of a run: the part of a [`Record`] that the next run inherits.
@@ -261,26 +270,36 @@ impl Scan {
         })
     }
 
-    /// Leaves out the edits of databases that a `Directory` app has written, and names them.
-    pub(crate) fn keep_databases(&mut self, replicas: impl Iterator<Item = ReplicaDirectory>) {
+    /// Leaves out the edits of a `Directory` app's data, and names them.
+    pub(crate) fn keep_data(
+        &mut self,
+        replicas: impl Iterator<Item = ReplicaDirectory>,
+        exclude: &Exclude,
+    ) {
         let Some(earlier) = &self.earlier else {
             return;
         };
         let recorded = [earlier, self.served.as_ref().unwrap_or(earlier)].map(|it| &it.version);
+        let known = earlier.left_out.iter().map(StoredPath::to_path).collect();
         let replicas = replicas.map(|it| {
             let has_served = has_served_files(&it.ledger(), &it.active_label());
             (it.0, has_served)
         });
-        let left_out = databases::revert_edits(&mut self.record.version, recorded, replicas);
-        if !left_out.is_empty() {
-            let paths: Vec<_> = left_out.iter().map(|it| it.display()).collect();
+        let project = &mut self.record.version;
+        let left_out = data::revert_edits(project, (recorded, &known), replicas, exclude);
+        // A directory stands for all that is in it. The paths are sorted.
+        let mut named: Vec<_> = left_out.iter().collect();
+        named.dedup_by(|path, above| path.starts_with(above));
+        if !named.is_empty() {
+            let paths: Vec<_> = named.iter().map(|it| it.display()).collect();
             output::warn(format_args!(
-                "the replicas do not get the edits of these files, which belong to a database that \
-                 the app may have written: {}\n  The service keeps its own data. To change that, send \
+                "the replicas do not get the edits of these files, which belong to data that the \
+                 app may have written: {}\n  The service keeps its own data. To change that, send \
                  requests, or switch to a version that migrates it when it starts.",
-                summary(&paths)
+                output::abridged(&paths, MAX_NAMED)
             ));
         }
+        self.record.left_out = left_out.into_iter().map(StoredPath::from).collect();
     }
 
     /// What differs from the files with which the service was last ready.
@@ -428,6 +447,7 @@ impl Recorder<'_> {
             project: project.map(|root| root.to_owned().into()),
             version,
             seed,
+            left_out: Vec::new(),
         })
     }
 

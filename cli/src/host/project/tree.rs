@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Component, Path, PathBuf};
 
@@ -118,6 +119,12 @@ impl Tree {
                 self.0.insert(it.to_owned(), earlier.0[it].clone());
             }
         }
+    }
+
+    /// Whether any entry lies in the directory `path`.
+    pub(super) fn has_below(&self, path: &Path) -> bool {
+        let mut later = self.0.range::<Path, _>((Excluded(path), Unbounded));
+        later.next().is_some_and(|(it, _)| it.starts_with(path))
     }
 
     /// What differs from `earlier` in content or mode, such as `server.js (modified)`.

@@ -6,12 +6,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::journals;
 use super::store::{Placement, Store, digest_of};
 use super::tree::{Content, Entry, Tree};
 use crate::files::{FileError, remove_all, write_error};
-
-/// What `SQLite` appends to the name of a database for the files that belong to it.
-const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Changes the directory from `old` to `new`. Returns the paths at which the app's copy was kept.
 pub(super) fn apply(
@@ -42,8 +40,9 @@ pub(super) fn apply(
         let exists = fs::symlink_metadata(placement.root.join(path)).is_ok();
         let unchanged = before.map_or(!exists, |before| holds(path, before, placement));
         let free = unchanged || (entry.content == Content::Linked && !exists);
+        // A journal from the project would be applied to the app's own database.
         let is_database = matches!(entry.content, Content::File(_))
-            && (is_journal(path) || has_open_journal(path, placement));
+            && (journals::database_of(path).is_some() || has_open_journal(path, placement));
         if is_reachable(path, placement) && free && !is_database {
             install(store, path, entry, placement)?;
         } else if !holds(path, entry, placement) {
@@ -53,21 +52,11 @@ pub(super) fn apply(
     Ok(conflicts)
 }
 
-/// A journal from the project would be applied to the app's own database.
-fn is_journal(path: &Path) -> bool {
-    let name = path.as_os_str().as_encoded_bytes();
-    JOURNALS
-        .iter()
-        .any(|suffix| name.ends_with(suffix.as_bytes()))
-}
-
 /// The app's writes to a database may all be in its journal, so the file only looks unchanged.
 fn has_open_journal(path: &Path, placement: &Placement<'_>) -> bool {
-    JOURNALS.iter().any(|suffix| {
-        let mut journal = placement.root.join(path).into_os_string();
-        journal.push(suffix);
-        Path::new(&journal).is_file()
-    })
+    let database = placement.root.join(path);
+    let exists = |suffix: &&str| journals::with_suffix(&database, suffix).is_file();
+    journals::SUFFIXES.iter().any(exists)
 }
 
 fn same_kind(one: &Entry, other: &Entry) -> bool {

@@ -158,12 +158,7 @@ impl AuditBase {
 
     /// What the app with this layout starts from.
     pub(crate) fn open(&self, layout: Layout) -> Result<Arc<Base>, ProjectError> {
-        let record = Record {
-            directory: self.record.directory.clone(),
-            project: self.record.project.clone(),
-            version: self.record.version.clone(),
-            seed: self.record.seed.clone(),
-        };
+        let record = self.record.clone();
         Base::of(record, &self.arguments, &self.directory, layout)
     }
 }
