@@ -370,22 +370,38 @@ fn a_restored_service_has_each_recorded_file_until_the_user_edits_it() {
         fixture.write(path, "checkout");
     }
     for _ in 0..2 {
-        let expected = ["recorded", "recorded", "recorded", "checkout"];
+        let expected = ["recorded", "recorded", "recorded", ""];
         assert_eq!(seen(&fixture, paths), expected);
     }
     assert!(!fixture.root.join("uploads").exists());
     for text in ["edited", "checkout"] {
         fixture.write("code", text);
-        assert_eq!(
-            seen(&fixture, paths),
-            ["recorded", "recorded", text, "checkout"]
-        );
+        assert_eq!(seen(&fixture, paths), ["recorded", "recorded", text, ""]);
     }
     fs::remove_file(fixture.root.join("data/base/restored.json")).unwrap();
     assert_eq!(
         seen(&fixture, paths),
         ["", "checkout", "checkout", "checkout"]
     );
+}
+
+#[test]
+fn a_restored_service_lacks_each_added_file_until_the_user_edits_it() {
+    let (fixture, paths) = (Fixture::new(), ["tool", "steps/2", "steps/3", "web/page"]);
+    fixture.write("tool", "recorded");
+    fixture.record().unwrap();
+    Base::mark_restored(&fixture.root.join("data")).unwrap();
+    fs::remove_file(fixture.root.join("tool")).unwrap();
+    for path in [&paths[1..], &["tool/main", "web/node_modules/a"]].concat() {
+        fixture.write(path, "checkout");
+    }
+    for _ in 0..2 {
+        assert_eq!(seen(&fixture, paths), ["recorded", "", "", ""]);
+        assert_eq!(seen(&fixture, ["web/node_modules/a"]), ["checkout"]);
+        assert!(!fixture.root.join("data/0/app/steps").exists());
+    }
+    fixture.write("steps/3", "edited");
+    assert_eq!(seen(&fixture, paths), ["recorded", "", "edited", ""]);
 }
 
 #[test]

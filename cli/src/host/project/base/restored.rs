@@ -1,9 +1,10 @@
 //! Lets a restored service continue with the files that its backup has recorded.
 //!
 //! The directory in which it is started is usually a fresh checkout, which lacks the data files that
-//! the service began with, and may have other code. Those differences are not edits. A recorded file
-//! stays in use until the user changes that path in the project.
+//! the service began with, and may have other code. Those differences are not edits. A path stays
+//! as it was recorded, or absent, until the user changes it in the project.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,7 @@ struct Restored {
     differences: Option<Vec<Difference>>,
 }
 
-/// A recorded path, and what the project had there at the first start.
+/// A path at which the project differs from the record, and what the project had there at the first start.
 #[derive(Serialize, Deserialize)]
 struct Difference {
     path: StoredPath,
@@ -54,20 +55,41 @@ pub(super) fn keep_recorded_files(
     if earlier.project.is_some() && now.project.is_none() {
         return Err(ProjectError::RestoredWithoutProject);
     }
+    // A service that had no project gets one only because the user names it.
+    if earlier.project.is_none() {
+        return Ok(files::remove(&file)?);
+    }
     let known = restored.differences;
     let mut kept = known.unwrap_or_else(|| differences(&earlier.version, &now.version));
-    kept.retain(|it| it.apply(&earlier.version, &mut now.version));
+    // A directory can go, or become a file, only after its entries have gone.
+    let is_recorded = |it: &Difference| earlier.version.entry(&it.path.to_path()).is_some();
+    kept.reverse();
+    kept.retain(|it| is_recorded(it) || it.apply(&earlier.version, &mut now.version));
+    kept.reverse();
+    kept.retain(|it| !is_recorded(it) || it.apply(&earlier.version, &mut now.version));
     if kept.is_empty() {
         return Ok(files::remove(&file)?);
     }
-    let mut named: Vec<_> = kept.iter().map(|it| it.path.to_path()).collect();
-    named.sort_by_key(|it| now.version.entry(it).is_some_and(is_directory));
-    let named: Vec<_> = named.iter().map(|it| it.display()).collect();
+    let (recorded, added): (Vec<_>, Vec<_>) = kept.iter().partition(|it| is_recorded(it));
+    let line = |what: &str, differences: &[&Difference]| {
+        let mut paths: Vec<_> = differences.iter().map(|it| it.path.to_path()).collect();
+        paths.sort_by_key(|it| now.version.entry(it).is_some_and(is_directory));
+        let paths: Vec<_> = paths.iter().map(|it| it.display()).collect();
+        (!paths.is_empty()).then(|| format!("the replicas {what}: {}\n", summary(&paths)))
+    };
+    let lines = [
+        line(
+            "get these files from the backup, because the project lacks them or has others",
+            &recorded,
+        ),
+        line(
+            "do not get these files of the project, because the backup lacks them",
+            &added,
+        ),
+    ];
     output::note(format_args!(
-        "the replicas get these files from the backup, because the project lacks them or has \
-         others: {}\n  Editing one of them takes effect as usual. To use the project as it is, \
-         delete {}.",
-        summary(&named),
+        "{}  Editing one of them takes effect as usual. To use the project as it is, delete {}.",
+        lines.into_iter().flatten().collect::<String>(),
         file.display()
     ));
     let differences = Some(kept);
@@ -85,23 +107,37 @@ impl Difference {
     /// False if the project has changed there, or has no place for the recorded entry.
     fn apply(&self, recorded: &Tree, project: &mut Tree) -> bool {
         let path = self.path.to_path();
-        let applies = project.entry(&path).map(essence) == self.found && project.can_hold(&path);
-        let entry = recorded.entry(&path).filter(|_| applies);
-        entry.map(|it| project.insert(path, it.clone())).is_some()
+        let entry = recorded.entry(&path);
+        let applies = project.entry(&path).map(essence) == self.found
+            && project.can_hold(&path)
+            && !project.has_below(&path);
+        match entry.filter(|_| applies) {
+            Some(entry) => project.insert(path, entry.clone()),
+            None if applies => project.revert(&path, recorded),
+            None => {}
+        }
+        applies
     }
 }
 
-/// The backup has nothing of a linked directory, and a directory of the project is never replaced.
+/// The backup has nothing of a linked directory, so those of the project stay as they are.
 fn differences(recorded: &Tree, project: &Tree) -> Vec<Difference> {
-    let difference = |(path, entry): (&Path, &Entry)| {
-        let found = project.entry(path);
-        let is_replaceable = |it: &Entry| !is_directory(it) && essence(it) != essence(entry);
-        (entry.content != Content::Linked && found.is_none_or(is_replaceable)).then(|| Difference {
+    let paths = recorded.entries().chain(project.entries());
+    let paths: BTreeSet<&Path> = paths.map(|it| it.0).collect();
+    let difference = |path: &Path| {
+        let both @ [old, found] = [recorded, project].map(|it| it.entry(path));
+        let is_same = old.map(essence) == found.map(essence)
+            || both.iter().all(|it| it.is_some_and(is_directory))
+            || both
+                .iter()
+                .flatten()
+                .any(|it| it.content == Content::Linked);
+        (!is_same && !path.as_os_str().is_empty()).then(|| Difference {
             path: path.to_owned().into(),
             found: found.map(essence),
         })
     };
-    recorded.entries().filter_map(difference).collect()
+    paths.into_iter().filter_map(difference).collect()
 }
 
 fn essence(entry: &Entry) -> (Content, u32) {
