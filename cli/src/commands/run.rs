@@ -34,6 +34,7 @@ mod sealing;
 mod shared;
 mod sidecar;
 mod supervisor;
+mod variables;
 mod version;
 
 use std::path::PathBuf;
@@ -187,7 +188,14 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         .changes()
         .map_or_else(|| plan.clone(), |it| it.settled(&plan));
     let ports = ports::reserve(&plan)?;
-    let Established { run, scan, changes } = claim.establish(&plan)?;
+    let Established {
+        run,
+        mut scan,
+        changes,
+    } = claim.establish(&plan)?;
+    let variables = scan
+        .as_mut()
+        .and_then(|it| variables::compare(&plan, run.path(), it));
     let (serving, next) = Version::choose(&plan, &run, scan, &intent, changes.as_ref())?;
     if plan.service.spec.http.public_ledger {
         Base::publish_digests(run.path())?;
@@ -217,7 +225,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         watcher.ready(),
         members.subscribe(),
     );
-    let watching = tokio::spawn(watcher.run(phase.subscribe()));
+    let watching = tokio::spawn(watcher.run(variables, phase.subscribe()));
     let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
     isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);

@@ -111,7 +111,7 @@ fn preload(plan: &Plan, run: &RunDirectory, replica: usize) -> Result<Option<Pre
 }
 
 /// The manifest's variables, with the replica's own instead where it has some.
-fn variables(plan: &Plan, replica: usize) -> Variables {
+pub(super) fn variables(plan: &Plan, replica: usize) -> Variables {
     let spec = &plan.service.spec;
     let own = spec
         .overrides

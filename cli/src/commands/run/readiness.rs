@@ -137,20 +137,20 @@ impl Watcher {
         self.ready.subscribe()
     }
 
-    /// Watches until the run is to end.
-    pub(super) async fn run(self, mut phase: watch::Receiver<Phase>) {
+    /// Watches until the run is to end. `variables` is said if a replay differs.
+    pub(super) async fn run(self, variables: Option<String>, mut phase: watch::Receiver<Phase>) {
         tokio::select! {
-            () = self.watch() => {}
+            () = self.watch(variables) => {}
             _ = phase.wait_for(|phase| *phase > Phase::Running) => {}
         }
     }
 
-    async fn watch(&self) {
+    async fn watch(&self, variables: Option<String>) {
         let client = HttpClient::new();
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
-        let mut replays = Replays::new(data_words(&self.data));
+        let mut replays = Replays::new(data_words(&self.data), variables);
         let (mut outbound, mut warned) = (OutboundWarnings::default(), HashMap::new());
         loop {
             ticks.tick().await;

@@ -27,16 +27,19 @@ pub(super) struct Replays {
     /// The arguments that name the service in an advised command.
     service: String,
     advice_shown: Option<String>,
+    /// Names the environment variables that have changed, until it has been shown.
+    variables: Option<String>,
 }
 
 impl Replays {
-    pub(super) fn new(service: String) -> Self {
+    pub(super) fn new(service: String, variables: Option<String>) -> Self {
         Self {
             last_progress: None,
             mismatch_shown: false,
             differences_shown: false,
             service,
             advice_shown: None,
+            variables,
         }
     }
 
@@ -66,6 +69,10 @@ impl Replays {
             console.warn(text).await;
         }
         self.differences_shown = differences.is_some() || (self.differences_shown && !complete);
+        let differs = mismatch.is_some() || differences.is_some();
+        if let Some(text) = self.variables.take_if(|_| differs) {
+            console.warn(text).await;
+        }
         let is_recent = |shown: Instant| shown.elapsed() < PROGRESS_PERIOD;
         if let Some(text) = progress(statuses)
             && !self.mismatch_shown

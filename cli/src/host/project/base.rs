@@ -9,6 +9,7 @@ mod databases;
 mod restored;
 mod written;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -102,6 +103,9 @@ struct Record {
     /// The edits of the app's data that `version` lacks.
     #[serde(default, rename = "leftOut", skip_serializing_if = "Vec::is_empty")]
     left_out: Vec<StoredPath>,
+    /// A keyed digest of each environment variable at the first run of this version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    variables: Option<BTreeMap<String, String>>,
 }
 
 /// The project of a run: the part of a [`Record`] that the next run inherits.
@@ -302,6 +306,16 @@ impl Scan {
         self.record.left_out = left_out.into_iter().map(StoredPath::from).collect();
     }
 
+    /// The digests of the variables at the first run. A first run and a new version record `now`.
+    pub(crate) fn first_variables(
+        &mut self,
+        now: &BTreeMap<String, String>,
+    ) -> &BTreeMap<String, String> {
+        let now = self.record.variables.insert(now.clone());
+        let first = self.earlier.as_ref().and_then(|it| it.variables.as_ref());
+        first.unwrap_or(now)
+    }
+
     /// What differs from the files with which the service was last ready.
     pub(crate) fn edits(&self) -> Vec<String> {
         let served = self.served.as_ref().or(self.earlier.as_ref());
@@ -315,6 +329,7 @@ impl Scan {
         layout: Layout,
     ) -> Result<Arc<Base>, ProjectError> {
         if let Some(earlier) = self.earlier.take() {
+            self.record.variables = earlier.variables.clone().or(self.record.variables);
             let (before, now) = (&earlier.version, &self.record.version);
             let (edits, kept) = (now.edits_since(before), self.keep_replaced(before, now));
             report_edits(&edits, kept.as_deref());
@@ -448,6 +463,7 @@ impl Recorder<'_> {
             version,
             seed,
             left_out: Vec::new(),
+            variables: None,
         })
     }
 

@@ -23,9 +23,9 @@ pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
 /// Stored findings contain these words.
 const DIFFERS: &str = "differs from the certified response";
 
-const CAUSES: &str = " Likely causes: the app's code or settings changed; it found data from an \
-    earlier run outside its own directory; or it depends on timers, on work after a response or \
-    on other services.";
+const CAUSES: &str = " Likely causes: the app's code, settings or environment variables changed; \
+    it found data from an earlier run outside its own directory; or it depends on timers, on work \
+    after a response or on other services.";
 
 /// Ends the advice for a `Directory` app. Files may hold every write, which no single replica can tell.
 const OTHER_REMEDIES: &str = "; or run `byz status`, which names the remedy that keeps most data.";
