@@ -152,6 +152,13 @@ impl Launch {
         Self { variables, ..self }
     }
 
+    /// With one more variable in the environment of `byz run`.
+    #[must_use]
+    pub fn with_variable(mut self, name: &'static str, value: &str) -> Self {
+        self.variables.push((name, value.into()));
+        self
+    }
+
     /// With another `byz` than the one beside the tests.
     #[must_use]
     pub fn run_by(self, byz: &Path) -> Self {

@@ -36,6 +36,7 @@ mod orderly_stops;
 mod outbound;
 mod packs;
 mod parsing;
+mod project_data;
 mod projects;
 mod proxy;
 mod quirks;
