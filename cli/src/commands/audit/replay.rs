@@ -96,19 +96,15 @@ pub(super) struct ReplayArguments {
 impl ReplayArguments {
     /// Whether `--replay` was given.
     pub(super) fn is_wanted(&self) -> Result<bool, CliError> {
-        if self.replay.is_none() && self.project.is_given() {
-            let (given, missing) = ("an option for the app's files", "--replay");
-            return Err(CliError::Lacks { given, missing });
-        }
-        if self.replay.is_none() && self.outbound.is_given() {
-            let (given, missing) = ("an option for the app's connections", "--replay");
-            return Err(CliError::Lacks { given, missing });
-        }
-        if self.replay.is_none() && self.opt_outs != OptOuts::default() {
-            let (given, missing) = ("an option for the app's process", "--replay");
-            return Err(CliError::Lacks { given, missing });
-        }
-        Ok(self.replay.is_some())
+        let given = match self.replay {
+            Some(_) => return Ok(true),
+            None if self.project.is_given() => "an option for the app's files",
+            None if self.outbound.is_given() => "an option for the app's connections",
+            None if self.opt_outs != OptOuts::default() => "an option for the app's process",
+            None => return Ok(false),
+        };
+        let missing = "--replay";
+        Err(CliError::Lacks { given, missing })
     }
 
     fn url(&self) -> Option<&str> {
@@ -209,7 +205,7 @@ async fn audit(
     let apps = Apps::new(arguments, commands, &source, settings, &chain, directory)?;
     std::fs::create_dir(&config.data).map_err(|source| CliError::Runtime { source })?;
     let range = (Sequence(first), Sequence(last));
-    let mut copy = LedgerCopy::create(&config, chain, range, witnesses).map_err(CliError::from)?;
+    let mut copy = LedgerCopy::create(&config, chain, range, witnesses)?;
     let copied = fill(&mut copy, &source, Sequence(first), Sequence(last)).await;
     report.checked = copy.checked();
     let replays = Replays::new(&copy, &source, &apps, settings);

@@ -185,12 +185,11 @@ impl Apps {
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
-        let rerun = Rerun::open_with(&config, &self.outbound, settings.behavior(), chain);
-        let rerun = rerun.map_err(CliError::from)?;
+        let rerun = Rerun::open_with(&config, &self.outbound, settings.behavior(), chain)?;
         let mut rerun = rerun.skipping(&settings.skipped_points);
         if let Some((paths, reader)) = settings.reader_paths.clone().zip(app.reader.as_ref()) {
             let reader = reader.config(config.app.determinism.is_some());
-            rerun = rerun.with_reader(paths, &reader).map_err(CliError::from)?;
+            rerun = rerun.with_reader(paths, &reader)?;
         }
         Ok((app, rerun, config.directory))
     }

@@ -6,8 +6,6 @@ use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
 
 use crate::error::CliError;
-use crate::files::FileError;
-use crate::host::project::ProjectError;
 
 /// The most characters of a request that are shown.
 const SHOWN: usize = 120;
@@ -96,21 +94,10 @@ impl Stop {
     }
 }
 
-impl From<FileError> for Stop {
-    fn from(error: FileError) -> Self {
-        CliError::from(error).into()
-    }
-}
-
-impl From<ProjectError> for Stop {
-    fn from(error: ProjectError) -> Self {
-        CliError::from(error).into()
-    }
-}
-
 /// No error may end in exit code 1, which accuses the service.
-impl From<CliError> for Stop {
-    fn from(error: CliError) -> Self {
+impl<E: Into<CliError>> From<E> for Stop {
+    fn from(error: E) -> Self {
+        let error = error.into();
         match error.exit_code() {
             2 => Self::Usage(Box::new(error)),
             _ => Self::of(Cause::Error, &error, "remove the cause, and audit again"),
@@ -133,7 +120,7 @@ impl From<Objection> for Stop {
                 let next = "compare the replicas' ledgers with `byz audit`, without --replay";
                 return Self::undecided(Cause::Migrated, why, next);
             }
-            Objection::Ledger(error) => return CliError::from(error).into(),
+            Objection::Ledger(error) => return error.into(),
             _ => return invalid(why),
         };
         Self::Wrong(Box::new(Finding {

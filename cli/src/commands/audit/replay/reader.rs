@@ -9,7 +9,7 @@ use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_sidecar::executor::Rerun;
 
 use super::outcome::{Cause, Stop, request_line};
-use crate::error::CliError;
+use super::rerun::is_equal;
 use crate::host::app::control::Control;
 use crate::host::app::instance::Instance;
 use crate::host::app::process::Launch;
@@ -62,9 +62,6 @@ impl AuditedReader {
         call: (&Execution, &ExecutionItem),
         certified: &Answer,
     ) -> Result<Result<Answer, String>, Stop> {
-        let is_equal = |answer: &Result<Answer, String>, other: &Answer| {
-            answer.as_ref().is_ok_and(|it| it.leaf == other.leaf)
-        };
         let is_due = self.writes - self.started_after > self.started_after / LIFETIME_DIVISOR;
         if self.instance.is_some() && !is_due {
             let answer = rerun.call(call.0, call.1).await;
@@ -99,7 +96,7 @@ impl AuditedReader {
 
     async fn replace(&mut self, rerun: &mut Rerun) -> Result<(), Stop> {
         self.kill().await;
-        self.files.renew().map_err(CliError::from)?;
+        self.files.renew()?;
         let next = "check the app's command with `byz doctor --readers 1`";
         let failed = |why: String| {
             let why = why.rsplit_once("\n  next: ").map_or(&*why, |it| it.0);

@@ -102,7 +102,7 @@ impl<'a> Replays<'a> {
     /// A response is wrong only if a second new app gives the same other response.
     pub(super) async fn compare(mut self, counts: &mut Counts) -> Result<(), Stop> {
         if self.settings.state.kind != StateKind::None {
-            self.void = self.copy.void_requests().map_err(CliError::from)?;
+            self.void = self.copy.void_requests()?;
         }
         let first = Box::pin(self.replay("replaying", self.copy.checked().calls, counts));
         let Some((finding, leaf)) = first.await? else {
@@ -202,8 +202,7 @@ impl<'a> Replays<'a> {
     }
 
     fn batch_after(&self, sequence: Sequence) -> Result<Execution, Stop> {
-        let batch = self.copy.calls_from(sequence.next());
-        let batch = batch.map_err(CliError::from)?;
+        let batch = self.copy.calls_from(sequence.next())?;
         Ok(batch.expect("the copy has every call that it has checked"))
     }
 
@@ -437,7 +436,7 @@ impl Running {
 
     async fn restart(&mut self, point: RestartPoint) -> Result<(), Stop> {
         self.app.terminate().await;
-        self.rerun.pass(point).map_err(CliError::from)?;
+        self.rerun.pass(point)?;
         self.start().await
     }
 
@@ -506,7 +505,7 @@ fn adopted(call: u64, files: Digest) -> Stop {
     Stop::undecided(Cause::AdoptedFiles, why, next)
 }
 
-fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
+pub(super) fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
     answer.as_ref().is_ok_and(|it| it.leaf == certified.leaf)
 }
 

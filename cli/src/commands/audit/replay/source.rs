@@ -10,17 +10,15 @@ use std::path::Path;
 use byzantine_config::{Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
-use byzantine_proof::{Chain, Digest, HttpSettings, Membership};
+use byzantine_proof::{Chain, HttpSettings, Membership};
 use byzantine_sidecar::storage::replay_settings::{
     LedgerDescription, PUBLIC_SECRET, ReplaySettings,
 };
-use sha2::{Digest as _, Sha256};
 
 use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
-use crate::error::CliError;
 use crate::files::write_error;
-use crate::host::project::RecordedBase;
+use crate::host::project::{RecordedBase, digest_of};
 use crate::service::membership;
 use gateway::Gateway;
 use stopped::Stopped;
@@ -30,9 +28,6 @@ pub(super) enum Source {
     Gateway(Box<Gateway>),
     Stopped(Box<Stopped>),
 }
-
-/// A file that hashes what is written to it.
-struct Hashed(File, Sha256);
 
 impl Source {
     /// The source, what it says about its ledger, and the membership of epoch 0.
@@ -117,19 +112,18 @@ impl Source {
     /// Writes a large body to `path`, and checks it against its name.
     pub(super) async fn fetch(&self, body: &Blob, path: &Path) -> Result<(), Stop> {
         let failed = &write_error(path);
-        let mut file = Hashed(File::create(path).map_err(failed)?, Sha256::new());
+        let mut file = File::create(path).map_err(failed)?;
         match self {
             Self::Gateway(gateway) => {
                 for chunk in gateway.body(body).await?.chunks() {
-                    let chunk = chunk.map_err(CliError::from)?;
-                    file.write_all(&chunk).map_err(failed)?;
+                    file.write_all(&chunk?).map_err(failed)?;
                 }
             }
             Self::Stopped(stopped) => {
                 io::copy(&mut stopped.body(body)?, &mut file).map_err(failed)?;
             }
         }
-        if Digest::from_bytes(file.1.finalize().into()) == body.digest {
+        if digest_of(path).map_err(failed)? == body.digest.to_string() {
             return Ok(());
         }
         let digest = body.digest;
@@ -150,18 +144,6 @@ impl Source {
             (None, Some(digests)) => RecordedBase::Digests(digests.clone()),
             (None, None) => RecordedBase::Unknown,
         }
-    }
-}
-
-impl Write for Hashed {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.0.write(bytes)?;
-        self.1.update(&bytes[..written]);
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
     }
 }
 

@@ -1,9 +1,9 @@
 //! A checkpoint that a client has seen. A provider may show its auditor another log than its clients.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use byzantine_proof::{Chain, Checkpoint, Configuration, Cosignature, Policy, SignedNote};
+use byzantine_evidence::Trust;
+use byzantine_proof::{Chain, Checkpoint, Configuration, SignedNote};
 
 use super::outcome::{Cause, Stop};
 use crate::error::CliError;
@@ -26,13 +26,7 @@ pub(super) fn read(path: &Path, chain: &Chain) -> Result<Checkpoint, Stop> {
         let next = "check that it is of this service; then audit another gateway or replica";
         return Err(Stop::undecided(Cause::ShortLedger, why, next));
     };
-    let policy = Policy::of(membership);
-    let signers = note.signatures.iter().filter_map(|line| {
-        let (key, bytes) = (policy.claimed(line)?, line.bytes[..].try_into().ok()?);
-        let checked = Cosignature::from_bytes(bytes)?.verify(key.public_key(), &note.checkpoint);
-        checked.ok().map(|()| key.replica())
-    });
-    if signers.collect::<BTreeSet<_>>().len() < policy.quorum() {
+    if Trust::new(membership.clone()).certifier(&note).is_err() {
         return Err(refused("too few members have signed it".to_owned()).into());
     }
     Ok(note.checkpoint)

@@ -89,8 +89,7 @@ impl Gateway {
 
     async fn document(&self, page: &str, longest: usize) -> Result<Option<Bytes>, Stop> {
         let body = self.get(page, longest as u64).await?;
-        let whole = body.map(|it| it.prefix(longest)).transpose();
-        Ok(whole.map_err(CliError::from)?)
+        Ok(body.map(|it| it.prefix(longest)).transpose()?)
     }
 
     /// A page of at most `longest` bytes; `None` if the gateway has no such page.
