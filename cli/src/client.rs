@@ -392,9 +392,7 @@ fn distinct(addresses: &[Uri]) -> impl Iterator<Item = &Uri> {
 impl Gateway {
     /// `target` is a valid path and query.
     fn url(&self, target: &str) -> Uri {
-        let mut parts = self.address.clone().into_parts();
-        parts.path_and_query = target.parse().ok();
-        Uri::from_parts(parts).expect("scheme and host were there, and a path was added")
+        http_client::with_target(&self.address, target)
     }
 
     fn note_failure(&self) {

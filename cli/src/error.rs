@@ -48,12 +48,6 @@ pub(crate) enum CliError {
         source: Box<ResourceError>,
     },
     #[error(
-        "no policy: a proof is worth what the keys are worth that it is checked with\n  next: \
-         add --policy FILE, or set BYZANTINE_POLICY; `byz policy > policy` writes one where \
-         `byz run` runs"
-    )]
-    PolicyNotNamed,
-    #[error(
         "{location} is not a policy: {source}\n  next: write it with `byz policy` where the service \
          is operated"
     )]
@@ -68,11 +62,6 @@ pub(crate) enum CliError {
     MembershipFile { path: PathBuf, why: String },
     #[error("cannot create the membership: {source}\n  next: check the service's name and size")]
     Membership { source: ProofError },
-    #[error(
-        "`{text}` is not a header field\n  next: write 'Name: value' in quotes, such as \
-         -H 'Content-Type: application/json'"
-    )]
-    Header { text: String },
     #[error(
         "`{url}` cannot be called: {why}\n  next: give a gateway's address, such as \
              http://127.0.0.1:15080/path"
@@ -95,20 +84,6 @@ pub(crate) enum CliError {
          fetched again", .path.display()
     )]
     Epochs { path: PathBuf, source: EpochError },
-    #[error(
-        "no URL\n  next: byz call [METHOD] http://127.0.0.1:15080/path, or on Kubernetes byz call [METHOD] NAME /path"
-    )]
-    NoUrl,
-    #[error(
-        "`{method}` is neither a method nor a URL that starts with http:// or https://\n  next: \
-             byz call [METHOD] http://127.0.0.1:15080/path, or on Kubernetes byz call [METHOD] NAME /path"
-    )]
-    Method { method: String },
-    #[error(
-        "{first} and {other} ask for different things\n  next: give further gateways by scheme, \
-         host and port only, such as http://127.0.0.1:15090"
-    )]
-    DifferentTargets { first: String, other: String },
     #[error(
         "`{key}` is no Idempotency-Key\n  next: use 1 to 255 visible ASCII characters, \
              or a string in double quotes"
@@ -133,12 +108,6 @@ pub(crate) enum CliError {
     },
     #[error("{problem}\n  next: {next}")]
     Usage { problem: String, next: &'static str },
-    #[error(
-        "{} has no command to run locally\n  next: put the command after --, or in spec.app.local.command", .path.display()
-    )]
-    NoLocalCommand { path: PathBuf },
-    #[error("the command `{command}` has an unclosed quote\n  next: close it")]
-    OpenQuote { command: String },
     #[error("{option} {given}: {why}\n  next: {next}")]
     Option {
         option: &'static str,
@@ -177,8 +146,6 @@ pub(crate) enum CliError {
     },
     #[error("cannot reconfigure: {why}\n  next: {next}")]
     Reconfiguration { why: String, next: String },
-    #[error("cannot void the request: {why}\n  next: {next}")]
-    Void { why: String, next: String },
     #[error(
         "no replica reports its void requests:\n{attempts}\n  next: check that the service runs, \
          and that its sidecars are of release 0.2.0 or later"
@@ -264,8 +231,6 @@ pub(crate) enum CliError {
         "cannot fetch the policy from {url}: {why}\n  next: check that this is the address of a gateway"
     )]
     NoPolicy { url: String, why: String },
-    #[error("`{text}` is not a request\n  next: write METHOD PATH [BODY], such as 'GET /accounts'")]
-    RequestText { text: String },
     #[error("the ledgers do not agree:\n{findings}\n  next: {next}")]
     Audit {
         findings: String,
@@ -330,24 +295,16 @@ impl CliError {
             Self::Project(error) => error.exit_code(),
             #[cfg(target_os = "linux")]
             Self::App(error) => error.exit_code(),
-            Self::Header { .. }
-            | Self::Url { .. }
-            | Self::NoUrl
+            Self::Url { .. }
             | Self::GatewayPath { .. }
-            | Self::PolicyNotNamed
-            | Self::Method { .. }
-            | Self::DifferentTargets { .. }
             | Self::Key { .. }
             | Self::Lacks { .. }
             | Self::Usage { .. }
-            | Self::NoLocalCommand { .. }
-            | Self::OpenQuote { .. }
             | Self::Option { .. }
             | Self::Manifest { .. }
             | Self::ForeignData { .. }
             | Self::ChangedService { .. }
-            | Self::NotOurs { .. }
-            | Self::RequestText { .. } => 2,
+            | Self::NotOurs { .. } => 2,
             Self::Spool(_)
             | Self::Policy { .. }
             | Self::Identity { .. }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use byzantine_proof::{EpochError, Epochs, MAX_RECONFIGURATION_BYTES, Origin, Policy};
 use http::Uri;
 
-use crate::client::http_client::HttpClient;
+use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input;
 use crate::error::CliError;
 use crate::{files, output};
@@ -184,9 +184,7 @@ async fn fetch(
     epoch: u64,
     limit: Duration,
 ) -> Result<String, FollowError> {
-    let mut parts = gateway.clone().into_parts();
-    parts.path_and_query = format!("/.well-known/byzantine/epoch/{epoch}").parse().ok();
-    let url = Uri::from_parts(parts).expect("scheme and host were there, and a path was added");
+    let url = with_target(gateway, &format!("/.well-known/byzantine/epoch/{epoch}"));
     let unanswered = |why| FollowError::Unanswered { epoch, why };
     let response = http.get_at_most(&url, limit, MAX_RECONFIGURATION_BYTES);
     let response = response.await.map_err(|it| unanswered(it.to_string()))?;

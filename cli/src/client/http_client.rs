@@ -40,10 +40,9 @@ const SHORTEST_POOL_LIFETIME: Duration = Duration::from_millis(500);
 type Outgoing = Either<Full<Bytes>, Upload>;
 
 /// A client that keeps connections.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct HttpClient(Arc<Mutex<Pool>>);
 
-#[derive(Debug)]
 struct Pool {
     client: Client<HttpsConnector<Connector>, Outgoing>,
     connector: HttpsConnector<Connector>,
@@ -66,7 +65,7 @@ impl Pool {
 /// Why no response came; whether the request arrived is then unknown.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct TransportError(String);
+pub(crate) struct TransportError(pub(super) String);
 
 const CANNOT_CONNECT: &str = "cannot connect";
 
@@ -115,7 +114,7 @@ impl HttpClient {
             .with_tls_config(tls.with_no_client_auth())
             .https_or_http()
             .enable_http1()
-            .wrap_connector(Connector::new(tunnels));
+            .wrap_connector(connector::connector(tunnels));
         Self(Arc::new(Mutex::new(Pool::new(connector))))
     }
 
@@ -168,22 +167,17 @@ impl HttpClient {
     ) -> Result<Response<Bytes>, TransportError> {
         let url = request.uri();
         let request = request.clone().map(|it| Either::Left(Full::new(it)));
-        let timed = tokio::time::timeout(limit, self.exchange(request, bytes)).await;
+        let exchange = async {
+            let (head, body) = self.head(request).await?.into_parts();
+            let body = Limited::new(body, bytes).collect().await;
+            let body = body.map_err(|error| broken(&*error))?;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        };
+        let timed = tokio::time::timeout(limit, exchange).await;
         timed.unwrap_or_else(|_| {
             let limit = humantime::format_duration(limit);
             Err(TransportError(format!("no response within {limit}")).reaching(url))
         })
-    }
-
-    async fn exchange(
-        &self,
-        request: Request<Outgoing>,
-        bytes: usize,
-    ) -> Result<Response<Bytes>, TransportError> {
-        let (head, body) = self.head(request).await?.into_parts();
-        let body = Limited::new(body, bytes).collect().await;
-        let body = body.map_err(|error| broken(&*error))?;
-        Ok(Response::from_parts(head, body.to_bytes()))
     }
 
     async fn head(&self, request: Request<Outgoing>) -> Result<Response<Incoming>, TransportError> {
@@ -253,6 +247,13 @@ pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
         Some("http" | "https") => Err(refused("it has no host")),
         _ => Err(refused("it does not start with http:// or https://")),
     }
+}
+
+/// The URL with the scheme and host of `url`, and this valid path and query.
+pub(crate) fn with_target(url: &Uri, target: &str) -> Uri {
+    let mut parts = url.clone().into_parts();
+    parts.path_and_query = target.parse().ok();
+    Uri::from_parts(parts).expect("scheme and host were there, and a path was added")
 }
 
 /// Whether others see what is sent there.

@@ -61,7 +61,12 @@ pub(crate) fn parse_digest(text: &str) -> Result<byzantine_proof::Digest, &'stat
 
 /// Reads the trusted policy that the user names.
 pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
-    let path = path.ok_or(CliError::PolicyNotNamed)?;
+    let path = path.ok_or_else(|| CliError::Usage {
+        problem: "no policy: a proof is worth what the keys are worth that it is checked with"
+            .into(),
+        next: "add --policy FILE, or set BYZANTINE_POLICY; `byz policy > policy` writes one where \
+               `byz run` runs",
+    })?;
     Policy::from_bytes(&files::read(path)?).map_err(|source| CliError::Policy {
         location: path.display().to_string(),
         source,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::client::http_client::TransportError;
 use crate::output;
 
 /// How many bytes restart the time limit. Single bytes do not, or a peer could trickle for ever.
@@ -39,11 +40,6 @@ struct State {
     /// Whether a progress line is on the terminal.
     drawn: bool,
 }
-
-/// The time limit passed.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct Stalled(String);
 
 impl Pace {
     /// Starts the time limit. If `shown`, a long transfer draws a progress line on standard error.
@@ -91,7 +87,10 @@ impl Pace {
     }
 
     /// Runs `work` until it ends or the time limit passes.
-    pub(crate) async fn watch<T>(&self, work: impl Future<Output = T>) -> Result<T, Stalled> {
+    pub(crate) async fn watch<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, TransportError> {
         let mut work = std::pin::pin!(work);
         let mut left = self.state().left(self.limit).unwrap_or_default();
         loop {
@@ -139,13 +138,13 @@ impl State {
         left.filter(|left| !left.is_zero())
     }
 
-    fn stalled(&self, limit: Duration) -> Stalled {
+    fn stalled(&self, limit: Duration) -> TransportError {
         let allowed = humantime::format_duration(self.allowed(limit));
         if self.is_waiting() || !self.is_long() {
-            return Stalled(format!("no response within {allowed}"));
+            return TransportError(format!("no response within {allowed}"));
         }
         let step = STEP_BYTES >> 10;
-        Stalled(format!(
+        TransportError(format!(
             "the transfer stalled: less than {step} KiB in {allowed}"
         ))
     }

@@ -81,8 +81,9 @@ pub(crate) fn parse_headers(lines: &[impl AsRef<OsStr>]) -> Result<HeaderMap, Cl
 }
 
 fn field(line: &[u8]) -> Result<(HeaderName, HeaderValue), CliError> {
-    let refused = || CliError::Header {
-        text: String::from_utf8_lossy(line).into_owned(),
+    let refused = || CliError::Usage {
+        problem: format!("`{}` is not a header field", String::from_utf8_lossy(line)),
+        next: "write 'Name: value' in quotes, such as -H 'Content-Type: application/json'",
     };
     let colon = line.iter().position(|byte| *byte == b':');
     let (name, value) = line.split_at(colon.ok_or_else(refused)?);

@@ -372,11 +372,17 @@ fn in_cluster(words: &[String]) -> Option<(Option<&str>, &str, &str)> {
     (is_service_name(name) && path.starts_with('/')).then_some((method, name, path))
 }
 
+const SYNOPSIS: &str =
+    "byz call [METHOD] http://127.0.0.1:15080/path, or on Kubernetes byz call [METHOD] NAME /path";
+
 fn parse_method(text: &str) -> Result<Method, CliError> {
     let letters = text.bytes().all(|byte| byte.is_ascii_alphabetic());
     let method = Method::from_bytes(text.to_ascii_uppercase().as_bytes()).ok();
-    method.filter(|_| letters).ok_or_else(|| CliError::Method {
-        method: text.to_owned(),
+    method.filter(|_| letters).ok_or_else(|| CliError::Usage {
+        problem: format!(
+            "`{text}` is neither a method nor a URL that starts with http:// or https://"
+        ),
+        next: SYNOPSIS,
     })
 }
 
@@ -387,7 +393,10 @@ fn method_and_urls(words: &[String]) -> Result<(Option<Method>, Vec<Uri>), CliEr
         _ => (None, words),
     };
     let method = method.map(parse_method).transpose()?;
-    let (first, others) = urls.split_first().ok_or(CliError::NoUrl)?;
+    let (first, others) = urls.split_first().ok_or_else(|| CliError::Usage {
+        problem: "no URL".to_owned(),
+        next: SYNOPSIS,
+    })?;
     let first = parse_url(first)?;
     let mut all = vec![first.clone()];
     for other in others {
@@ -402,8 +411,10 @@ fn same_target(first: &Uri, other: Uri) -> Result<Uri, CliError> {
         .path_and_query()
         .is_none_or(|target| target.as_str() == "/");
     if !bare && other.path_and_query() != first.path_and_query() {
-        let (first, other) = (first.to_string(), other.to_string());
-        return Err(CliError::DifferentTargets { first, other });
+        return Err(CliError::Usage {
+            problem: format!("{first} and {other} ask for different things"),
+            next: "give further gateways by scheme, host and port only, such as http://127.0.0.1:15090",
+        });
     }
     let mut parts = other.into_parts();
     parts.path_and_query = first.path_and_query().cloned();

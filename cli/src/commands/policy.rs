@@ -10,7 +10,7 @@ use clap::Args;
 use http::Uri;
 
 use crate::client::epochs::{FollowError, KnownEpochs};
-use crate::client::http_client::{HttpClient, parse_url};
+use crate::client::http_client::{HttpClient, parse_url, with_target};
 use crate::client::input;
 use crate::error::CliError;
 use crate::kubernetes::cluster;
@@ -182,9 +182,7 @@ async fn follow(
 }
 
 async fn fetched(gateway: Uri) -> Result<Policy, CliError> {
-    let mut parts = gateway.into_parts();
-    parts.path_and_query = Some(http::uri::PathAndQuery::from_static(WELL_KNOWN));
-    let url = Uri::from_parts(parts).expect("scheme and host were there, and a path was added");
+    let url = with_target(&gateway, WELL_KNOWN);
     let failed = |why: String| CliError::NoPolicy {
         url: url.to_string(),
         why,

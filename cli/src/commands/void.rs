@@ -1,5 +1,6 @@
 //! `byz void`: gives up an acknowledged write that no replay can get past.
 
+use std::fmt::Display;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,7 @@ use byzantine_status::{BlockingRequest, Remedy, VoidStatus};
 use clap::Args;
 
 use crate::error::CliError;
-use crate::kubernetes::kubectl::Kubectl;
+use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::output;
 use crate::output::prompt;
 use crate::service::admin;
@@ -196,9 +197,6 @@ fn blocking(status: Option<&VoidStatus>, request: Position) -> Option<&BlockingR
     blocker.filter(|it| it.request == request.to_string())
 }
 
-fn refusal(why: impl Into<String>, next: impl Into<String>) -> CliError {
-    CliError::Void {
-        why: why.into(),
-        next: next.into(),
-    }
+fn refusal(why: impl Display, next: impl Display) -> CliError {
+    failure(format_args!("cannot void the request: {why}"), next)
 }

@@ -50,10 +50,11 @@ impl Exchange {
     /// Reads `METHOD PATH [BODY]`.
     ///
     /// # Errors
-    /// [`CliError::RequestText`].
+    /// [`CliError::Usage`].
     pub(crate) fn parse(text: &str) -> Result<Self, CliError> {
-        let refused = || CliError::RequestText {
-            text: text.to_owned(),
+        let refused = || CliError::Usage {
+            problem: format!("`{text}` is not a request"),
+            next: "write METHOD PATH [BODY], such as 'GET /accounts'",
         };
         let mut words = text.trim().splitn(3, ' ');
         let (method, target) = (words.next().unwrap_or_default(), words.next());

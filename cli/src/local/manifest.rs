@@ -47,11 +47,13 @@ pub(crate) fn local_command(
     }
     let unsplit = service.local_command();
     Err(match unsplit.filter(|it| shlex::split(it).is_none()) {
-        Some(command) => CliError::OpenQuote {
-            command: command.to_owned(),
+        Some(command) => CliError::Usage {
+            problem: format!("the command `{command}` has an unclosed quote"),
+            next: "close it",
         },
-        None => CliError::NoLocalCommand {
-            path: file.to_owned(),
+        None => CliError::Usage {
+            problem: format!("{} has no command to run locally", file.display()),
+            next: "put the command after --, or in spec.app.local.command",
         },
     })
 }

@@ -4,11 +4,9 @@
 //! for a minute. So further attempts race with a slow one, as in RFC 8305. None is given up, and a
 //! slow link loses nothing.
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -16,7 +14,9 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
-use tower::{BoxError, Service, ServiceExt as _};
+use tower::service_fn;
+use tower::util::BoxCloneSyncService;
+use tower::{BoxError, ServiceExt as _};
 
 use super::early_response::{Stream, wrap};
 
@@ -33,48 +33,22 @@ pub(crate) trait Tunnels: Send + Sync {
     fn entrance<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Result<SocketAddr, String>>;
 }
 
-#[derive(Clone)]
-pub(super) struct Connector {
-    tcp: HttpConnector,
-    tunnels: Option<Arc<dyn Tunnels>>,
+pub(super) type Connector = BoxCloneSyncService<Uri, TokioIo<Stream>, BoxError>;
+
+pub(super) fn connector(tunnels: Option<Arc<dyn Tunnels>>) -> Connector {
+    Connector::new(service_fn(move |url| connect(url, tunnels.clone())))
 }
 
-impl Connector {
-    pub(super) fn new(tunnels: Option<Arc<dyn Tunnels>>) -> Self {
-        let mut tcp = HttpConnector::new();
-        tcp.set_nodelay(true);
-        tcp.enforce_http(false);
-        Self { tcp, tunnels }
-    }
-
-    async fn connect(self, url: Uri) -> Result<TokioIo<Stream>, BoxError> {
-        let Some(tunnels) = &self.tunnels else {
-            return Ok(wrap(race(|| self.tcp.clone().oneshot(url.clone())).await?));
-        };
-        let entrance = tunnels.entrance(url.host().unwrap_or_default()).await?;
-        let entrance = format!("http://{entrance}").parse()?;
-        Ok(wrap(self.tcp.oneshot(entrance).await?))
-    }
-}
-
-impl Service<Uri> for Connector {
-    type Response = TokioIo<Stream>;
-    type Error = BoxError;
-    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, url: Uri) -> Self::Future {
-        Box::pin(self.clone().connect(url))
-    }
-}
-
-impl fmt::Debug for Connector {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Connector")
-    }
+async fn connect(url: Uri, tunnels: Option<Arc<dyn Tunnels>>) -> Result<TokioIo<Stream>, BoxError> {
+    let mut tcp = HttpConnector::new();
+    tcp.set_nodelay(true);
+    tcp.enforce_http(false);
+    let Some(tunnels) = tunnels else {
+        return Ok(wrap(race(|| tcp.clone().oneshot(url.clone())).await?));
+    };
+    let entrance = tunnels.entrance(url.host().unwrap_or_default()).await?;
+    let entrance = format!("http://{entrance}").parse()?;
+    Ok(wrap(tcp.oneshot(entrance).await?))
 }
 
 /// The first attempt that succeeds, or else the last error.

@@ -12,7 +12,7 @@ use http_body_util::{BodyExt as _, Either};
 use hyper::body::{Body as _, Frame, Incoming, SizeHint};
 
 use super::{HttpClient, TransportError, broken};
-use crate::client::pace::{Direction, Pace, Stalled};
+use crate::client::pace::{Direction, Pace};
 use crate::files::spool::{Body, Spool, SpoolError};
 
 /// Why an exchange ended early.
@@ -65,10 +65,7 @@ impl HttpClient {
         let url = head.uri.clone();
         let request = Request::from_parts(head, Either::Right(upload));
         let response = exchange.pace.watch(self.head(request)).await;
-        let response = response.map_err(|stalled| match stalled.into() {
-            TransferError::Transport(error) => TransferError::Transport(error.reaching(&url)),
-            error @ TransferError::Spool(_) => error,
-        })?;
+        let response = response.map_err(|stalled| stalled.reaching(&url))?;
         if response.is_err() {
             std::mem::replace(&mut *exchange.unsent(), Ok(Body::default()))?;
         }
@@ -164,11 +161,5 @@ impl hyper::body::Body for Upload {
 
     fn size_hint(&self) -> SizeHint {
         SizeHint::with_exact(self.left)
-    }
-}
-
-impl From<Stalled> for TransferError {
-    fn from(stalled: Stalled) -> Self {
-        Self::Transport(TransportError(stalled.to_string()))
     }
 }

@@ -16,7 +16,7 @@ use http::Uri;
 
 use super::ANSWER_TIMEOUT;
 use crate::client::epochs::{KnownEpochs, acceptance};
-use crate::client::http_client::HttpClient;
+use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input::{self, parse_digest};
 use crate::error::CliError;
 use crate::files::pasted;
@@ -185,9 +185,7 @@ impl Gateway {
     }
 
     async fn get(&self, page: &str) -> Result<(u16, Bytes), CliError> {
-        let mut parts = self.url.clone().into_parts();
-        parts.path_and_query = format!("/.well-known/byzantine/{page}").parse().ok();
-        let url = Uri::from_parts(parts).expect("scheme and host were there, and a path was added");
+        let url = with_target(&self.url, &format!("/.well-known/byzantine/{page}"));
         let response = self.http.get_at_most(&url, ANSWER_TIMEOUT, MAX_BYTES).await;
         let response = response.map_err(|error| self.unanswered(page, &error))?;
         Ok((response.status().as_u16(), response.into_body()))
