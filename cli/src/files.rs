@@ -115,7 +115,6 @@ pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), FileErro
 }
 
 /// Writes a JSON file whole or not at all.
-#[cfg(target_os = "linux")]
 pub(crate) fn write_record(path: &Path, record: &impl serde::Serialize) -> Result<(), FileError> {
     let text = serde_json::to_vec_pretty(record).map_err(|it| write_error(path)(it.into()))?;
     write_atomically(path, &text)

@@ -138,10 +138,8 @@ pub(crate) fn printable(text: impl Display) -> String {
 /// A replica's text within a line of ours: it cannot begin another line, or fill the screen.
 pub(crate) fn quoted(text: &str) -> String {
     const SHOWN: usize = 500;
-    let letters = text.chars().take(SHOWN);
-    letters
-        .map(|it| if it == '\n' { ' ' } else { it })
-        .collect()
+    let start: String = text.chars().take(SHOWN).collect();
+    start.replace('\n', " ")
 }
 
 fn steers(letter: char) -> bool {

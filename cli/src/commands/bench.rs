@@ -254,10 +254,10 @@ impl Results {
                 "bareApp": self.many_bare.to_json(),
             },
             "statuses": {
-                "service": self.statuses[0].to_json(),
-                "bareApp": self.statuses[1].to_json(),
+                "service": self.statuses[0],
+                "bareApp": self.statuses[1],
             },
-            "machine": self.machine.to_json(),
+            "machine": self.machine,
         })
     }
 }

@@ -129,15 +129,15 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
     loop {
         let survey = arguments.target.survey(name).await?;
         let statuses = &statuses_of(&survey.answers);
-        let stale_for = resource::stale_for(survey.checked_at.as_deref());
+        let stale_for = resource::stale_for(survey.resource.checked_at.as_deref());
         let page = Page {
             addresses: &survey.pods,
             statuses,
             answers: &survey.answers,
             convictions: &convictions::of(statuses, None),
             operator: operator::Report {
-                conditions: &survey.conditions,
-                members: &survey.messages,
+                conditions: &survey.resource.conditions,
+                members: &survey.resource.members,
                 stale_for,
             },
             service: &service_words(arguments),
@@ -145,8 +145,8 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
         };
         if arguments.output == OutputFormat::Json {
             let mut document = as_json(&page);
-            document["conditions"] = json!(survey.conditions);
-            document["checkedAt"] = json!(survey.checked_at);
+            document["conditions"] = json!(survey.resource.conditions);
+            document["checkedAt"] = json!(survey.resource.checked_at);
             document["stale"] = json!(stale_for.is_some());
             output::print_json(&document);
         } else {

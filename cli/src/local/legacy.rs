@@ -2,7 +2,7 @@
 //!
 //! `service.json` is converted last, so a directory with an old one is migrated again.
 
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::path::Path;
 
 use byzantine_determinism::Secret;
@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use crate::error::CliError;
 use crate::files::FileError;
-use crate::files::paths::{LOCK_FILE, ReplicaDirectory, SERVICE_FILE};
+use crate::files::paths::{ReplicaDirectory, SERVICE_FILE};
 use crate::files::write_error;
-use crate::service::data::{ServiceRecord, is_old_record};
+use crate::service::data::{self, ServiceRecord, is_old_record};
 use crate::service::membership;
 use crate::{files, output};
 
@@ -28,7 +28,7 @@ pub(crate) fn migrate_if_old(directory: &Path, report: fn(&str)) -> Result<bool,
     if old_text().is_none() {
         return Ok(false);
     }
-    let _lock = lock(directory)?;
+    let _lock = data::lock(directory)?;
     let Some(text) = old_text() else {
         return Ok(false);
     };
@@ -128,19 +128,6 @@ fn write_secret(directory: &Path) -> Result<(), CliError> {
         &path,
         Secret::new(bytes).to_hex().as_bytes(),
     )?)
-}
-
-/// The lock that `byz run` of every release holds.
-fn lock(directory: &Path) -> Result<File, CliError> {
-    let path = directory.join(LOCK_FILE);
-    let lock = File::create(&path).map_err(write_error(&path))?;
-    lock.try_lock().map_err(|error| match error {
-        TryLockError::WouldBlock => CliError::DataInUse {
-            directory: directory.to_owned(),
-        },
-        TryLockError::Error(source) => write_error(&path)(source).into(),
-    })?;
-    Ok(lock)
 }
 
 /// What a migration did. `paths` are the new policy, the old one and the original files.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use byzantine_proof::{Change, Configuration};
 use byzantine_resource::Schedule;
 use byzantine_status::Status;
+use futures_util::future::join_all;
 use http::StatusCode;
 
 use crate::client::http_client::{HttpClient, parse_url};
@@ -36,15 +37,10 @@ pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configurati
         |admin: &String| parse_url(&format!("{}/configuration", admin.trim_end_matches('/')));
     let pages: Vec<_> = admins.iter().map(page).collect::<Result<_, _>>()?;
     let client = HttpClient::of(pages.iter())?;
-    let ask = |page: &http::Uri| {
-        let (client, page) = (client.clone(), page.clone());
-        tokio::spawn(async move { client.get(&page, ANSWER_TIMEOUT).await.ok() })
-    };
+    let responses = join_all(pages.iter().map(|it| client.get(it, ANSWER_TIMEOUT))).await;
     let mut found = Vec::new();
-    for (admin, asked) in admins.iter().zip(pages.iter().map(ask).collect::<Vec<_>>()) {
-        let Ok(Some(response)) = asked.await else {
-            continue;
-        };
+    for (admin, response) in admins.iter().zip(responses) {
+        let Ok(response) = response else { continue };
         if response.status() == StatusCode::NOT_FOUND {
             let why =
                 format!("the sidecar at {admin} runs an earlier release, which cannot follow");

@@ -1,5 +1,7 @@
 //! Points in time as people read them.
 
+use std::time::Duration;
+
 use byzantine_proof::MaxAge;
 
 /// RFC 3339 in UTC with milliseconds, or the bare number when it is no date.
@@ -16,17 +18,19 @@ pub(crate) fn rfc3339(unix_ms: u64) -> String {
 /// The clock, in milliseconds since 1970; 0 before that.
 pub(crate) fn now_ms() -> u64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    since
-        .ok()
-        .and_then(|since| u64::try_from(since.as_millis()).ok())
-        .unwrap_or(0)
+    since.map_or(0, milliseconds)
+}
+
+/// A duration in whole milliseconds, at most `u64::MAX`.
+pub(crate) fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// No older than `age`, as of now.
 pub(crate) fn max_age(age: humantime::Duration) -> MaxAge {
     MaxAge {
         now_ms: now_ms(),
-        max_age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+        max_age_ms: milliseconds(*age),
     }
 }
 

@@ -5,32 +5,20 @@ use std::time::Duration;
 use byzantine_status::{
     Cause, PointStatus, Remedy, Status, SuccessorStatus, WholeStatus, without_advice,
 };
+use futures_util::future::join_all;
 use http::Uri;
 use serde::de::DeserializeOwned;
 
 use crate::client::http_client::{HttpClient, document};
 
 /// Asks all at the same time; `None` where nothing readable came in time.
-pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
+pub(crate) async fn ask<T: DeserializeOwned>(
     client: &HttpClient,
     addresses: &[Uri],
     timeout: Duration,
 ) -> Vec<Option<T>> {
-    let asked: Vec<_> = addresses
-        .iter()
-        .map(|address| {
-            let (client, address) = (client.clone(), address.clone());
-            tokio::spawn(async move {
-                let answer = client.get(&address, timeout).await.ok()?;
-                document(&answer)
-            })
-        })
-        .collect();
-    let mut statuses = Vec::with_capacity(asked.len());
-    for task in asked {
-        statuses.push(task.await.ok().flatten());
-    }
-    statuses
+    let ask = |address| async move { document(&client.get(address, timeout).await.ok()?) };
+    join_all(addresses.iter().map(ask)).await
 }
 
 /// The part of each answer that every release gives.

@@ -215,11 +215,7 @@ impl ServiceRecord {
     }
 
     pub(crate) fn write(&self, directory: &Path) -> Result<(), CliError> {
-        let text = serde_json::to_string_pretty(self).expect("text and numbers always serialise");
-        Ok(files::write_atomically(
-            &directory.join(SERVICE_FILE),
-            text.as_bytes(),
-        )?)
+        Ok(files::write_record(&directory.join(SERVICE_FILE), self)?)
     }
 
     /// Records the service's size, and the one that the options ask for.
@@ -311,17 +307,14 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
         .map(|entry| entry.path())
         .filter(|path| is_data(path))
         .collect();
-    match (found.pop(), found.is_empty()) {
-        (Some(only), true) => Ok(only),
-        (Some(last), false) => {
-            found.push(last);
-            found.sort();
-            Err(CliError::SeveralServices { directories: found })
-        }
-        (None, _) => Err(absent(
+    found.sort();
+    match found.len() {
+        0 => Err(absent(
             parent,
             "start a service with `byz run`, or use --data DIR",
         )),
+        1 => Ok(found.remove(0)),
+        _ => Err(CliError::SeveralServices { directories: found }),
     }
 }
 

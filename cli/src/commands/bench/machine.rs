@@ -2,15 +2,19 @@
 
 use std::fmt;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 /// This machine.
-#[derive(Debug)]
+#[derive(Debug, Serialize)]
 pub(super) struct Machine {
     cores: usize,
     processor: String,
+    #[serde(rename = "memoryMiB")]
     memory_mib: u64,
     system: String,
+    byz: &'static str,
+    /// How the program was built, for a debug build measures nothing.
+    build: &'static str,
 }
 
 impl Machine {
@@ -33,23 +37,13 @@ impl Machine {
                 std::env::consts::OS,
                 read("/proc/sys/kernel/osrelease").trim()
             ),
+            byz: env!("CARGO_PKG_VERSION"),
+            build: if cfg!(debug_assertions) {
+                "debug build: build with --release to compare"
+            } else {
+                "release build"
+            },
         }
-    }
-
-    /// How the program was built, for a debug build measures nothing.
-    fn build() -> &'static str {
-        if cfg!(debug_assertions) {
-            "debug build: build with --release to compare"
-        } else {
-            "release build"
-        }
-    }
-
-    pub(super) fn to_json(&self) -> Value {
-        json!({
-            "cores": self.cores, "processor": self.processor, "memoryMiB": self.memory_mib,
-            "system": self.system, "byz": env!("CARGO_PKG_VERSION"), "build": Self::build(),
-        })
     }
 }
 
@@ -58,12 +52,7 @@ impl fmt::Display for Machine {
         write!(
             formatter,
             "{} cores of {}, {} MiB, {}; all replicas on this machine; byz {} ({})",
-            self.cores,
-            self.processor,
-            self.memory_mib,
-            self.system,
-            env!("CARGO_PKG_VERSION"),
-            Self::build()
+            self.cores, self.processor, self.memory_mib, self.system, self.byz, self.build
         )
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use http::StatusCode;
-use serde_json::Value;
+use serde::Serialize;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Statuses(BTreeMap<u16, u64>);
 
 impl Statuses {
@@ -16,11 +16,6 @@ impl Statuses {
 
     pub(super) fn has_errors(&self) -> bool {
         self.0.keys().any(|status| *status >= 400)
-    }
-
-    pub(super) fn to_json(&self) -> Value {
-        let counts = self.0.iter();
-        counts.map(|(status, n)| (status.to_string(), *n)).collect()
     }
 }
 

@@ -3,6 +3,8 @@
 //! `Memory` is right for every app that passes the replay. `Directory` loses what the files lack, so
 //! it is chosen only on evidence.
 
+use clap::ValueEnum as _;
+
 use super::examination::Examination;
 use super::outcome::Outcome;
 use super::settings::Settings;
@@ -18,6 +20,7 @@ impl Choice {
     pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
         let pair = examination.replicas(settings);
         let mut outcomes = settings.exchanges.iter().zip(pair.outcomes()[0]);
+        let is_ok = |outcome: &Outcome| outcome.status().is_some_and(|it| it < 400);
         let has_write =
             outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && is_ok(outcome));
         let memory = |reason| (StateOption::Memory, reason);
@@ -43,17 +46,8 @@ impl Choice {
     }
 
     /// The value of `--state`.
-    pub(super) const fn name(&self) -> &'static str {
-        match self.state {
-            StateOption::None => "none",
-            StateOption::Memory => "memory",
-            StateOption::Directory => "directory",
-            StateOption::Durable => "durable",
-        }
+    pub(super) fn name(&self) -> String {
+        let value = self.state.to_possible_value().expect("none is skipped");
+        value.get_name().to_owned()
     }
-}
-
-fn is_ok(outcome: &Outcome) -> bool {
-    let response = outcome.response();
-    response.is_some_and(|response| response.status.as_u16() < 400)
 }

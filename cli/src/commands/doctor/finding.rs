@@ -95,14 +95,8 @@ impl Finding {
             _ => (["in one instance", "in the other"], advice(&differs)),
         };
         let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
-        Self {
-            kind,
-            request: exchange.to_string(),
-            message: format!("{place} is {ours} {first} and {theirs} {second}"),
-            advice: advice.to_owned(),
-            differs,
-            drift: None,
-        }
+        let message = format!("{place} is {ours} {first} and {theirs} {second}");
+        Self::new(kind, exchange, differs, message, advice)
     }
 
     /// Two outcomes with other statuses, or of which only one is a response.
@@ -117,26 +111,15 @@ impl Finding {
     /// The first of two outcomes that is not a complete response, if there is one.
     pub(super) fn failure(exchange: &Exchange, outcomes: [&Outcome; 2]) -> Option<Self> {
         let (kind, message, advice) = outcomes.into_iter().find_map(explain)?;
-        Some(Self {
-            kind,
-            request: exchange.to_string(),
-            differs: statuses(outcomes.map(ToString::to_string)),
-            message,
-            advice: advice.to_owned(),
-            drift: None,
-        })
+        let differs = statuses(outcomes.map(ToString::to_string));
+        Some(Self::new(kind, exchange, differs, message, advice))
     }
 
     pub(super) fn rejected_host(exchange: &Exchange, rejection: &Rejection) -> Self {
         let status = rejection.status.to_string();
-        Self {
-            kind: Kind::RejectedHost,
-            request: exchange.to_string(),
-            differs: statuses([status.clone(), status]),
-            message: rejection.to_string(),
-            advice: rejection.advice(),
-            drift: None,
-        }
+        let differs = statuses([status.clone(), status]);
+        let (message, advice) = (rejection.to_string(), rejection.advice());
+        Self::new(Kind::RejectedHost, exchange, differs, message, &advice)
     }
 
     /// The app did not start after a restart point, so `exchange` would wait forever.
@@ -162,10 +145,8 @@ impl Finding {
 
     pub(super) fn warm_up(exchange: &Exchange, status: u16) -> Self {
         let message = format!("the app responds with {status} for a while after it listens");
-        Self {
-            differs: statuses([status.to_string(), "another".to_owned()]),
-            ..Self::lacking(Kind::WarmUp, exchange, message, WAIT_FOR_HEALTH)
-        }
+        let differs = statuses([status.to_string(), "another".to_owned()]);
+        Self::new(Kind::WarmUp, exchange, differs, message, WAIT_FOR_HEALTH)
     }
 
     pub(super) fn unordered_draw(exchange: &Exchange) -> Self {
@@ -187,10 +168,15 @@ impl Finding {
 
     /// One without two values to show.
     pub(super) fn lacking(kind: Kind, exchange: &Exchange, message: String, advice: &str) -> Self {
+        let differs = statuses(["a response", "none"].map(str::to_owned));
+        Self::new(kind, exchange, differs, message, advice)
+    }
+
+    fn new(kind: Kind, sent: &Exchange, differs: Differs, message: String, advice: &str) -> Self {
         Self {
             kind,
-            request: exchange.to_string(),
-            differs: statuses(["a response", "none"].map(str::to_owned)),
+            request: sent.to_string(),
+            differs,
             message,
             advice: advice.to_owned(),
             drift: None,

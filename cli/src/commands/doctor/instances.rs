@@ -27,6 +27,7 @@ use crate::host::app::options::StateOption;
 use crate::host::app::reader::ReaderFiles;
 use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
+use crate::output::instant::milliseconds;
 
 /// What an app does this soon after a response, such as writing an access log, is not reported.
 pub(super) const GRACE: Duration = Duration::from_millis(40);
@@ -416,8 +417,4 @@ fn point(settings: &Settings, ordinal: u64) -> RestartPoint {
         ordinal,
         time: settings.time(ordinal),
     }
-}
-
-fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).expect("the idle period has a limit")
 }

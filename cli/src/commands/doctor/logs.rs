@@ -3,12 +3,12 @@
 //! A log is in no snapshot, so a new replica does not get it. Only what is evidently one counts.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 use byzantine_config::StateDirectory;
 use byzantine_sidecar::storage::directory_snapshots::is_database_name;
+
+use crate::files;
 
 /// How much of a file is looked at.
 const SAMPLE_BYTES: u64 = 1 << 20;
@@ -32,10 +32,7 @@ pub(super) fn pattern(root: &Path, name: &Path) -> Option<String> {
 }
 
 fn sample(path: &Path) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let file = File::open(path).ok()?;
-    file.take(SAMPLE_BYTES).read_to_end(&mut bytes).ok()?;
-    Some(bytes)
+    files::read_start(path, SAMPLE_BYTES).ok()
 }
 
 /// Whether this is an `SQLite` database with a table of logs, and no other but for its migrations.

@@ -18,6 +18,7 @@ use crate::files;
 use crate::local::reconfiguration::{
     Local, change_of_schedules, next_membership, refusal, replica_id,
 };
+use crate::output::instant::milliseconds;
 use crate::service::data::Size;
 
 const MEMBERS: &str = "Members";
@@ -379,8 +380,4 @@ fn keys_missing(option: &'static str, replica: usize) -> CliError {
 fn label(text: &str) -> Result<String, &'static str> {
     let label = is_version_label(text).then(|| text.to_owned());
     label.ok_or("use up to 63 lowercase letters, digits, hyphens and dots, such as v2")
-}
-
-fn milliseconds(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -2,10 +2,11 @@
 
 use byzantine_status::WholeStatus;
 use clap::Args;
+use futures_util::future::join_all;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
-use crate::kubernetes::kubectl::resource::{self, Condition, Member, resource_name_or};
+use crate::kubernetes::kubectl::resource::{self, Member, ResourceStatus, resource_name_or};
 use crate::service::target::pod_words;
 
 /// Selects a service on Kubernetes.
@@ -20,13 +21,9 @@ pub(super) struct Target {
 
 /// What the operator and the replicas report.
 pub(super) struct Survey {
-    pub(super) conditions: Vec<Condition>,
-    /// When the operator last confirmed them. Earlier operators do not say.
-    pub(super) checked_at: Option<String>,
+    pub(super) resource: ResourceStatus,
     /// Each replica's pod, and why it could not be asked.
     pub(super) pods: Vec<String>,
-    /// The operator's message about each replica.
-    pub(super) messages: Vec<String>,
     pub(super) answers: Vec<Option<WholeStatus>>,
 }
 
@@ -39,30 +36,18 @@ impl Target {
     /// Reads the resource, and asks all its pods at the same time.
     pub(super) async fn survey(&self, name: &str) -> Result<Survey, CliError> {
         let resource = resource::status(&self.kubectl, name).await?;
-        let messages = resource
-            .members
-            .iter()
-            .map(|it| it.message.clone())
-            .collect();
-        let ask = |member: Member| tokio::spawn(ask(self.kubectl.clone(), member.pod));
-        let asked: Vec<_> = resource.members.into_iter().map(ask).collect();
-        let (mut pods, mut answers) = (Vec::new(), Vec::new());
-        for task in asked {
-            let (pod, status) = task.await.unwrap_or_default();
-            pods.push(pod);
-            answers.push(status);
-        }
+        let ask = |member: &Member| ask(&self.kubectl, member.pod.clone());
+        let asked = join_all(resource.members.iter().map(ask)).await;
+        let (pods, answers) = asked.into_iter().unzip();
         Ok(Survey {
-            conditions: resource.conditions,
-            checked_at: resource.checked_at,
+            resource,
             pods,
-            messages,
             answers,
         })
     }
 }
 
-async fn ask(kubectl: Kubectl, pod: Option<String>) -> (String, Option<WholeStatus>) {
+async fn ask(kubectl: &Kubectl, pod: Option<String>) -> (String, Option<WholeStatus>) {
     let Some(pod) = pod else {
         return ("a replica without a pod in this cluster".to_owned(), None);
     };

@@ -1,7 +1,7 @@
 //! What the operator reports, with each message once.
 
 use super::findings::{Finding, Section, grouped, split_advice};
-use crate::kubernetes::kubectl::resource::Condition;
+use crate::kubernetes::kubectl::resource::{Condition, Member};
 
 /// The types and reasons of conditions that only repeat what the page says elsewhere.
 const REPEATED: [&str; 4] = [
@@ -20,7 +20,7 @@ const STARTING: &str = "wait; the service is starting";
 pub(super) struct Report<'a> {
     pub(super) conditions: &'a [Condition],
     /// The message about each replica.
-    pub(super) members: &'a [String],
+    pub(super) members: &'a [Member],
     /// The report's age, if it is too old to be believed.
     pub(super) stale_for: Option<humantime::Duration>,
 }
@@ -55,11 +55,8 @@ impl Report<'_> {
 
     /// Why the operator thinks that a replica is down.
     pub(super) fn about_replica(&self, replica: usize) -> Option<&str> {
-        let message = self
-            .members
-            .get(replica)
-            .filter(|_| self.stale_for.is_none())?;
-        Some(message.as_str()).filter(|it| split_advice(it).1.is_some())
+        let message = self.members.get(replica)?.message.as_str();
+        (self.stale_for.is_none() && split_advice(message).1.is_some()).then_some(message)
     }
 
     pub(super) fn section(&self) -> Section {

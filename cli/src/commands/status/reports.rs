@@ -12,17 +12,15 @@ use crate::output::instant::rfc3339;
 /// A replica repeats an observation of a lasting condition more often than this.
 const CURRENT_MS: u64 = 45_000;
 
+/// All replicas' reports of one kind, each with its author.
+fn reported<T>(statuses: &[Option<Status>], of: fn(&Status) -> &[T]) -> Vec<(u8, &T)> {
+    let statuses = statuses.iter().flatten();
+    let reports = statuses.flat_map(|it| of(it).iter().map(|one| (it.replica, one)));
+    reports.collect()
+}
+
 pub(super) fn observations(statuses: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
-    let mut all: Vec<(u8, &Observation)> = statuses
-        .iter()
-        .flatten()
-        .flat_map(|status| {
-            status
-                .observations
-                .iter()
-                .map(|seen| (status.replica, seen))
-        })
-        .collect();
+    let mut all = reported(statuses, |it| &it.observations);
     // All replicas report a view change, so one report is enough. Every restart of the service
     // causes a single one, which the table's `view` column already shows.
     let is_view_change = |(_, seen): &(u8, &Observation)| seen.kind == ObservationKind::ViewChange;
@@ -117,11 +115,7 @@ fn kind(kind: ObservationKind) -> &'static str {
 }
 
 pub(super) fn divergences(statuses: &[Option<Status>]) -> Vec<Finding> {
-    let mut all: Vec<(u8, &Divergence)> = statuses
-        .iter()
-        .flatten()
-        .flat_map(|status| status.divergences.iter().map(|one| (status.replica, one)))
-        .collect();
+    let mut all = reported(statuses, |it| &it.divergences);
     all.sort_by_key(|(_, one)| Reverse((one.sequence, one.index)));
     let subject = |(_, one): &(u8, &Divergence)| {
         (
@@ -187,28 +181,22 @@ fn where_to_look(statuses: &[Option<Status>]) -> impl Iterator<Item = String> {
 
 /// One difference in the responses of several replicas, with each value that is reported.
 fn disagreement(reports: &[(u8, &Divergence)]) -> String {
-    let mut values: BTreeMap<(u8, &str), Vec<(u8, ())>> = BTreeMap::new();
-    let mut elsewhere: BTreeMap<&str, Vec<(u8, ())>> = BTreeMap::new();
+    let mut values: BTreeMap<(u8, &str), BTreeSet<u8>> = BTreeMap::new();
+    let mut elsewhere: BTreeMap<&str, BTreeSet<u8>> = BTreeMap::new();
     for (by, one) in reports {
         let (its, others) = sides(*by, one);
-        values
-            .entry((one.replica, its))
-            .or_default()
-            .push((*by, ()));
-        elsewhere.entry(others).or_default().push((*by, ()));
+        values.entry((one.replica, its)).or_default().insert(*by);
+        elsewhere.entry(others).or_default().insert(*by);
     }
     elsewhere.retain(|other, _| values.keys().all(|(_, value)| value != other));
     let (_, first) = reports[0];
     let mut lines = vec![divergence_text(first, "differs between replicas")];
     for ((replica, value), by) in values {
         let value = if value.is_empty() { "differs" } else { value };
-        lines.push(format!(
-            "replica {replica}: {value}; seen by {}",
-            reporters(&by)
-        ));
+        lines.push(format!("replica {replica}: {value}; seen by {}", named(by)));
     }
     for (value, by) in elsewhere {
-        lines.push(format!("elsewhere: {value}; seen by {}", reporters(&by)));
+        lines.push(format!("elsewhere: {value}; seen by {}", named(by)));
     }
     lines.join("\n    ")
 }

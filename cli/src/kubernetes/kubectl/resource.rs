@@ -30,6 +30,7 @@ struct Resource {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ResourceStatus {
+    /// When the operator last confirmed the conditions. Earlier operators do not say.
     pub(crate) checked_at: Option<String>,
     pub(crate) members: Vec<Member>,
     pub(crate) conditions: Vec<Condition>,
