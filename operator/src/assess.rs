@@ -209,8 +209,6 @@ fn figures(assessment: &Assessment<'_>, old: &Status) -> Status {
     let behavior = configured.map(|it| it.http().behavior);
     Status {
         observed_generation: observed.service.metadata.generation,
-        phase: None,
-        adoption: None,
         change: switch::summary(assessment).unwrap_or_else(|| reconfiguration::summary(assessment)),
         replicas: sizes.replicas,
         ready_replicas: situation.ready(),
@@ -227,10 +225,9 @@ fn figures(assessment: &Assessment<'_>, old: &Status) -> Status {
         app: app_version(assessment, old),
         sidecar_image: sidecar_image(observed),
         upgrade: Some(situation.upgrade(assessment.course)),
-        members: Vec::new(),
         local_members: remote::local_members(situation),
         replacing: assessment.course.replacing.clone(),
-        conditions: Vec::new(),
+        ..Status::default()
     }
 }
 

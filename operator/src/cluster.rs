@@ -345,6 +345,6 @@ fn keyed(kind: Kind, mut object: DynamicObject) -> ((Kind, String), Existing) {
     ((kind, name), Existing { body })
 }
 
-fn failed(what: String, source: kube::Error) -> OperatorError {
+pub(crate) fn failed(what: String, source: kube::Error) -> OperatorError {
     OperatorError::Cluster { what, source }
 }

@@ -117,32 +117,18 @@ impl<'a> Facts<'a> {
     /// A request on which no quorum gave the same answer. What f+1 say was settled is not one:
     /// others may have noticed a difference later than that.
     pub fn unsettled(&self) -> Option<&'a str> {
-        let open = self.differing(false);
-        let settled = self.differing(true);
-        let mut open = open
-            .into_iter()
-            .filter(|(place, _)| !settled.contains_key(place));
-        open.next_back().map(|(_, request)| request)
+        let last = *(&self.differing(false) - &self.differing(true)).last()?;
+        let is_it = |found: &&Divergence| !found.settled && place(found) == last;
+        let mut found = self.members().map(|it| it.divergences.iter().rfind(is_it));
+        found.find_map(|it| Some(it?.request.as_str()))
     }
 
     /// Requests that f+1 say were answered differently, and that were settled or not.
-    fn differing(&self, settled: bool) -> BTreeMap<(u64, u32), &'a str> {
-        let mut counts: BTreeMap<(u64, u32), (u32, &'a str)> = BTreeMap::new();
-        for report in self.members() {
-            let found = report.divergences.iter();
-            let found = found.filter(|found| found.settled == settled);
-            let places: BTreeMap<_, _> = found.map(|found| (place(found), found)).collect();
-            for (place, found) in places {
-                let entry = counts.entry(place).or_insert((0, found.request.as_str()));
-                entry.0 += 1;
-            }
-        }
-        let enough = counts
-            .into_iter()
-            .filter(|(_, (count, _))| *count > self.faults);
-        enough
-            .map(|(place, (_, request))| (place, request))
-            .collect()
+    fn differing(&self, settled: bool) -> BTreeSet<(u64, u32)> {
+        self.named(|report| {
+            let found = report.divergences.iter().filter(|it| it.settled == settled);
+            found.map(place).collect()
+        })
     }
 
     /// The claim that most replicas make about themselves, with those replicas, if f+1 make it.

@@ -13,6 +13,7 @@ use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, Client, ResourceExt as _};
 
+use crate::cluster::failed;
 use crate::controller::Context;
 use crate::crd::ByzantineService;
 use crate::crd::upgrade::UpgradeStage;
@@ -82,10 +83,7 @@ async fn list(
         let mut next = Some(ListParams::default().limit(PAGE));
         while let Some(parameters) = next {
             let page = api.list(&parameters).await;
-            let page = page.map_err(|source| OperatorError::Cluster {
-                what: "list the services".to_owned(),
-                source,
-            })?;
+            let page = page.map_err(|source| failed("list the services".to_owned(), source))?;
             let token = page.metadata.continue_.filter(|it| !it.is_empty());
             next = token.map(|token| parameters.continue_token(&token));
             services.extend(page.items.into_iter().filter_map(|it| it.0.ok()));

@@ -10,14 +10,13 @@ use prometheus::{
 
 use crate::assess;
 use crate::crd::adoption::AdoptionStage;
-use crate::crd::switch::SwitchStatus;
 use crate::facts::count;
 use crate::observed::Observed;
 
 /// Prometheus gives the label `namespace` to the operator's own namespace.
 const SERVICE_LABELS: [&str; 2] = ["service_namespace", "service_name"];
 
-/// The gauges of each service, in the order of [`ServiceFigures`].
+/// The gauges of each service, in the order of [`ServiceFigures::of`].
 const SERVICE_GAUGES: [(&str, &str); 7] = [
     (
         "byzantine_operator_service_ready_replicas",
@@ -52,19 +51,7 @@ const SERVICE_GAUGES: [(&str, &str); 7] = [
 /// What the gauges say about one service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServiceFigures {
-    ready: u32,
-    desired: u32,
-    starting: bool,
-    epoch: u64,
-    changes: Changes,
-}
-
-/// What is being done to a service on purpose.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Changes {
-    reconfiguring: bool,
-    switching: bool,
-    stopped: bool,
+    values: [i64; SERVICE_GAUGES.len()],
 }
 
 impl ServiceFigures {
@@ -74,33 +61,17 @@ impl ServiceFigures {
         if status.adoption == Some(AdoptionStage::Released) {
             return Self::default();
         }
-        Self {
-            ready: count(observed.pods().values().filter(|pod| pod.ready)),
-            desired: count(spec.local(spec.replica_count())),
-            starting: assess::is_first_start(&status),
-            epoch: status.membership.as_ref().map_or(0, |it| it.epoch),
-            changes: Changes {
-                reconfiguring: status.successor().is_some(),
-                switching: status
-                    .app
-                    .switch
-                    .as_ref()
-                    .is_some_and(SwitchStatus::is_active),
-                stopped: observed.is_stopped(),
-            },
-        }
-    }
-
-    fn values(self) -> [i64; SERVICE_GAUGES.len()] {
-        [
-            self.ready.into(),
-            self.desired.into(),
-            self.starting.into(),
-            self.epoch.try_into().unwrap_or(i64::MAX),
-            self.changes.reconfiguring.into(),
-            self.changes.switching.into(),
-            self.changes.stopped.into(),
-        ]
+        let epoch = status.membership.as_ref().map_or(0, |it| it.epoch);
+        let values = [
+            count(observed.pods().values().filter(|pod| pod.ready)).into(),
+            count(spec.local(spec.replica_count())).into(),
+            assess::is_first_start(&status).into(),
+            epoch.try_into().unwrap_or(i64::MAX),
+            status.successor().is_some().into(),
+            status.is_switching().into(),
+            observed.is_stopped().into(),
+        ];
+        Self { values }
     }
 }
 
@@ -189,7 +160,7 @@ impl Metrics {
 
     /// Sets the gauges of a service.
     pub fn set_service(&self, namespace: &str, name: &str, figures: ServiceFigures) {
-        for (gauge, value) in self.services.iter().zip(figures.values()) {
+        for (gauge, value) in self.services.iter().zip(figures.values) {
             gauge.with_label_values(&[namespace, name]).set(value);
         }
     }

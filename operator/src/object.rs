@@ -1,7 +1,5 @@
 //! Objects as the operator writes and reads them: a kind, a name, and JSON.
 
-use std::fmt;
-
 use k8s_openapi::api::apps::v1::{ControllerRevision, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -16,7 +14,7 @@ use crate::digest;
 pub const APPLIED_ANNOTATION: &str = "byzantine.dev/applied";
 
 /// The kinds of objects that belong to a service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum Kind {
     /// Configuration and public keys.
     ConfigMap,
@@ -91,12 +89,6 @@ typed!(
     Secret,
     Service
 );
-
-impl fmt::Display for Kind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, formatter)
-    }
-}
 
 /// An object as it should be.
 #[derive(Clone, Debug, PartialEq)]
@@ -219,41 +211,33 @@ pub struct Existing {
 impl Existing {
     /// Its name.
     pub fn name(&self) -> &str {
-        let name = self.metadata("name").and_then(Value::as_str);
-        name.unwrap_or_default()
+        self.body["metadata"]["name"].as_str().unwrap_or_default()
     }
 
     /// The UID that tells it from others of its name.
     pub fn uid(&self) -> &str {
-        let uid = self.metadata("uid").and_then(Value::as_str);
-        uid.unwrap_or_default()
+        self.body["metadata"]["uid"].as_str().unwrap_or_default()
     }
 
     /// A label.
     pub fn label(&self, key: &str) -> Option<&str> {
-        self.metadata("labels")?.get(key)?.as_str()
+        self.body["metadata"]["labels"][key].as_str()
     }
 
     /// An annotation.
     pub fn annotation(&self, key: &str) -> Option<&str> {
-        self.metadata("annotations")?.get(key)?.as_str()
+        self.body["metadata"]["annotations"][key].as_str()
     }
 
     /// The UID of the object that controls it.
     pub fn controller(&self) -> Option<&str> {
-        let owners = self.metadata("ownerReferences")?.as_array()?;
-        let controls = |owner: &&Value| owner.get("controller") == Some(&Value::Bool(true));
-        owners.iter().find(controls)?.get("uid")?.as_str()
+        let owners = self.body["metadata"]["ownerReferences"].as_array()?;
+        owners.iter().find(|it| it["controller"] == true)?["uid"].as_str()
     }
 
     /// Whether it is on its way out.
     pub fn is_going(&self) -> bool {
-        self.metadata("deletionTimestamp")
-            .is_some_and(|time| !time.is_null())
-    }
-
-    fn metadata(&self, key: &str) -> Option<&Value> {
-        self.body.get("metadata")?.get(key)
+        !self.body["metadata"]["deletionTimestamp"].is_null()
     }
 }
 

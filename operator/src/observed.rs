@@ -140,6 +140,12 @@ impl Observed {
         existing.controller() == self.service.uid().as_deref()
     }
 
+    /// The arguments with which a command of `byz` finds the service.
+    pub(crate) fn words(&self) -> String {
+        let service = &self.service;
+        format!("{} -n {}", service.name_any(), service.namespace_name())
+    }
+
     /// The pods by ordinal, but only those that the replica's own `StatefulSet` made.
     pub fn pods(&self) -> BTreeMap<u32, PodView> {
         let name = self.service.name_any();

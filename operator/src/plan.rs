@@ -107,8 +107,7 @@ fn follow(observed: &Observed) -> Plan {
     actions.extend(versions::stale_claims(&situation));
     actions.extend(retired::actions(&situation, &course));
     actions.extend(surplus::actions(&situation));
-    actions.extend(remote::unused_services(&situation));
-    actions.extend(objects::unwanted_gateways(&situation));
+    actions.extend(objects::unwanted_services(&situation));
     let status = assess::status(&situation, &claims, &course, &conflicts);
     let busy = status.replacing.is_some()
         || !situation.leaving.is_empty()

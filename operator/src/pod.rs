@@ -421,10 +421,8 @@ fn waiting(container: &Value) -> Option<Trouble> {
 }
 
 fn condition<'a>(status: &'a Value, kind: &str) -> Option<&'a Value> {
-    let conditions = status.get("conditions")?.as_array()?;
-    conditions
-        .iter()
-        .find(|condition| text(condition, "/type") == Some(kind))
+    let conditions = status["conditions"].as_array()?;
+    conditions.iter().find(|it| it["type"] == kind)
 }
 
 fn is_true(condition: &Value) -> bool {

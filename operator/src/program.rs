@@ -10,6 +10,7 @@ use kube::runtime::events::Recorder;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::Cluster;
+use crate::cluster::failed;
 use crate::controller::{self, Context, Events};
 use crate::enrolment::{self, Authority, AuthorityError, EnrolmentContext};
 use crate::environment::Environment;
@@ -38,10 +39,7 @@ pub async fn run(environment: Environment) -> Result<(), OperatorError> {
     tokio::spawn(health::serve(health, listen(HEALTH_PORT)?));
     let client = Client::try_default()
         .await
-        .map_err(|source| OperatorError::Cluster {
-            what: "find the API server".to_owned(),
-            source,
-        })?;
+        .map_err(|source| failed("find the API server".to_owned(), source))?;
     let stop = shutdown_signal()?.shared();
     let authority = tokio::select! {
         () = stop.clone() => return Ok(()),

@@ -225,15 +225,9 @@ pub struct ReplayDifferences {
 
 /// A sidecar's text for use in a message: one line of limited length, without control characters.
 pub(crate) fn quoted(text: &str) -> String {
-    let printable = |character: char| {
-        if character.is_control() {
-            ' '
-        } else {
-            character
-        }
-    };
     let text = text.trim_end().trim_end_matches('.');
-    text.chars().take(MAX_QUOTED_CHARS).map(printable).collect()
+    let start: String = text.chars().take(MAX_QUOTED_CHARS).collect();
+    start.replace(char::is_control, " ")
 }
 
 /// Another replica as a sidecar sees it.

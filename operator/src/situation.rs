@@ -26,7 +26,7 @@ use byzantine_resource::MAX_REPLICAS;
 
 use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::crd::ByzantineService;
-use crate::crd::switch::SwitchStatus;
+use crate::crd::Status;
 use crate::crd::upgrade::UpgradeStatus;
 use crate::membership::Pinned;
 use crate::names;
@@ -124,6 +124,13 @@ impl<'a> Situation<'a> {
         desired::has_served(self.subject())
     }
 
+    /// `spec.rollout.timeout` in seconds.
+    pub(crate) fn timeout(&self) -> i64 {
+        let timeout = self.observed.service.spec.rollout.timeout.duration();
+        let seconds = timeout.map_or(u64::MAX, |it| it.as_secs());
+        i64::try_from(seconds).unwrap_or(i64::MAX)
+    }
+
     /// A reachable replica whose sidecar cannot reconfigure.
     pub(crate) fn old_sidecar(&self) -> Option<u32> {
         legacy::old_sidecar(self.observed)
@@ -197,8 +204,7 @@ impl<'a> Situation<'a> {
     /// Whether the status has a switch that has not ended.
     pub(crate) fn is_switching(&self) -> bool {
         let status = self.observed.service.status.as_ref();
-        let attempt = status.and_then(|it| it.app.switch.as_ref());
-        attempt.is_some_and(SwitchStatus::is_active)
+        status.is_some_and(Status::is_switching)
     }
 
     /// Whether a replica is assigned another app version than it should run.

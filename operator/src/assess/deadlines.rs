@@ -20,13 +20,6 @@ const MISCONFIGURED: i64 = 60;
 pub(super) const TURNOVER: i64 = 60;
 
 impl Assessment<'_> {
-    /// `spec.rollout.timeout` in seconds.
-    pub(super) fn timeout(&self) -> i64 {
-        let timeout = &self.situation.observed.service.spec.rollout.timeout;
-        let seconds = timeout.duration().map_or(u64::MAX, |it| it.as_secs());
-        i64::try_from(seconds).unwrap_or(i64::MAX)
-    }
-
     /// Seconds since a time; 0 if it is unknown.
     pub(super) fn since(&self, time: Option<i64>) -> i64 {
         time.map_or(0, |time| self.situation.observed.now.saturating_sub(time))
@@ -62,7 +55,7 @@ impl Assessment<'_> {
             }
             _ => (progressed, i64::MAX),
         };
-        self.since(start) >= limit.min(self.timeout())
+        self.since(start) >= limit.min(self.situation.timeout())
     }
 
     /// Whether a member is unhealthy only because its pod is starting or being replaced.
@@ -101,7 +94,8 @@ impl Assessment<'_> {
         if pod.ready {
             return self.since(pod.timeline.changed) < TURNOVER;
         }
-        !pod.timeline.has_been_ready && self.since(pod.timeline.progressed) < self.timeout()
+        !pod.timeline.has_been_ready
+            && self.since(pod.timeline.progressed) < self.situation.timeout()
     }
 
     /// Whether the previous status names a pod for the member.

@@ -59,10 +59,9 @@ pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict
     let message = format!(
         "the replays of replicas {} have stopped at request {request}, an acknowledged write that \
          crashes or hangs the app. Next: correct the app, which loses nothing; or{condition} give \
-         up the write with byz void {request} {} -n {}",
+         up the write with byz void {request} {}",
         listed(&stopped),
-        observed.subject().name(),
-        observed.service.namespace_name(),
+        observed.words(),
     );
     Verdict { message, ..verdict }
 }

@@ -34,9 +34,8 @@ pub(crate) fn stopped(observed: &Observed) -> Status {
         ),
         None if is_recovering(observed) => format!(
             "byz recover has stopped all replicas. Next: wait for it; if it was interrupted, run \
-             kubectl byz recover {} -n {} again",
-            observed.subject().name(),
-            observed.service.namespace_name()
+             kubectl byz recover {} again",
+            observed.words()
         ),
         None => format!(
             "the annotation {annotation} stops all replicas, as during byz backup. Next: unless a \

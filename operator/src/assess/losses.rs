@@ -31,12 +31,11 @@ pub(super) fn quorum(situation: &Situation<'_>) -> Option<Verdict> {
         "replicas {} have lost their ledger volumes and keys, and {} of {} are needed to order \
          anything, including a replacement. Waiting or increasing an incarnation does not help. \
          Next: bind the same volumes again if they still exist; otherwise {keep}run kubectl \
-         byz recover {} -n {}; see QuorumLost in the runbook",
+         byz recover {}; see QuorumLost in the runbook",
         listed(lost),
         sizes.quorum(),
         sizes.replicas,
-        situation.subject().name(),
-        situation.observed.service.namespace_name()
+        situation.observed.words()
     );
     Some(Verdict::no(Reason::QuorumLost, message))
 }

@@ -206,11 +206,7 @@ pub(super) fn described(situation: &Situation<'_>, ordinal: u32, trouble: &Troub
 fn step_after_mismatch(situation: &Situation<'_>, ordinal: u32) -> Option<String> {
     let observed = situation.observed;
     if let Some(remedy) = observed.remedy_for(ordinal) {
-        let (name, namespace) = (
-            situation.subject().name(),
-            observed.service.namespace_name(),
-        );
-        return Some(remedy.next_step(&format!(" {name} -n {namespace}")));
+        return Some(remedy.next_step(&format!(" {}", observed.words())));
     }
     observed
         .causes(ordinal)

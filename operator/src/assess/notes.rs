@@ -135,8 +135,5 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
 
 /// As much of a text as an Event holds.
 pub fn shortened(text: &str) -> String {
-    let fitting = text
-        .char_indices()
-        .take_while(|(at, it)| at + it.len_utf8() <= MAX_MESSAGE);
-    fitting.map(|(_, it)| it).collect()
+    text[..text.floor_char_boundary(MAX_MESSAGE)].to_owned()
 }

@@ -8,7 +8,7 @@ use crate::situation::{ClaimTrouble, Step};
 /// Each returns a cause that waiting will not remove. The first one is reported.
 const CAUSES: &[fn(&Assessment<'_>) -> Option<Verdict>] = &[
     name_conflict,
-    lost_quorum,
+    |assessment| losses::quorum(assessment.situation),
     super::remote::stall,
     lost_keys,
     stuck_pods,
@@ -33,10 +33,6 @@ pub(super) fn stall(
 fn name_conflict(assessment: &Assessment<'_>) -> Option<Verdict> {
     let lasting = !assessment.conflicts.is_empty() && !conflicts::awaits_collection(assessment);
     lasting.then(|| conflicts::verdict(assessment.conflicts))
-}
-
-fn lost_quorum(assessment: &Assessment<'_>) -> Option<Verdict> {
-    losses::quorum(assessment.situation)
 }
 
 /// A replica has lost its keys, and the spec does not replace it.
@@ -87,8 +83,8 @@ fn missing_pods(assessment: &Assessment<'_>) -> Option<Verdict> {
     let set = crate::names::replica(&situation.subject().name(), missing.ordinal);
     let app = &situation.observed.service.spec.app;
     let (limit, root) = match app.security_context.run_as_user {
-        Some(0) if !follows_first => (assessment.timeout().min(TURNOVER), AS_ROOT),
-        _ => (assessment.timeout(), ""),
+        Some(0) if !follows_first => (assessment.situation.timeout().min(TURNOVER), AS_ROOT),
+        _ => (assessment.situation.timeout(), ""),
     };
     let message = format!(
         "replica {} has no pod. Next: kubectl describe statefulset {set} shows why it was not \

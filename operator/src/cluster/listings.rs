@@ -30,11 +30,8 @@ struct Entries {
     bytes: usize,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct ServiceKey {
-    namespace: String,
-    name: String,
-}
+/// A namespace and a name.
+type ServiceKey = (String, String);
 
 struct Listing {
     began: Instant,
@@ -128,10 +125,7 @@ impl Listing {
 }
 
 fn key(namespace: &str, name: &str) -> ServiceKey {
-    ServiceKey {
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-    }
+    (namespace.to_owned(), name.to_owned())
 }
 
 #[cfg(test)]

@@ -92,6 +92,12 @@ impl Status {
         self.conditions.iter().find(|it| it.type_ == kind)
     }
 
+    /// Whether it has a switch that has not ended.
+    pub(crate) fn is_switching(&self) -> bool {
+        let attempt = self.app.switch.as_ref();
+        attempt.is_some_and(SwitchStatus::is_active)
+    }
+
     /// The configuration that it records.
     pub fn current_configuration(&self) -> Option<Configuration> {
         Configuration::parse(&self.configuration.as_ref()?.text).ok()

@@ -3,7 +3,7 @@
 use byzantine_proof::{Configuration, Member, Membership};
 
 use super::application::Application;
-use super::pins::{Candidate, Pinned, Pins, key_changed};
+use super::pins::{Candidate, Pins, key_changed};
 use super::refusal::{Reason, Refusal};
 use crate::crd::ByzantineService;
 
@@ -15,7 +15,7 @@ pub(super) fn admit(
     application: &Application,
     is_outdated: bool,
     pins: &mut Pins,
-) -> Result<Pinned, Refusal> {
+) -> Result<(), Refusal> {
     let status = service.status.clone().unwrap_or_default();
     let configuration = status.current_configuration();
     let current = configuration
@@ -31,7 +31,7 @@ pub(super) fn admit(
         Some(listed) if listed == member => {
             let next = application.next_keys(current.epoch() + 1);
             let Some(next) = next.filter(|_| asked.awaited_next_keys.contains(&ordinal)) else {
-                return Ok(Pinned::Already);
+                return Ok(());
             };
             check_fresh(current, next)?;
             return pins.offer(Candidate::Next, next, current.epoch(), incarnation);
@@ -51,7 +51,7 @@ pub(super) fn admit(
         pins.offer(Candidate::Joining, member, current.epoch(), incarnation)
     } else if application.genesis.as_ref() == Some(genesis) {
         // It has enrolled before, and may know a configuration that the operator does not.
-        Ok(Pinned::Already)
+        Ok(())
     } else {
         Err(key_changed(member.id))
     }

@@ -54,15 +54,6 @@ pub(super) struct Voucher<'a> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Pins(BTreeMap<String, String>);
 
-/// What pinning came to.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Pinned {
-    /// The keys are pinned now.
-    Newly,
-    /// They were pinned before.
-    Already,
-}
-
 impl From<BTreeMap<String, String>> for Pins {
     fn from(data: BTreeMap<String, String>) -> Self {
         Self(data)
@@ -81,10 +72,10 @@ impl Pins {
 
     /// Pins a replica's keys. Another incarnation of the replica is another replica: until the
     /// membership is made, its keys may take the place of those that were lost.
-    pub(super) fn pin(&mut self, member: &Member, incarnation: u64) -> Result<Pinned, Refusal> {
+    pub(super) fn pin(&mut self, member: &Member, incarnation: u64) -> Result<(), Refusal> {
         let new = Pin::new(member, incarnation);
         match self.pinned(member.id)? {
-            Some(old) if old.has_keys_of(&new) => Ok(Pinned::Already),
+            Some(old) if old.has_keys_of(&new) => Ok(()),
             Some(old) if old.incarnation >= incarnation => Err(key_changed(member.id)),
             _ => self.insert(key(member.id), member, &new),
         }
@@ -97,9 +88,9 @@ impl Pins {
         member: &Member,
         epoch: u64,
         incarnation: u64,
-    ) -> Result<Pinned, Refusal> {
+    ) -> Result<(), Refusal> {
         match self.candidate(candidate, member.id, epoch, incarnation) {
-            Some(old) if old == *member => Ok(Pinned::Already),
+            Some(old) if old == *member => Ok(()),
             Some(_) => Err(key_changed(member.id)),
             None => {
                 let new = Pin {
@@ -186,11 +177,11 @@ impl Pins {
         }
     }
 
-    fn insert(&mut self, key: String, member: &Member, pin: &Pin) -> Result<Pinned, Refusal> {
+    fn insert(&mut self, key: String, member: &Member, pin: &Pin) -> Result<(), Refusal> {
         self.check_unused(&key, member)?;
         let text = serde_json::to_string(pin).expect("text and numbers are JSON");
         self.0.insert(key, text);
-        Ok(Pinned::Newly)
+        Ok(())
     }
 
     /// The members, if the keys of all `count` replicas are pinned; else who is missing.
@@ -318,8 +309,10 @@ mod tests {
         for id in 0..4 {
             let missing: Vec<u8> = (id..4).collect();
             assert_eq!(pins.members(4).unwrap(), Err(missing));
-            assert_eq!(pins.pin(&member(id, id), 1).unwrap(), Pinned::Newly);
-            assert_eq!(pins.pin(&member(id, id), 1).unwrap(), Pinned::Already);
+            pins.pin(&member(id, id), 1).unwrap();
+            let pinned = pins.0.clone();
+            pins.pin(&member(id, id), 1).unwrap();
+            assert_eq!(pins.0, pinned);
         }
         let members = pins.members(4).unwrap().unwrap();
         assert_eq!(members, (0..4).map(|id| member(id, id)).collect::<Vec<_>>());
@@ -331,7 +324,7 @@ mod tests {
         pins.pin(&member(1, 1), 1).unwrap();
         let changed = pins.pin(&member(1, 9), 1).unwrap_err();
         assert_eq!(changed.reason, Reason::KeyChanged);
-        assert_eq!(pins.pin(&member(1, 9), 2).unwrap(), Pinned::Newly);
+        pins.pin(&member(1, 9), 2).unwrap();
         let old = pins.pin(&member(1, 1), 1).unwrap_err();
         assert_eq!(old.reason, Reason::KeyChanged);
     }

@@ -1,14 +1,12 @@
 //! Why an enrolment is refused: a problem document (RFC 9457) for the sidecar, a reason for the
 //! metric and the Event.
 
-use std::fmt;
-
 use byzantine_proof::ProofError;
 use http::StatusCode;
 use serde::Serialize;
 
 /// In one word, why an enrolment is refused: in metrics, Events and problem documents.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, strum::Display)]
 pub enum Reason {
     /// The request cannot be read.
     Malformed,
@@ -69,12 +67,6 @@ impl Reason {
     /// Whether somebody may have tried what he must not; the rest is told to nobody but him.
     pub fn is_suspicious(self) -> bool {
         !matches!(self, Self::NotFound | Self::Busy | Self::Unavailable)
-    }
-}
-
-impl fmt::Display for Reason {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, formatter)
     }
 }
 

@@ -173,8 +173,7 @@ impl Register {
         let Some(map) = map else { return Ok(None) };
         check_owner(service, &map)?;
         let membership = membership_of(&map)?;
-        let admit =
-            |pins: &mut Pins| admit(service, &membership, application, is_outdated, pins).map(drop);
+        let admit = |pins: &mut Pins| admit(service, &membership, application, is_outdated, pins);
         Ok(Some(Receipt::Complete {
             recoveries: self.update(service, admit).await?.recoveries(),
             membership: membership.to_text(),
@@ -317,12 +316,11 @@ impl Register {
             // The recorder merges Events that differ only in their text.
             secondary: Some(k8s_openapi::api::core::v1::ObjectReference {
                 kind: Some("Pod".to_owned()),
-                namespace: service.meta().namespace.clone(),
-                name: service
-                    .meta()
-                    .name
-                    .as_ref()
-                    .map(|name| crate::names::pod(name, application.member.id.0.into())),
+                namespace: service.namespace(),
+                name: Some(names::pod(
+                    &service.name_any(),
+                    application.member.id.0.into(),
+                )),
                 ..Default::default()
             }),
         };

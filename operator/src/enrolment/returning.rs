@@ -107,7 +107,7 @@ pub(super) fn pin_empty(
             or delete the resource and its claims to start a new service";
         return Err(Refusal::new(Reason::Unavailable, detail));
     }
-    pins.pin(member, incarnation).map(drop)
+    pins.pin(member, incarnation)
 }
 
 /// Refuses to make a new membership while a replica vouches for another: it may be the only

@@ -153,14 +153,19 @@ fn unwanted_policy(observed: &Observed) -> Option<Action> {
     delete_owned(observed, Kind::NetworkPolicy, &name).filter(|_| unwanted)
 }
 
-/// Deletes the Services of single gateways once the spec lists none.
-pub(super) fn unwanted_gateways(situation: &Situation<'_>) -> Vec<Action> {
+/// Deletes the peer Services once all remote members have left, and the Services of single gateways
+/// once the spec lists none.
+pub(super) fn unwanted_services(situation: &Situation<'_>) -> Vec<Action> {
     let (observed, name) = (situation.observed, situation.subject().name());
-    if !observed.service.spec.service.gateways.is_empty() {
-        return Vec::new();
+    let (spec, mut unwanted) = (&observed.service.spec, Vec::new());
+    if !spec.is_distributed() {
+        unwanted.extend(situation.local().map(|it| names::external_peer(&name, it)));
     }
-    let deletion = |it| delete_owned(observed, Kind::Service, &names::gateway(&name, it));
-    situation.local().filter_map(deletion).collect()
+    if spec.service.gateways.is_empty() {
+        unwanted.extend(situation.local().map(|it| names::gateway(&name, it)));
+    }
+    let deletion = |it: &String| delete_owned(observed, Kind::Service, it);
+    unwanted.iter().filter_map(deletion).collect()
 }
 
 /// Deletes an object of the service, unless it is absent or being deleted already.
@@ -184,10 +189,5 @@ pub(super) fn replaced_pod(situation: &Situation<'_>, course: &Course) -> Option
     let pod = situation.pods.get(&turn.ordinal)?;
     let due = turn.pods.contains(&pod.uid) && !pod.going;
     content(situation, turn.ordinal, &turn.revision).filter(|_| due)?;
-    let name = situation.subject().name();
-    Some(Action::Delete {
-        kind: Kind::Pod,
-        name: names::pod(&name, turn.ordinal),
-        uid: pod.uid.clone(),
-    })
+    Some(delete(Kind::Pod, situation.pod_object(turn.ordinal)?))
 }

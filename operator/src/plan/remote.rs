@@ -2,10 +2,7 @@
 
 use serde_json::json;
 
-use super::objects::delete_owned;
-use crate::action::Action;
 use crate::facts::count;
-use crate::names;
 use crate::object::{Kind, Object};
 use crate::render;
 use crate::situation::Situation;
@@ -48,16 +45,6 @@ fn min_available(situation: &Situation<'_>) -> u32 {
 /// Whether this operator creates the randomness Secret. All others are given a copy.
 pub(super) fn creates_secret(situation: &Situation<'_>) -> bool {
     !situation.is_remote(0)
-}
-
-/// Deletes the peer Services of a service whose remote members have all left.
-pub(super) fn unused_services(situation: &Situation<'_>) -> Vec<Action> {
-    let (observed, name) = (situation.observed, situation.subject().name());
-    if observed.service.spec.is_distributed() {
-        return Vec::new();
-    }
-    let deletion = |it| delete_owned(observed, Kind::Service, &names::external_peer(&name, it));
-    situation.local().filter_map(deletion).collect()
 }
 
 /// How many remote members the local sidecars have seen execute a sequence after `start`.

@@ -5,7 +5,6 @@ use byzantine_proof::INITIAL_VERSION;
 use super::objects::delete;
 use crate::action::Action;
 use crate::object::Kind;
-use crate::pod::PodView;
 use crate::situation::Situation;
 
 /// Deletes pods of another version, and outdated ones of a service that could not start, all at
@@ -16,12 +15,8 @@ pub(super) fn stale_pods(situation: &Situation<'_>) -> Vec<Action> {
         let is_outdated = at_once && pod.revision != situation.desired.digest(**ordinal);
         !pod.going && (is_outdated || situation.runs_other_version(**ordinal))
     });
-    let delete = |(_, pod): (_, &PodView)| Action::Delete {
-        kind: Kind::Pod,
-        name: pod.name.clone(),
-        uid: pod.uid.clone(),
-    };
-    stale.map(delete).collect()
+    let pods = stale.filter_map(|(ordinal, _)| situation.pod_object(*ordinal));
+    pods.map(|it| delete(Kind::Pod, it)).collect()
 }
 
 /// Deletes the app volumes of refused versions, and of those before the previous one.

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{append, launcher, specs};
 use crate::names;
+use crate::template::items;
 
 /// The real port of the first reader.
 const FIRST_PORT: u32 = 15100;
@@ -98,8 +99,10 @@ fn set_variable(env: &mut Value, name: &str, value: &str) {
 /// The volume of that name, if each process needs its own: one that starts empty, and that no other
 /// container fills for the app.
 fn private_volume<'a>(pod: &'a Value, name: &Value) -> Option<&'a Value> {
-    let volume = items(&pod["volumes"]).find(|it| it["name"] == *name)?;
-    let others = items(&pod["containers"]).skip(1);
+    let volume = items(&pod["volumes"])
+        .iter()
+        .find(|it| it["name"] == *name)?;
+    let others = items(&pod["containers"]).iter().skip(1);
     let mut others = others.chain(items(&pod["initContainers"])).flat_map(mounts);
     let is_private = name == "tmp"
         || WITH_SIDECAR.iter().any(|it| name == it)
@@ -111,7 +114,7 @@ fn private_volume<'a>(pod: &'a Value, name: &Value) -> Option<&'a Value> {
 fn add_copy(pod: &mut Value, volume: &Value, index: u32) -> String {
     let original = volume["name"].as_str().unwrap_or_default();
     let name = own(index, original);
-    if items(&pod["volumes"]).any(|it| it["name"] == name) {
+    if items(&pod["volumes"]).iter().any(|it| it["name"] == name) {
         return name;
     }
     let mut copy = volume.clone();
@@ -129,11 +132,7 @@ fn own(index: u32, volume: &str) -> String {
 }
 
 fn mounts(container: &Value) -> impl Iterator<Item = &Value> {
-    items(&container["volumeMounts"])
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+    items(&container["volumeMounts"]).iter()
 }
 
 fn items_mut(list: &mut Value) -> impl Iterator<Item = &mut Value> {

@@ -13,7 +13,7 @@ pub(crate) fn external_peer_service(subject: Subject<'_>, ordinal: u32) -> Objec
     let mut metadata = subject.replica_metadata(ordinal);
     metadata.annotations = Some(exposure.annotations.clone());
     let spec = ServiceSpec {
-        type_: Some(specs::service_type(exposure.kind)),
+        type_: Some(format!("{:?}", exposure.kind)),
         publish_not_ready_addresses: Some(true),
         selector: Some(names::replica_selector(&name, ordinal)),
         ports: Some(vec![specs::service_port("peer", names::PEER_PORT)]),

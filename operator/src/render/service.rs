@@ -18,7 +18,7 @@ pub fn client_service(subject: Subject<'_>) -> Object {
     let mut metadata = subject.metadata();
     metadata.annotations = Some(exposure.annotations.clone());
     let spec = ServiceSpec {
-        type_: Some(specs::service_type(exposure.kind)),
+        type_: Some(format!("{:?}", exposure.kind)),
         ..gateways(subject, names::selector(&subject.name()))
     };
     object(subject.name(), metadata, spec)

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::ExposureType;
 use k8s_openapi::api::core::v1::{
     Container, EmptyDirVolumeSource, EnvVar, PersistentVolumeClaimVolumeSource, SeccompProfile,
     ServicePort, Volume, VolumeMount,
@@ -57,15 +56,6 @@ pub(super) fn matching(labels: BTreeMap<String, String>) -> LabelSelector {
         match_labels: Some(labels),
         ..LabelSelector::default()
     }
-}
-
-pub(super) fn service_type(kind: ExposureType) -> String {
-    let name = match kind {
-        ExposureType::ClusterIP => "ClusterIP",
-        ExposureType::NodePort => "NodePort",
-        ExposureType::LoadBalancer => "LoadBalancer",
-    };
-    name.to_owned()
 }
 
 /// A Service's port that leads to the same port of its pods.

@@ -83,7 +83,7 @@ impl Claims {
             let name = situation.claim_names(ordinal).app(version);
             let object = render::named_claim(situation.subject(), ordinal, Volume::App, 1, name);
             let existing = existing(situation, &object.name);
-            if existing.is_some_and(|existing| !is_ours(situation, existing, ordinal)) {
+            if existing.is_some_and(|existing| !situation.owns_claim(existing, ordinal)) {
                 self.troubles.insert(ordinal, ClaimTrouble::Foreign);
             }
             self.claim(situation, ordinal, Volume::App, object);
@@ -102,7 +102,7 @@ impl Claims {
             self.actions.push(Action::Apply { object, uid: None });
             return;
         };
-        if existing.is_going() || !is_ours(situation, existing, ordinal) {
+        if existing.is_going() || !situation.owns_claim(existing, ordinal) {
             return;
         }
         if keep_what_cannot_change(&mut object, existing) {
@@ -122,9 +122,12 @@ impl Claims {
 }
 
 impl Situation<'_> {
-    /// Whether a claim belongs to that replica of this service.
+    /// Whether a claim belongs to that replica of this service. Claims that outlive their resource
+    /// have no owner; their labels say whose they are.
     pub(crate) fn owns_claim(&self, claim: &Existing, ordinal: u32) -> bool {
-        is_ours(self, claim, ordinal)
+        let labels = names::volume_labels(&self.subject().name(), ordinal);
+        let labelled = labels.iter().all(|(key, it)| claim.label(key) == Some(it));
+        labelled && (claim.controller().is_none() || self.observed.owns(claim))
     }
 }
 
@@ -159,7 +162,7 @@ fn capacity(existing: &Existing) -> Option<&str> {
 }
 
 fn trouble(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> Option<ClaimTrouble> {
-    if !is_ours(situation, existing, ordinal) {
+    if !situation.owns_claim(existing, ordinal) {
         Some(ClaimTrouble::Foreign)
     } else if existing.is_going() {
         Some(ClaimTrouble::LedgerGoing)
@@ -168,14 +171,4 @@ fn trouble(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> Opti
     } else {
         None
     }
-}
-
-/// Claims that outlive their resource have no owner; their labels say whose they are.
-fn is_ours(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> bool {
-    let labels = names::volume_labels(&situation.subject().name(), ordinal);
-    let labelled = labels
-        .iter()
-        .all(|(key, value)| existing.label(key) == Some(value));
-    let free = existing.controller().is_none() || situation.observed.owns(existing);
-    labelled && free
 }

@@ -10,7 +10,6 @@ use byzantine_proof::ReplicaId;
 
 use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::crd::reason::Reason;
-use crate::crd::switch::SwitchStatus;
 use crate::enrolment::Candidate;
 use crate::facts::count;
 use crate::ledgers::ledgers;
@@ -209,12 +208,12 @@ impl Budget {
         let has_failed = status
             .condition("Stalled")
             .is_some_and(|it| Reason::RolloutFailed.is(&it.reason));
-        let (current, attempt) = (pinned.configuration.as_ref(), status.app.switch.as_ref());
+        let current = pinned.configuration.as_ref();
         Self {
             voters: voting.filter(is_steady).collect(),
             needed: sizes.quorum().max(sizes.reply_quorum),
             can_admit: current.is_some_and(|it| it.switch().is_none())
-                && !attempt.is_some_and(SwitchStatus::is_active)
+                && !status.is_switching()
                 && !observed.service.spec.paused
                 && super::legacy::old_sidecar(observed).is_none(),
             is_busy: has_failed || found.values().any(ReplicaState::awaits_admission),

@@ -173,7 +173,7 @@ impl Situation<'_> {
             .map(|it| self.observed.now.saturating_sub(it));
         matches!(pod.trouble, Some(Trouble::ReplayMismatch { .. }))
             && self.observed.remedy_for(ordinal).is_some_and(is_automatic)
-            && unready.is_none_or(|it| it < limit(self).saturating_add(REPAIR))
+            && unready.is_none_or(|it| it < self.timeout().saturating_add(REPAIR))
     }
 
     /// A diverged replica that runs the version of the app that others are still to get. One more like
@@ -279,7 +279,7 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     let pod = situation.pods.get(&ordinal);
     // The replica still has to start after its repair. Each new start is a write of the status.
     if pod.is_some_and(|it| situation.awaits_repair(turn.ordinal, it))
-        && age(situation, &turn) >= limit(situation) / 2
+        && age(situation, &turn) >= situation.timeout() / 2
     {
         turn.started = situation.observed.now;
     }
@@ -287,7 +287,7 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
         step: Step::Replacing(ordinal),
         ..Course::default()
     };
-    if age(situation, &turn) >= limit(situation) {
+    if age(situation, &turn) >= situation.timeout() {
         overdue(situation, &mut turn, &mut course);
     } else if let Some((ordinal, reason)) = failure(situation) {
         course.step = Step::Failed { ordinal, reason };
@@ -295,14 +295,6 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     mark_for_deletion(situation, &mut turn);
     course.replacing = Some(turn);
     course
-}
-
-/// `rollout.timeout` in seconds.
-fn limit(situation: &Situation<'_>) -> i64 {
-    let limit = situation.observed.service.spec.rollout.timeout.duration();
-    limit.map_or(i64::MAX, |limit| {
-        i64::try_from(limit.as_secs()).unwrap_or(i64::MAX)
-    })
 }
 
 fn age(situation: &Situation<'_>, turn: &Replacement) -> i64 {

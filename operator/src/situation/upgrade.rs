@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::{Course, Desired, Situation, Step, restart};
 use crate::crd::Status;
-use crate::crd::switch::SwitchStatus;
 use crate::crd::upgrade::{UpgradeStage, UpgradeStatus};
 use crate::digest;
 use crate::observed::Observed;
@@ -94,10 +93,6 @@ fn is_at_rest(status: &Status) -> bool {
     let mut conditions = status.conditions.iter();
     !status.app.revision.is_empty()
         && status.replacing.is_none()
-        && !status
-            .app
-            .switch
-            .as_ref()
-            .is_some_and(SwitchStatus::is_active)
+        && !status.is_switching()
         && !conditions.any(|it| it.type_ == "Progressing" && it.status == "True")
 }
