@@ -195,7 +195,10 @@ impl Driver {
             witness: Witness::new(configuration.members.clone(), config.membership.n()),
             config,
             configuration,
-            startup: Startup::new(has_journal, rejoins.then(Rejoining::default)),
+            startup: Startup {
+                is_catching_up: has_journal,
+                rejoining: rejoins.then(Rejoining::default),
+            },
             core: Core::Running,
             shutdown: Shutdown::NotRequested,
             approval,
@@ -234,10 +237,10 @@ impl Driver {
             }
             self.world.flush()?;
             self.move_horizon()?;
-            if self.startup.is_catching_up()
+            if self.startup.is_catching_up
                 && (self.started.elapsed() >= RETURN_TIMEOUT || !self.lags())
             {
-                self.startup.end_catching_up();
+                self.startup.is_catching_up = false;
             }
             self.check_peers();
             self.publish_if_due();
@@ -417,7 +420,7 @@ impl Driver {
             ReadInput::Asked(request, reply) => {
                 if self.shutdown.is_stopping()
                     || self.core.is_suspended()
-                    || self.startup.is_catching_up()
+                    || self.startup.is_catching_up
                 {
                     let _ = reply.send(Err(Fallback::Unavailable));
                 } else if self.world.reads.accept(request.id(), reply) {
@@ -453,7 +456,7 @@ impl Driver {
             return Some(NotAccepted::ShuttingDown);
         }
         if self.core.is_suspended()
-            || self.startup.is_catching_up()
+            || self.startup.is_catching_up
             || is_guest(self.config.replica)
             || self.world.parts.ledger.lacks_keys_until().is_some()
         {

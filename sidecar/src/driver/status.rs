@@ -91,10 +91,10 @@ impl Driver {
             peers,
             awaited,
             catching_up: self.core.is_suspended()
-                || self.startup.is_catching_up()
+                || self.startup.is_catching_up
                 || self.world.parts.ledger.lacks_keys_until().is_some()
                 || standing.certified + WINDOW < self.configuration.members.start(),
-            rejoining: self.startup.is_rejoining(),
+            rejoining: self.startup.rejoining.is_some(),
             guest: is_guest(self.config.replica),
             successor: self.successor_status(),
             taken: Some(Instant::now()),
@@ -104,7 +104,7 @@ impl Driver {
     fn review_rejoining(&mut self) {
         let (peers, others) = (&self.world.parts.peers, &self.world.others);
         let quorum = self.config.membership.order_quorum();
-        self.startup.end_rejoining_if(|rejoining| {
+        self.startup.rejoining.take_if(|rejoining| {
             let links = others.iter().map(|peer| Links {
                 outbound: peers.is_connected(*peer),
                 inbound: peers.was_dialed_by(*peer),
