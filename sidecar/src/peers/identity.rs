@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use byzantine_proof::{Chain, Member, Membership, PublicKey, ReplicaId, SecretKey};
-use rcgen::{CertificateParams, PublicKeyData, SignatureAlgorithm, SigningKey};
+use byzantine_proof::{Chain, Member, Membership, ReplicaId, SecretKey};
+use rcgen::{CertificateParams, KeyPair};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{ClientConfig, ServerConfig};
@@ -43,7 +43,8 @@ impl Identity {
     ) -> Result<Self, SidecarError> {
         // Names mean nothing to either side, so there are none.
         let parameters = CertificateParams::new(Vec::new()).map_err(tls)?;
-        let certificate = parameters.self_signed(&LinkKey::new(key)).map_err(tls)?;
+        let pair = KeyPair::try_from(&private_key(&key.seed())).map_err(tls)?;
+        let certificate = parameters.self_signed(&pair).map_err(tls)?;
         let names = |chain: &Chain| {
             let digest = chain.current().digest().to_string();
             Release::named()
@@ -120,8 +121,8 @@ impl Identity {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(pinned));
-        let mut config =
-            builder.with_client_auth_cert(vec![self.certificate.clone()], self.private_key())?;
+        let mut config = builder
+            .with_client_auth_cert(vec![self.certificate.clone()], private_key(&self.seed))?;
         config.resumption = rustls::client::Resumption::disabled();
         config.enable_sni = false;
         config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
@@ -134,7 +135,7 @@ impl Identity {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(Arc::new(pinned));
         let mut config =
-            builder.with_single_cert(vec![self.certificate.clone()], self.private_key())?;
+            builder.with_single_cert(vec![self.certificate.clone()], private_key(&self.seed))?;
         // Every connection proves its key afresh.
         config.send_tls13_tickets = 0;
         config.alpn_protocols = vec![BODY_PROTOCOL.to_vec()];
@@ -143,43 +144,14 @@ impl Identity {
             .extend(self.names().map(<[u8]>::to_vec));
         Ok(config)
     }
+}
 
-    fn private_key(&self) -> PrivateKeyDer<'static> {
-        let der = [&PKCS8_PREFIX[..], &self.seed[..]].concat();
-        PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(der))
-    }
+fn private_key(seed: &[u8; 32]) -> PrivateKeyDer<'static> {
+    let der = [&PKCS8_PREFIX[..], seed].concat();
+    PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(der))
 }
 
 fn tls(error: impl std::error::Error + Send + Sync + 'static) -> SidecarError {
     let source = Box::new(error);
     SidecarError::Tls { source }
-}
-
-/// The link key as the certificate's maker wants it.
-struct LinkKey<'a> {
-    secret: &'a SecretKey,
-    public: PublicKey,
-}
-
-impl<'a> LinkKey<'a> {
-    fn new(secret: &'a SecretKey) -> Self {
-        let public = secret.public_key();
-        Self { secret, public }
-    }
-}
-
-impl PublicKeyData for LinkKey<'_> {
-    fn der_bytes(&self) -> &[u8] {
-        self.public.as_bytes()
-    }
-
-    fn algorithm(&self) -> &'static SignatureAlgorithm {
-        &rcgen::PKCS_ED25519
-    }
-}
-
-impl SigningKey for LinkKey<'_> {
-    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
-        Ok(self.secret.sign(message).as_bytes().to_vec())
-    }
 }
