@@ -2,7 +2,6 @@
 
 mod current;
 mod excerpts;
-mod full_disk;
 mod launcher;
 mod ledger;
 mod opening;
@@ -26,9 +25,8 @@ use server::{Page, Pages, json, page, plain, serve};
 
 pub(crate) use current::ConfiguredAdmin;
 pub use excerpts::{EXCERPTS_FILE, Excerpts};
-pub(crate) use full_disk::serve_full_disk;
 pub(crate) use ledger::LedgerReporter;
-pub(crate) use opening::while_opening;
+pub(crate) use opening::{serve_unready, while_opening};
 pub use report::Reporter;
 pub use waiting::WaitingAdmin;
 

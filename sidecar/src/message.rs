@@ -14,3 +14,8 @@ pub(crate) mod signature_cache;
 pub mod void_vote;
 
 pub use legacy::migrated;
+
+/// The Borsh encoding of a value.
+pub(crate) fn encode(value: &impl borsh::BorshSerialize) -> Vec<u8> {
+    borsh::to_vec(value).expect("writing to memory cannot fail")
+}

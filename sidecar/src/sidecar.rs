@@ -295,10 +295,6 @@ impl Foundation {
         Ok((foundation, chain))
     }
 
-    fn configurations(&self) -> Configurations {
-        Configurations::new(&self.config.keys)
-    }
-
     fn start(
         &self,
         opened: Opened<'_>,

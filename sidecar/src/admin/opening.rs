@@ -1,4 +1,5 @@
-//! The admin port while the ledger is opened and checked, which takes minutes for a large one.
+//! The admin port while a replica waits for disk space, or opens and checks its ledger, which takes
+//! minutes for a large one.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -17,7 +18,9 @@ pub(crate) async fn while_opening<T: Send + 'static>(
     let since = Instant::now();
     let serving = async {
         if let Some(listener) = listener {
-            serve(Arc::new(Opening { since }), listener).await;
+            let seconds = move || since.elapsed().as_secs();
+            let reason = move || format!("checking the ledger for {} s so far; wait", seconds());
+            serve_unready(listener, reason).await;
         }
         std::future::pending::<Infallible>().await
     };
@@ -27,17 +30,19 @@ pub(crate) async fn while_opening<T: Send + 'static>(
     }
 }
 
-struct Opening {
-    since: Instant,
+/// Reports the replica as alive, and as not ready for `reason`, until it is dropped.
+pub(crate) async fn serve_unready(
+    listener: &TcpListener,
+    reason: impl Fn() -> String + Send + Sync + 'static,
+) {
+    serve(Arc::new(Unready(Box::new(reason))), listener).await;
 }
 
-impl Pages for Opening {
+struct Unready(Box<dyn Fn() -> String + Send + Sync>);
+
+impl Pages for Unready {
     async fn page(&self, path: &str) -> Option<Page> {
-        let seconds = self.since.elapsed().as_secs();
-        before_start(
-            path,
-            &format!("checking the ledger for {seconds} s so far; wait"),
-        )
+        before_start(path, &self.0())
     }
 }
 

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use byzantine_behavior::{Feature, adopted};
 use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
 use byzantine_proof::{Configuration, Member, ReplicaId};
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::Driver;
 use crate::peers::{PeerEvent, guest_id, is_guest};
@@ -200,16 +199,9 @@ impl Driver {
 
     /// A guest may report its progress and ask for data. Nothing else of it is looked at.
     pub(super) fn on_guest(&mut self, from: ReplicaId, event: PeerEvent) {
-        if let PeerEvent::Frame {
-            frame,
-            room: permit,
-        } = event
-        {
-            self.on_guest_frame(from, frame, permit);
-        }
-    }
-
-    fn on_guest_frame(&mut self, from: ReplicaId, frame: Frame, permit: OwnedSemaphorePermit) {
+        let PeerEvent::Frame { frame, room } = event else {
+            return;
+        };
         match frame {
             Frame::Status(status) => {
                 self.approval.guests.insert(from, (status, Instant::now()));
@@ -217,9 +209,9 @@ impl Driver {
             Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
             Frame::Ask(Ask::Entries(_)) => {
                 self.events.push(Event::Received { from, frame });
-                self.permits.push(permit);
+                self.permits.push(room);
             }
-            Frame::State(message) => drop(self.transfer.try_send((from, message, permit))),
+            Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
             _ => {}
         }
     }

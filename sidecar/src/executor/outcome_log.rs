@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use byzantine_consensus::{Outcome, Sequence};
 
+use crate::message::encode;
 use crate::storage::versions::MORE_OUTCOMES;
 
 /// A file that is further ahead of the batch being executed is left from a ledger that was lost.
@@ -189,10 +190,6 @@ fn next_frame<'a>(batch: Option<Sequence>, bytes: &mut &'a [u8]) -> Option<&'a [
         *bytes = rest;
         frame
     })
-}
-
-fn encode(outcome: &Outcome) -> Vec<u8> {
-    borsh::to_vec(outcome).expect("writing to memory cannot fail")
 }
 
 #[cfg(test)]

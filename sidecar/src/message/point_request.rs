@@ -12,6 +12,8 @@ use byzantine_proof::{Chain, Configuration, Membership, ReplicaId, SecretKey, Si
 use byzantine_recovery::PointRequest;
 use byzantine_recovery::directory::Statement;
 
+use crate::message::encode;
+
 const METHOD: &str = "TRACE";
 const TARGET: &str = "/.well-known/byzantine/point/1";
 const DOMAIN: &str = "byzantine-point/v1\n";
@@ -94,10 +96,6 @@ impl Signed {
             it.vote.verify_strict(&signed, &self.signature).is_ok()
         })
     }
-}
-
-fn encode(value: &impl BorshSerialize) -> Vec<u8> {
-    borsh::to_vec(value).expect("writing to memory cannot fail")
 }
 
 #[cfg(test)]

@@ -245,7 +245,7 @@ impl RequestRules {
         }
         if let Some(hosts) = &self.hosts {
             let context = Context::of_head(head, hosts, self.behavior);
-            request = request.with_context(context.encode());
+            request = request.with_context(super::encode(&context));
         }
         self.check(&request)?;
         // Only gateways apply this before version 4, since ledgers have requests with such fields.
@@ -334,7 +334,7 @@ impl RequestRules {
         let is_unusual = |it: char| !it.is_ascii_alphanumeric() && it != '-';
         let names = self.app_fields(request).map(|(name, _)| name);
         for name in names.filter(|name| name.contains(is_unusual)) {
-            let read_as = name.replace(is_unusual, "-");
+            let read_as = read_as(name);
             if is_reserved(&read_as) {
                 let detail = format!(
                     "The header field `{name}` could be read as `{read_as}`, which a client cannot \
@@ -498,6 +498,11 @@ fn plain(path: &str) -> String {
 /// Whether a response to `method` may not change the app's state (RFC 9110 §9.2.1).
 pub(crate) fn is_safe(method: &str) -> bool {
     matches!(method, "GET" | "HEAD")
+}
+
+/// The name that an app could take a field's name for: PHP and CGI turn more than `-` into `_`.
+fn read_as(name: &str) -> String {
+    name.replace(|it: char| !it.is_ascii_alphanumeric(), "-")
 }
 
 /// Whether a target ends with the `?` that begins its query. Its digest is the same without that.

@@ -9,6 +9,7 @@ use byzantine_recovery::{Position, Vote};
 
 use super::point_request::is_point_request;
 use crate::config::limits::VOTE_LIFETIME_MS;
+use crate::message::encode;
 
 const METHOD: &str = "TRACE";
 const TARGET: &str = "/.well-known/byzantine/void/1";
@@ -98,10 +99,6 @@ impl Statement {
         let signed = (of.digest().to_string(), request_key, self);
         [DOMAIN.as_bytes(), &encode(&signed)].concat()
     }
-}
-
-fn encode(value: &impl BorshSerialize) -> Vec<u8> {
-    borsh::to_vec(value).expect("writing to memory cannot fail")
 }
 
 #[cfg(test)]

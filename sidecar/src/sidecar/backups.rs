@@ -10,6 +10,7 @@ use byzantine_proof::{Chain, Membership};
 use byzantine_status::BackupMessage;
 use clap::Parser;
 
+use super::program::{exit_code, subcommand};
 use super::relay::Receipt;
 use super::{Foundation, Shared};
 use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};
@@ -76,16 +77,13 @@ fn staleness(snapshot: &Snapshot, members: &Membership, tolerated: u64) -> Optio
 
 /// Runs the subcommand `backup`, if the process was started with it.
 pub fn run_backup_tool() -> Option<ExitCode> {
-    if std::env::args_os().nth(1)? != "backup" {
-        return None;
-    }
-    let command = Command::parse_from(std::env::args_os().skip(1));
+    let command: Command = subcommand("backup")?;
     let config = Config::load_for(&command.config, command.replica).map_err(io::Error::other);
-    if let Err(error) = config.and_then(|it| relay(&it.data)) {
-        eprintln!("cannot reach the sidecar's backup socket: {error}");
-        return Some(ExitCode::FAILURE);
-    }
-    Some(ExitCode::SUCCESS)
+    let done = config.and_then(|it| relay(&it.data));
+    Some(exit_code(
+        "cannot reach the sidecar's backup socket: ",
+        done,
+    ))
 }
 
 fn relay(data: &Path) -> io::Result<()> {

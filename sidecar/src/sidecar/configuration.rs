@@ -25,6 +25,7 @@ use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
 use crate::message::point_request::has_requested_points;
 use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
+use crate::storage::configurations::Configurations;
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::keystore::Keystore;
@@ -88,7 +89,7 @@ impl Foundation {
         }
         if current.number() > known.current().number() {
             stores.ledger.make_durable()?;
-            self.configurations().store(&chain, known.steps().len())?;
+            Configurations::new(&self.config.keys).store(&chain, known.steps().len())?;
             let (configuration, epoch) = (current.number(), current.membership().epoch());
             tracing::info!(target: LOG_TARGET,
                 configuration,

@@ -13,6 +13,7 @@ use byzantine_proof::Digest;
 use clap::{Args, Parser};
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::program::{exit_code, subcommand};
 use crate::storage::directory_snapshots::copy::{
     CopyError, Remote, Replacement, Seed, Source, Token, check_replaceable, serve,
 };
@@ -95,16 +96,8 @@ struct Link {
 
 /// Runs the command if the first argument of this process is `copy`.
 pub fn run_if_asked() -> Option<ExitCode> {
-    let arguments = || std::env::args_os().skip(1);
-    arguments().next().filter(|first| first == "copy")?;
-    let step = Step::parse_from(arguments());
-    Some(match end_on_sigterm().and_then(|()| step.run()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{error}");
-            ExitCode::FAILURE
-        }
-    })
+    let step: Step = subcommand("copy")?;
+    Some(exit_code("", end_on_sigterm().and_then(|()| step.run())))
 }
 
 /// The first process of a container ignores the signals that it does not handle.

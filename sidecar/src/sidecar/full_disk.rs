@@ -14,7 +14,7 @@ use byzantine_config::Config;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::admin::serve_full_disk;
+use crate::admin::serve_unready;
 use crate::error::{LedgerError, SidecarError};
 use crate::runtime::interposer::Interposer;
 use crate::runtime::listeners::{addresses, bind};
@@ -59,6 +59,7 @@ pub(super) async fn until_writable(config: &Config) -> Result<(), SidecarError> 
     let path = config.data.display();
     tracing::warn!(%path, "the disk is full: this replica is paused until space is freed");
     let listener = bind(addresses(config).admin, "administration")?;
+    let reason = || "the disk is full; free disk space".to_owned();
     let freed = async {
         while !is_writable() {
             tokio::time::sleep(RETRY_INTERVAL).await;
@@ -66,7 +67,7 @@ pub(super) async fn until_writable(config: &Config) -> Result<(), SidecarError> 
     };
     tokio::select! {
         () = freed => Ok(()),
-        () = serve_full_disk(&listener) => Err(SidecarError::AdministrationLost),
+        () = serve_unready(&listener, reason) => Err(SidecarError::AdministrationLost),
     }
 }
 

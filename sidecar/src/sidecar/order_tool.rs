@@ -9,6 +9,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::Position;
 use clap::{Args, Parser};
 
+use super::program::exit_code;
 use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
 use crate::storage::void_approval::VoidApproval;
 
@@ -67,11 +68,7 @@ pub fn run_order_tool() -> Option<ExitCode> {
     if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
         return None;
     }
-    if let Err(why) = Order::parse().record() {
-        eprintln!("cannot record it: {why}");
-        return Some(ExitCode::FAILURE);
-    }
-    Some(ExitCode::SUCCESS)
+    Some(exit_code("cannot record it: ", Order::parse().record()))
 }
 
 impl Order {

@@ -38,13 +38,7 @@ pub fn serve<E: Display + From<SidecarError>>(
     arguments: &Arguments,
     interposer: impl FnOnce(&Config) -> Result<Box<dyn Interposer>, E>,
 ) -> ExitCode {
-    match try_run(arguments, interposer) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{name}: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    exit_code(&format!("{name}: "), try_run(arguments, interposer))
 }
 
 /// [`serve`] for the released configuration, which refuses a file with a later section.
@@ -62,20 +56,27 @@ pub fn run<E: Display + From<SidecarError>>(
 /// Prints the fingerprint of the configured replica as JSON.
 pub fn print_fingerprint(name: &str, arguments: &Arguments) -> ExitCode {
     let config = Config::load_for(&arguments.config, arguments.replica);
-    let config = config.map_err(SidecarError::from);
-    match config
-        .and_then(inputs_record::apply)
-        .and_then(|it| sidecar::fingerprint::configured(&it))
-    {
-        Ok(fingerprint) => {
-            println!("{}", serde_json::json!(fingerprint));
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("{name}: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    let config = config
+        .map_err(SidecarError::from)
+        .and_then(inputs_record::apply);
+    let fingerprint = config.and_then(|it| sidecar::fingerprint::configured(&it));
+    let printed = fingerprint.map(|it| println!("{}", serde_json::json!(it)));
+    exit_code(&format!("{name}: "), printed)
+}
+
+/// The arguments of the subcommand `name`, if the process was started with it.
+pub(super) fn subcommand<P: Parser>(name: &str) -> Option<P> {
+    let is_asked = std::env::args_os().nth(1)? == name;
+    is_asked.then(|| P::parse_from(std::env::args_os().skip(1)))
+}
+
+/// The exit code for a result. An error is printed after `prefix`.
+pub(super) fn exit_code(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
+    let Err(error) = result else {
+        return ExitCode::SUCCESS;
+    };
+    eprintln!("{prefix}{error}");
+    ExitCode::FAILURE
 }
 
 fn try_run<E: From<SidecarError>>(

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use byzantine_proof::Digest;
 use clap::{Parser, Subcommand};
 
+use super::program::{exit_code, subcommand};
 use crate::recover::Pod;
 use crate::storage::archive;
 
@@ -47,14 +48,7 @@ enum Step {
 
 /// Runs the subcommand `recover`, if the process was started with it.
 pub fn run_recover_tool() -> Option<ExitCode> {
-    if std::env::args_os().nth(1)? != "recover" {
-        return None;
-    }
-    if let Err(error) = Command::parse_from(std::env::args_os().skip(1)).run() {
-        eprintln!("{error}");
-        return Some(ExitCode::FAILURE);
-    }
-    Some(ExitCode::SUCCESS)
+    Some(exit_code("", subcommand::<Command>("recover")?.run()))
 }
 
 impl Command {

@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use nix::sys::signal::{SigSet, Signal};
 
+use super::program::{exit_code, subcommand};
 use super::relay;
 use crate::storage::archive;
 
@@ -44,10 +45,7 @@ enum Command {
 
 /// Runs the subcommand `volume`, if the process was started with it.
 pub fn run_volume_tool() -> Option<ExitCode> {
-    if std::env::args_os().nth(1)? != "volume" {
-        return None;
-    }
-    let done = match Command::parse_from(std::env::args_os().skip(1)) {
+    let done = match subcommand("volume")? {
         Command::Hold => hold(),
         Command::Export { directory } => {
             let output = BufWriter::new(io::stdout().lock());
@@ -60,11 +58,7 @@ pub fn run_volume_tool() -> Option<ExitCode> {
         } => archive::import(&directory, io::stdin().lock().take(bytes), &sha256),
         Command::Relay { arguments } => relay::run(&arguments),
     };
-    if let Err(error) = done {
-        eprintln!("cannot copy the volume: {error}");
-        return Some(ExitCode::FAILURE);
-    }
-    Some(ExitCode::SUCCESS)
+    Some(exit_code("cannot copy the volume: ", done))
 }
 
 fn hold() -> io::Result<()> {

@@ -3,7 +3,8 @@
 //! Only changes within one process count, and only the time for which it runs. So neither downtime,
 //! nor a step of the clock, nor the space that a restarted ledger no longer counts as free, is growth.
 
-use std::io::Read as _;
+use std::fs::File;
+use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -42,11 +43,8 @@ impl Growth {
     /// Continues the measurements in a data directory.
     pub(crate) fn open(data: &Path) -> Self {
         let path = data.join(FILE);
-        let file = std::fs::File::open(&path).map(|it| it.take(MAX_FILE_BYTES));
-        let samples = file.ok().and_then(|it| {
-            let text = std::io::read_to_string(it).ok()?;
-            serde_json::from_str(&text).ok()
-        });
+        let file = File::open(&path).map(|it| BufReader::new(it.take(MAX_FILE_BYTES)));
+        let samples = file.ok().and_then(|it| serde_json::from_reader(it).ok());
         let state = Mutex::new(State {
             samples: samples.unwrap_or_else(|| vec![0]),
             began: None,

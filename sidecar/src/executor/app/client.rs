@@ -237,10 +237,7 @@ impl AppClient {
     pub(in crate::executor) async fn call(
         &self,
         Outgoing { request, plain }: Outgoing,
-        Callee {
-            instances,
-            instance,
-        }: Callee<'_>,
+        callee: Callee<'_>,
         call: CallProgress,
         limit: Duration,
     ) -> Result<Received, CallFailure> {
@@ -251,7 +248,7 @@ impl AppClient {
             }
             whole @ Either::Left(_) => whole,
         });
-        let (callee, mut was_reused) = (Callee::new(instances, instance), false);
+        let mut was_reused = false;
         let result = {
             // Pinned here and boxed on its rare paths, so that each call copies little of this future.
             let outgoing = Outgoing { request, plain };
@@ -303,20 +300,18 @@ impl AppClient {
     pub(in crate::executor) async fn read(
         &self,
         request: http::Request<CallBody>,
-        Callee {
-            instances,
-            instance,
-        }: Callee<'_>,
+        callee: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
-        let (connection, _) = self.connection(instances, instance).await.ok()?;
+        let (connection, _) = self.connection(callee).await.ok()?;
         let (mut sender, _) = self.with_library(connection).await.ok()?;
         let is_head = request.method() == Method::HEAD;
         let response = sender.send_request(request).await.ok();
         let response = read(response.filter(|it| !is_event_stream(it))?, limit)
             .await
             .ok()?;
-        self.keep(Connection::Library(sender, 0), instance, is_head, &response);
+        let used = Connection::Library(sender, 0);
+        self.keep(used, callee.instance, is_head, &response);
         Some(response)
     }
 
@@ -412,7 +407,7 @@ impl AppClient {
             None if self.isolates_calls() => true,
             _ => self.is_last(request.body(), callee.instance),
         };
-        let (mut connection, kept) = self.connection(callee.instances, callee.instance).await?;
+        let (mut connection, kept) = self.connection(callee).await?;
         *was_reused = kept;
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
             && (kept || direct.stream().is_quiet())
@@ -493,7 +488,7 @@ impl AppClient {
                     None => return Err(CallFailure::of(error.into_error())),
                 },
             }
-            (connection, *kept) = self.connection(callee.instances, callee.instance).await?;
+            (connection, *kept) = self.connection(callee).await?;
         }
     }
 
@@ -525,13 +520,9 @@ impl AppClient {
     }
 
     /// A connection to this instance of the app, and whether it was used before.
-    async fn connection(
-        &self,
-        instances: &Instances,
-        instance: &Instance,
-    ) -> Result<(Connection, bool), CallFailure> {
+    async fn connection(&self, callee: Callee<'_>) -> Result<(Connection, bool), CallFailure> {
         while let Some(mut idle) = self.take_idle() {
-            let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == instance;
+            let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == callee.instance;
             let is_usable = fresh
                 && match &mut idle.connection {
                     Connection::Plain(plain) => plain.stream().is_quiet(),
@@ -545,7 +536,7 @@ impl AppClient {
         let stream = Box::pin(self.app_stream()).await?;
         let connection = Connection::Plain(PlainConnection::new(stream));
         // The number is written before a process starts, so the one that accepted is this instance.
-        if instances.current().as_ref() == Some(instance) {
+        if callee.is_current() {
             Ok((connection, false))
         } else {
             Err(CallFailure::InstanceChanged)

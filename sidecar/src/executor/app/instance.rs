@@ -59,6 +59,11 @@ impl<'a> Callee<'a> {
             instance,
         }
     }
+
+    /// Whether that instance still runs.
+    pub(in crate::executor) fn is_current(self) -> bool {
+        self.instances.current().as_ref() == Some(self.instance)
+    }
 }
 
 /// Tells instances apart.

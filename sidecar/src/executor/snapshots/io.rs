@@ -14,7 +14,7 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use crate::executor::app::client::AppClient;
 use crate::executor::app::failure::CallFailure;
-use crate::executor::app::instance::{Callee, Instance, Instances};
+use crate::executor::app::instance::Callee;
 use crate::message::response::stated_digest;
 use crate::storage::snapshots::{SnapshotError, SnapshotWriter};
 
@@ -41,17 +41,11 @@ impl AppClient {
         &self,
         path: &str,
         writer: &mut SnapshotWriter,
-        Callee {
-            instances,
-            instance,
-        }: Callee<'_>,
+        callee: Callee<'_>,
     ) -> Result<(), BulkFailure> {
         let request = self.bulk(Method::GET, path, Empty::<Bytes>::new());
         let exchange = async {
-            let mut body = self
-                .exchange_bulk(request, instances, instance)
-                .await?
-                .into_body();
+            let mut body = self.exchange_bulk(request, callee).await?.into_body();
             while let Some(frame) = body.frame().await {
                 let frame = frame.map_err(CallFailure::Broken)?;
                 if let Ok(data) = frame.into_data() {
@@ -70,16 +64,13 @@ impl AppClient {
         path: &str,
         file: File,
         length: u64,
-        Callee {
-            instances,
-            instance,
-        }: Callee<'_>,
+        callee: Callee<'_>,
     ) -> Result<Option<Digest>, BulkFailure> {
         let mut request = self.bulk(Method::PUT, path, FileBody { file, left: length });
         let binary = HeaderValue::from_static("application/octet-stream");
         request.headers_mut().insert(header::CONTENT_TYPE, binary);
         let exchange = async {
-            let response = self.exchange_bulk(request, instances, instance).await?;
+            let response = self.exchange_bulk(request, callee).await?;
             let state = stated_digest(response.headers());
             // What it says is of no interest; that it has said it is.
             let mut body = response.into_body();
@@ -108,8 +99,7 @@ impl AppClient {
     async fn exchange_bulk<B>(
         &self,
         request: http::Request<B>,
-        instances: &Instances,
-        instance: &Instance,
+        callee: Callee<'_>,
     ) -> Result<hyper::Response<Incoming>, BulkFailure>
     where
         B: Body<Data = Bytes> + Send + 'static,
@@ -117,7 +107,7 @@ impl AppClient {
     {
         let method = request.method().clone();
         let mut connection = self.connect().await?;
-        if instances.current().as_ref() != Some(instance) {
+        if !callee.is_current() {
             return Err(CallFailure::InstanceChanged.into());
         }
         let response = connection.send_request(request).await;

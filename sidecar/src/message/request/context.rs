@@ -61,10 +61,6 @@ impl Context {
         decoded.unwrap_or_default()
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
-        borsh::to_vec(self).expect("writing to memory cannot fail")
-    }
-
     /// The header fields that tell the app where its client is. Of `Referer` only the origin is
     /// passed on, which is what checks against cross-site requests read.
     pub(super) fn site_fields(&self, hosts: &Hosts) -> Vec<(&'static str, String)> {

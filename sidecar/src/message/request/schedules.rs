@@ -3,6 +3,7 @@
 use byzantine_consensus::Request;
 use byzantine_proof::{SCHEDULE_HEADER, Schedules};
 
+use super::read_as;
 use crate::message::problem::{Problem, ProblemKind};
 
 /// Refuses a request that an app could take for a tick. Both refusals can be certified.
@@ -17,17 +18,12 @@ pub(super) fn check(schedules: &Schedules, request: &Request, path: &str) -> Res
         let detail = "The path belongs to a scheduled job, which only the replicas can start.";
         return Err(Problem::new(ProblemKind::NotOrderable, detail));
     }
-    if request.fields().iter().any(|(name, _)| is_lookalike(name)) {
+    let mut names = request.fields().iter().map(|(name, _)| read_as(name));
+    if names.any(|it| it == SCHEDULE_HEADER) {
         let detail = "A header field could be read as `Byzantine-Schedule`.";
         return Err(Problem::new(ProblemKind::InvalidHeader, detail));
     }
     Ok(())
-}
-
-/// PHP and CGI turn more than `-` into `_`.
-fn is_lookalike(name: &str) -> bool {
-    let plain = name.replace(|it: char| !it.is_ascii_alphanumeric(), "-");
-    plain == SCHEDULE_HEADER
 }
 
 #[cfg(test)]

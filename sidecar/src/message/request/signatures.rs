@@ -10,6 +10,7 @@ use byzantine_proof::{
     forwarded,
 };
 
+use super::read_as;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::signature_cache;
 
@@ -79,17 +80,9 @@ impl ClientSignatures {
         self.verify(request).map(drop).map_err(|it| invalid(&it))
     }
 
-    /// Whether an app could read this field as `Byzantine-Client`. PHP and CGI turn more than `-`
-    /// into `_`.
+    /// Whether an app could read this field as `Byzantine-Client`.
     pub(super) fn is_lookalike(&self, name: &str) -> bool {
-        let plain = |byte: u8| {
-            if byte.is_ascii_alphanumeric() {
-                byte
-            } else {
-                b'-'
-            }
-        };
-        self.enabled && name.bytes().map(plain).eq(CLIENT_HEADER.bytes())
+        self.enabled && read_as(name) == CLIENT_HEADER
     }
 
     fn verify(&self, request: &Request) -> Result<Option<String>, ClientSignatureError> {

@@ -14,6 +14,7 @@ use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, FACTS, FIRST_BODIES, NO
 use super::tail::Tail;
 use super::{LedgerError, Result};
 use crate::config::limits::TAIL_BYTES;
+use crate::message::encode;
 use crate::runtime::tasks::lock;
 
 impl Ledger {
@@ -170,9 +171,4 @@ fn long_bodies(settled: &Settled) -> impl Iterator<Item = Blob> {
     let apart = answers.filter(|answer| answer.content.is_empty());
     let requests = requests.filter_map(|request| request.body.blob());
     requests.chain(apart.filter_map(Answer::blob))
-}
-
-fn encode(value: &impl borsh::BorshSerialize) -> Vec<u8> {
-    // Writing to memory cannot fail, and lengths are far below 2^32.
-    borsh::to_vec(value).expect("a record fits into memory")
 }
