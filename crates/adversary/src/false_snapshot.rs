@@ -27,40 +27,19 @@ fn falsified(frame: &Frame) -> Frame {
     let Frame::State(bytes) = frame else {
         return frame.clone();
     };
-    let message = match Message::decode(bytes) {
-        Some(Message::Snapshots(mut offered)) => {
-            offered.insert(0, invented(offered.first()));
-            Message::Snapshots(offered)
-        }
-        Some(Message::Chunk {
-            snapshot,
-            index,
-            bytes,
-        }) => {
-            let bytes = damaged(&bytes);
-            Message::Chunk {
-                snapshot,
-                index,
-                bytes,
-            }
-        }
-        Some(Message::Directory(message)) => Message::Directory(falsified_directory(message)),
-        _ => return frame.clone(),
+    let Some(mut message) = Message::decode(bytes) else {
+        return frame.clone();
     };
-    Frame::State(message.encode())
-}
-
-fn falsified_directory(mut message: DirectoryMessage) -> DirectoryMessage {
     match &mut message {
-        DirectoryMessage::Report(offers) => {
-            if let Some(newest) = offers.first().cloned() {
-                offers.insert(0, escaping(newest));
-            }
+        Message::Snapshots(offered) => offered.insert(0, invented(offered.first())),
+        Message::Directory(DirectoryMessage::Report(offers)) if !offers.is_empty() => {
+            offers.insert(0, escaping(offers[0].clone()));
         }
-        DirectoryMessage::Chunk { bytes, .. } => *bytes = damaged(bytes),
-        DirectoryMessage::AskChunk { .. } => {}
+        Message::Chunk { bytes, .. }
+        | Message::Directory(DirectoryMessage::Chunk { bytes, .. }) => *bytes = damaged(bytes),
+        _ => {}
     }
-    message
+    Frame::State(message.encode())
 }
 
 /// A later snapshot, said to be certified, whose listing has a path outside its root.

@@ -71,10 +71,6 @@ fn names_no_loader(file: &[u8]) -> Option<bool> {
         )))
     };
     let (first, size, count) = (number(32)?, number(54)?, number(56)?);
-    let headers = file.get(first..)?.chunks(size.max(4)).take(count);
-    Some(
-        headers
-            .into_iter()
-            .all(|header| !header.starts_with(&LOADER)),
-    )
+    let mut headers = file.get(first..)?.chunks(size.max(4)).take(count);
+    Some(headers.all(|header| !header.starts_with(&LOADER)))
 }

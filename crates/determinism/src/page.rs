@@ -275,9 +275,7 @@ pub fn warning_record(page: &Path) -> PathBuf {
 
 /// Where `library/owner.c` records which process is the app.
 fn owner_record(page: &Path) -> PathBuf {
-    let mut name = page.as_os_str().to_owned();
-    name.push(".owner");
-    name.into()
+    page.with_added_extension("owner")
 }
 
 /// The page that is there, if it is one of this version.

@@ -57,6 +57,6 @@ pub struct PeerService {
     pub annotations: BTreeMap<String, String>,
 }
 
-fn first_incarnation() -> u64 {
+pub(crate) fn first_incarnation() -> u64 {
     1
 }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::application::EnvironmentVariable;
+use crate::members::first_incarnation;
 
 /// An element of `spec.overrides`: replica `ordinal` runs something else, or elsewhere.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -39,8 +40,4 @@ pub struct ReplicaOverride {
     #[serde(default = "first_incarnation")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub incarnation: u64,
-}
-
-fn first_incarnation() -> u64 {
-    1
 }

@@ -195,7 +195,7 @@ impl<'a> Planner<'a> {
     }
 
     fn unless_late(&self, attempt: &Attempt, cause: Option<&str>) -> Result<(), String> {
-        let pause = self.terms.max_pause();
+        let pause = self.terms.max_pause;
         let limit = match attempt.stage {
             Stage::Preparing => pause,
             _ => pause.max(pause / 2 + TRIAL_MARGIN),

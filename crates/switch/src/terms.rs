@@ -13,7 +13,7 @@ use crate::settings::Settings;
 pub struct Terms {
     handover: Handover,
     may_replay: bool,
-    max_pause: Duration,
+    pub(crate) max_pause: Duration,
     /// Why no consent makes this switch possible.
     obstacle: Option<Hold>,
 }
@@ -92,9 +92,5 @@ impl Terms {
         };
         let paused = current.successor(Change::Pause(switch));
         paused.map_err(|error| format!("cannot reconfigure: {error}"))
-    }
-
-    pub(crate) const fn max_pause(&self) -> Duration {
-        self.max_pause
     }
 }
