@@ -50,7 +50,8 @@ use crate::error::CliError;
 use crate::host::console::Console;
 use crate::host::project::{Base, ProjectArguments};
 use crate::output;
-use directory::{Claim, Established};
+use changes::Changes;
+use directory::{Claim, Established, RunDirectory};
 use options::ServiceOptions;
 use plan::{Consent, Plan};
 use reconciler::Reconciler;
@@ -203,14 +204,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if let Some(warning) = launch::launcher_warning(&plan, &run)? {
         output::warn(warning);
     }
-    let current = changes.as_ref().map_or_else(
-        || {
-            let behavior = creation::first_behavior(&plan.service.spec.http).number();
-            let http = changes::settings(&plan.service.spec.http, behavior);
-            Configuration::initial(run.membership().clone(), http)
-        },
-        |changes| changes.current.clone(),
-    );
+    let current = current_configuration(&plan, &run, changes.as_ref());
     let console = Console::start(arguments.quiet);
     let phase = Arc::new(watch::Sender::new(Phase::Running));
     let members = watch::Sender::new(current.membership().clone());
@@ -244,6 +238,20 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let _ = watching.await;
     console.end().await;
     started.and(ended).map(|()| ExitCode::SUCCESS)
+}
+
+/// `changes` is absent for a new service.
+fn current_configuration(
+    plan: &Plan,
+    run: &RunDirectory,
+    changes: Option<&Changes>,
+) -> Configuration {
+    if let Some(changes) = changes {
+        return changes.current.clone();
+    }
+    let behavior = creation::first_behavior(&plan.service.spec.http).number();
+    let http = changes::settings(&plan.service.spec.http, behavior);
+    Configuration::initial(run.membership().clone(), http)
 }
 
 /// The plan, after data of release `ab6b100` has been migrated.

@@ -76,7 +76,14 @@ pub(super) struct Adoption {
     adopted: Option<(Digest, RestartPlace)>,
     /// Whether the present request for the app's files has been seen.
     has_request: bool,
-    must_offer: bool,
+    offer: Option<Offer>,
+}
+
+/// How far the stop of a serving app for its files has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Offer {
+    Due,
+    Made,
 }
 
 impl Approval {
@@ -103,7 +110,8 @@ impl Adoption {
                 self.unusable.extend((!is_up).then_some(digest));
             }
             (Event::Adopted(digest, place), ..) => self.adopted = Some((digest, place)),
-            (Event::Stopped, ..) => self.must_offer = false,
+            (Event::Stopped, ..) if self.offer == Some(Offer::Due) => self.offer = None,
+            (Event::Resumed, ..) => self.offer = None,
             _ => {}
         }
     }
@@ -119,7 +127,7 @@ impl Member {
         let (app, is_needed) = (self.condition(view), self.are_files_needed(view));
         let this = &mut self.adoption;
         if !std::mem::replace(&mut this.has_request, view.is_asked_for_files) && this.has_request {
-            this.must_offer = is_needed;
+            this.offer = this.offer.or(is_needed.then_some(Offer::Due));
             return Some(Duty::WithdrawRequest);
         }
         this.withdrawn.take_if(|it| Some(*it) != view.approval);
@@ -219,12 +227,18 @@ impl Member {
 
     /// Whether the serving app must now be stopped in order and halted, so that its files are kept
     /// and can be chosen. It is true once for each request of the administrator.
-    pub const fn take_offer(&mut self) -> bool {
-        let must = std::mem::replace(&mut self.adoption.must_offer, false);
-        if must {
+    pub fn take_offer(&mut self) -> bool {
+        let is_due = self.adoption.offer == Some(Offer::Due);
+        if is_due {
+            self.adoption.offer = Some(Offer::Made);
             self.custody.demand_copy();
         }
-        must
+        is_due
+    }
+
+    /// Whether an app that was halted for its files must be rebuilt, since nobody needs them any more.
+    pub fn may_resume(&self, view: &View) -> bool {
+        self.adoption.offer == Some(Offer::Made) && !view.has_lost_quorum()
     }
 }
 

@@ -44,8 +44,6 @@ impl Member {
 
     /// Whether its app serves, but so many replays differ that its files may be the best ones.
     pub fn are_files_needed(&self, view: &View) -> bool {
-        let differing = view.count(|it| it.app == Condition::Differs);
-        let is_needed = |it: super::Seat| differing >= it.weak_quorum && it.needs_one_of(differing);
-        view.app == Condition::Serving && view.seat.is_some_and(is_needed)
+        view.app == Condition::Serving && view.has_lost_quorum()
     }
 }

@@ -152,6 +152,12 @@ impl View {
         self.reports().filter(|it| says(it)).count()
     }
 
+    /// Whether too many peers report that their replays differ for a quorum to serve.
+    pub(super) fn has_lost_quorum(&self) -> bool {
+        let differing = self.count(|it| it.app == Condition::Differs);
+        (self.seat).is_some_and(|it| differing >= it.weak_quorum && it.needs_one_of(differing))
+    }
+
     /// The copies that equal this member's, with that one. None unless they are known to have every
     /// acknowledged write, and no part of a later one.
     pub(super) fn equal_copies(&self) -> impl Iterator<Item = KeptCopy> {

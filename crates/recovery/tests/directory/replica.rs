@@ -65,7 +65,6 @@ pub(crate) struct Replica {
     snapshot: Option<(Files, u64)>,
     pub(crate) is_disk_full: bool,
     pub(crate) approval: Option<Approval>,
-    pub(crate) is_asked: bool,
 }
 
 pub(crate) fn digest(files: Files) -> Digest {
@@ -103,10 +102,9 @@ impl Replica {
             snapshot: None,
             is_disk_full: scenario.is_disk_full,
             approval: None,
-            is_asked: false,
         };
         while !replica.serves() {
-            replica = replica.steps(scenario, &[], &[]).remove(0);
+            replica = replica.step(scenario, &[], &[]);
         }
         replica
     }
@@ -178,7 +176,6 @@ impl Replica {
         view.certified = self.snapshot.map(|it| it.1).filter(|_| holders >= 2);
         (view.staged, view.approval) = (self.staged.map(digest), self.approval);
         view.is_approval_used = matches!(log.last(), Some(Call::Adoption(_)));
-        view.is_asked_for_files = self.is_asked;
         view.tip = Some(RestartPlace::new(end, Sequence(0), UnixMillis(0)));
         view
     }
@@ -187,22 +184,29 @@ impl Replica {
         &self.member
     }
 
-    /// What it can become by one step of its executor, or by one round of its duties.
-    pub(crate) fn steps(&self, scenario: Scenario, log: &[Call], peers: &[Report]) -> Vec<Self> {
-        let view = self.view(scenario, log, peers);
-        let (mut executed, mut tended) = (self.clone(), self.clone());
+    /// What it becomes by one step of its executor.
+    pub(crate) fn step(&self, scenario: Scenario, log: &[Call], peers: &[Report]) -> Self {
+        let (view, mut next) = (self.view(scenario, log, peers), self.clone());
         match self.app {
-            App::Stopped => executed.rebuild(&view),
-            App::Halted(call) => executed.wait(log, &view, call),
+            App::Stopped => next.rebuild(&view),
+            App::Halted(call) => next.wait(log, &view, call),
             App::Replays(memory, applied) | App::Serves(memory, applied) => {
-                executed.advance(scenario, (log, &view), memory, applied);
+                next.advance(scenario, (log, &view), memory, applied);
             }
         }
-        tended.do_duties(log, &view);
-        [executed, tended]
-            .into_iter()
-            .filter(|it| it != self)
-            .collect()
+        next.do_duties(log, &next.view(scenario, log, &[]));
+        next
+    }
+
+    /// Its administrator asks for the files, beside two members whose replays differ.
+    pub(crate) fn ask(&mut self, scenario: Scenario, log: &[Call]) {
+        let mut differs = Report::default();
+        differs.app = Condition::Differs;
+        let mut view = self.view(scenario, log, &[differs.clone(), differs]);
+        for is_asked in [true, false] {
+            view.is_asked_for_files = is_asked;
+            self.do_duties(log, &view);
+        }
     }
 
     /// False while the member does not allow the files to be replaced.
@@ -277,9 +281,7 @@ impl Replica {
             }
             (Some(Call::Point), _) => {
                 self.files = memory;
-                self.snapshot = Some((memory, next))
-                    .filter(|_| !self.is_disk_full)
-                    .or(self.snapshot);
+                self.snapshot = Some((memory, next));
                 self.run(scenario, memory, next);
             }
             (Some(Call::Adoption(files)), _) => {
@@ -339,6 +341,8 @@ impl Replica {
         } else if let Some((at, name)) = later {
             self.snapshot = Some((files_of(name), at));
             self.stop();
+        } else if self.member.may_resume(view) {
+            self.stop();
         } else if let Some((name, _)) = self.member.trial() {
             self.member.observe(Event::Stopped);
             self.is_disk_full = false;
@@ -350,11 +354,12 @@ impl Replica {
         }
     }
 
-    fn do_duties(&mut self, log: &[Call], view: &View) {
+    /// No duty depends on the peers here, so they follow each step at once.
+    pub(crate) fn do_duties(&mut self, log: &[Call], view: &View) {
         while let Some(duty) = self.member.duty(view) {
             match duty {
                 Duty::WithdrawApproval => self.approval = None,
-                Duty::WithdrawRequest => self.is_asked = false,
+                Duty::WithdrawRequest => {}
                 Duty::Check(after) => {
                     let calls = (1..).zip(log);
                     let mut later = calls.filter(|it| it.0 > after && *it.1 == Call::Write);
@@ -362,7 +367,12 @@ impl Replica {
                         .observe(Event::Checked(later.next().map(|it| it.0)));
                 }
                 Duty::Promise(_) => self.member.observe(Event::Promised(true)),
-                _ => return self.staged = None,
+                _ => {
+                    self.staged = None;
+                    let mut view = view.clone();
+                    (view.staged, view.approval) = (None, self.approval);
+                    return self.do_duties(log, &view);
+                }
             }
         }
     }

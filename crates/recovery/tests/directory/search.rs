@@ -72,6 +72,14 @@ struct Local {
     are_files_needed: Lies,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Snapshot,
+    StopApps,
+    /// With whether a loss is accepted.
+    Approve(Approval, bool),
+}
+
 struct Search {
     scenario: Scenario,
     logs: Table<Vec<Call>>,
@@ -83,6 +91,8 @@ struct Search {
     locals: HashMap<[usize; 4], Rc<Local>>,
     /// For each state, those that lead to it.
     sources: Vec<Vec<(usize, Lies)>>,
+    /// What the administrator does in the present state, and under which lies.
+    orders: Vec<(Order, Lies)>,
     found: Found,
 }
 
@@ -128,6 +138,7 @@ pub(crate) fn explore(scenario: Scenario) -> Found {
         reports: Vec::new(),
         locals: HashMap::new(),
         sources: vec![Vec::new()],
+        orders: Vec::new(),
         found: Found::default(),
     };
     let first = State {
@@ -186,6 +197,8 @@ impl Search {
         let replicas = state.replicas.map(|it| {
             let mut replica = self.replicas.values[it].clone();
             change(&mut replica);
+            let log = &self.logs.values[state.log];
+            replica.do_duties(log, &replica.view(self.scenario, log, &[]));
             self.replicas.number(replica)
         });
         State { replicas, ..state }
@@ -193,7 +206,7 @@ impl Search {
 
     fn with_call(&mut self, state: State, call: Call) -> State {
         let log = self.logs.number([self.log(state), &[call]].concat());
-        State { log, ..state }
+        self.with_all(State { log, ..state }, |_| {})
     }
 
     /// Crashes, and the writes of clients. With the faulty member, one correct app acknowledges a write.
@@ -208,7 +221,11 @@ impl Search {
             self.reach(state, crashed, 0, true);
         }
         for place in (0..3).filter(|_| !is_together) {
-            let (crashed, mut next) = (self.members(state)[place].crashed(scenario), state);
+            let (mut crashed, mut next) = (self.members(state)[place].crashed(scenario), state);
+            crashed.do_duties(
+                self.log(state),
+                &crashed.view(scenario, self.log(state), &[]),
+            );
             next.replicas[place] = self.replicas.number(crashed);
             self.reach(state, next, 0, true);
         }
@@ -222,8 +239,8 @@ impl Search {
                     1
                 }
         {
-            let next = self.with_all(state, |it| it.write(scenario, end + 1));
-            let next = self.with_call(next, Call::Write);
+            let next = self.with_call(state, Call::Write);
+            let next = self.with_all(next, |it| it.write(scenario, end + 1));
             self.reach(state, next, 0, false);
         }
     }
@@ -262,7 +279,8 @@ impl Search {
         let remedies = std::array::from_fn(|lie| {
             let correct = [one, other].map(|it| self.reports[it].clone());
             let peers: Vec<_> = correct.into_iter().chain(LIES[lie].report(&log)).collect();
-            for next in replica.steps(self.scenario, &log, &peers) {
+            let next = replica.step(self.scenario, &log, &peers);
+            if next != replica {
                 *steps.entry(self.replicas.number(next)).or_default() |= 1 << lie;
             }
             let view = replica.view(self.scenario, &log, &peers);
@@ -325,6 +343,10 @@ impl Search {
                 self.advise(state, (&reports, &remedies), lie, is_needed);
             }
         }
+        while let Some((order, lies)) = self.orders.pop() {
+            let next = self.obey(state, order);
+            self.reach(state, next, lies, false);
+        }
     }
 
     fn advise(
@@ -339,13 +361,12 @@ impl Search {
             Some(Remedy::Repair | Remedy::Snapshot)
                 if self.log(state).last() == Some(&Call::Write) =>
             {
-                let next = self.with_call(state, Call::Point);
-                self.reach(state, next, lies, false);
+                self.order(Order::Snapshot, lies);
             }
             // Trust in the faulty member's snapshot is an accepted risk, so only a correct one's counts.
             Some(Remedy::TrustSnapshot) => {
                 for (at, name) in reports.iter().filter_map(|it| it.newest) {
-                    self.approve(state, Approval::new(name, at, false), lies, false);
+                    self.order(Order::Approve(Approval::new(name, at, false), false), lies);
                 }
             }
             Some(Remedy::KeptFiles) => {
@@ -381,9 +402,7 @@ impl Search {
             .filter(|it| it.app == Condition::Differs)
             .count();
         if is_needed && needs_serving_files(chosen.as_ref(), halted, 3) {
-            self.found.stopped_apps += 1;
-            let next = self.with_all(state, |it| it.is_asked = it.serves());
-            return self.reach(state, next, lies, false);
+            return self.order(Order::StopApps, lies);
         }
         let has_shown = |it: &Report| it.app == Condition::Differs || it.kept.is_some();
         let Some(chosen) = chosen.filter(|it| !it.may_lose || reports.iter().all(has_shown)) else {
@@ -406,15 +425,33 @@ impl Search {
         let approval = Approval::new(chosen.digest, chosen.finished, lacks);
         // A plan that trusts a correct member must lose nothing either.
         let loses = files != writes(self.log(state), self.log(state).len() as u64);
-        self.approve(state, approval, lies, chosen.may_lose && loses);
+        self.order(Order::Approve(approval, chosen.may_lose && loses), lies);
     }
 
-    fn approve(&mut self, state: State, approval: Approval, lies: Lies, accepts_loss: bool) {
-        let mut next = self.with_all(state, |it| {
-            it.approval = Some(approval).filter(|_| !it.serves())
-        });
-        next.accepts_loss |= accepts_loss;
-        self.reach(state, next, lies, false);
+    fn order(&mut self, order: Order, lies: Lies) {
+        match self.orders.iter_mut().find(|it| it.0 == order) {
+            Some((_, known)) => *known |= lies,
+            None => self.orders.push((order, lies)),
+        }
+    }
+
+    fn obey(&mut self, state: State, order: Order) -> State {
+        match order {
+            // `byz status` names a full disk too.
+            Order::Snapshot => {
+                let freed = self.with_all(state, |it| it.is_disk_full = false);
+                self.with_call(freed, Call::Point)
+            }
+            Order::StopApps => {
+                self.found.stopped_apps += 1;
+                let (scenario, log) = (self.scenario, self.log(state).to_vec());
+                self.with_all(state, |it| it.ask(scenario, &log))
+            }
+            Order::Approve(approval, accepts_loss) => State {
+                accepts_loss: accepts_loss || state.accepts_loss,
+                ..self.with_all(state, |it| it.approval = Some(approval))
+            },
+        }
     }
 
     fn require_progress(&self) {

@@ -305,14 +305,15 @@ impl Directory {
     }
 
     /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
-    /// has differed if a later snapshot has arrived.
+    /// has differed if a later snapshot has arrived, or if it was only halted for its files.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
         let is_due = |it| it <= Instant::now() && !self.points.board().member().awaits_adoption();
         let starts_again = self.next_start.is_some_and(is_due);
         if matches!(tracker.state, AppState::Invalid { .. })
             && (self.rebuilds.take_due(Instant::now())
                 || starts_again
-                || self.has_differed && self.points.has_later_snapshot())
+                || self.has_differed
+                    && (self.points.has_later_snapshot() || self.points.may_resume()))
         {
             tracker.forget_state();
         }

@@ -272,7 +272,9 @@ impl Replica {
                 _ => self.staged = None,
             }
         }
-        if self.is_serving() && self.member.take_offer() {
+        if self.member.may_resume(&view) {
+            self.restart(service, true);
+        } else if self.is_serving() && self.member.take_offer() {
             service.events.push(FILES_OFFERED);
             self.keep_files(service, true);
             self.halt(self.passed + 1);
