@@ -118,5 +118,6 @@ pub(super) fn keep(
     if !settings.roots.iter().all(|it| it.path.is_dir()) {
         return Ok(());
     }
-    DirectorySnapshots::open(&version, &settings)?.keep(extent, time, settings.crash_safe)
+    let store = DirectorySnapshots::open(&version, &settings)?;
+    store.keep(extent, time, settings.crash_safe).map(drop)
 }

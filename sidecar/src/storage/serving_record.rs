@@ -85,7 +85,7 @@ struct Stored {
 /// Whether the app's directories hold the files from which the version with this label has served.
 /// `data` is the sidecar's data directory.
 pub fn has_served_files(data: &Path, label: &str) -> bool {
-    matches!(ServingRecord::open(data, label).held(), Held::Served(_))
+    ServingRecord::open(data, label).has_served()
 }
 
 impl ServingRecord {
@@ -119,6 +119,11 @@ impl ServingRecord {
         }
     }
 
+    /// Whether the directories hold the files of an app that served.
+    pub(crate) const fn has_served(&self) -> bool {
+        matches!(self.held, Held::Served(_))
+    }
+
     /// Includes a stop that another process has recorded meanwhile.
     pub(crate) fn held(&self) -> Held {
         match self.held {
@@ -132,15 +137,14 @@ impl ServingRecord {
 
     /// Whether the app got SIGTERM after its last write, then ended in order within its grace period,
     /// and no power failure can have undone what it wrote.
-    #[cfg_attr(not(test), allow(dead_code, reason = "no copy records it yet"))]
     pub(crate) fn has_saved(&self) -> bool {
         self.stop().is_some_and(|it| it.has_saved)
     }
 
     fn stop(&self) -> Option<Stop> {
         let place = self.place.as_ref()?;
-        let is_served = matches!(self.held, Held::Served(_));
-        is_served.then(|| Stop::read(&place.data, self.stamp, place.boot))?
+        self.has_served()
+            .then(|| Stop::read(&place.data, self.stamp, place.boot))?
     }
 
     /// Must precede any change to the files that is not the app's own.
@@ -168,7 +172,7 @@ impl ServingRecord {
         });
     }
 
-    /// The app has responded to that write.
+    /// The app has responded to a call.
     pub(crate) fn finish(&mut self, call: u64) {
         if matches!(self.held, Held::Served(it) if it.is_writing()) {
             self.stamp = self.stamp.wrapping_add(1);

@@ -57,10 +57,10 @@ impl DirectorySnapshots {
     }
 }
 
-/// Leaves out what holds no data: times, and the shared memory of SQLite.
-fn contents(mut listing: Listing) -> Listing {
+/// Leaves out what holds no data: times, and the indexes of write-ahead logs.
+pub(super) fn contents(listing: Listing) -> Listing {
+    let mut listing = listing.with_empty_indexes();
     for tree in listing.0.values_mut() {
-        tree.retain(|path, _| !path.ends_with(b"-shm"));
         for node in tree.values_mut() {
             if let Node::File { modified, .. }
             | Node::Symlink { modified, .. }

@@ -5,10 +5,9 @@ use std::path::Path;
 
 use byzantine_proof::Digest;
 
+use super::contents::contents;
 use super::record::Record;
-use super::{
-    CHUNKS, DirectorySnapshots, FileTime, Kept, Listing, Node, Summary, Tree, intact_chunk,
-};
+use super::{CHUNKS, DirectorySnapshots, Kept, Listing, Summary, intact_chunk};
 use crate::error::SnapshotError;
 
 const KEPT: &str = "kept";
@@ -47,30 +46,13 @@ impl Kept {
 
 fn chunks_of(summary: &Summary, listing: &Listing) -> Vec<Digest> {
     let mut seen = HashSet::new();
-    let contents = [&summary.listing].into_iter().chain(listing.contents());
-    let chunks = contents.flat_map(|it| it.chunks.iter().copied());
+    let all = [&summary.listing].into_iter().chain(listing.contents());
+    let chunks = all.flat_map(|it| it.chunks.iter().copied());
     chunks.filter(|it| seen.insert(*it)).collect()
 }
 
-fn data_digest(mut listing: Listing) -> Digest {
-    listing.0.values_mut().for_each(reduce_to_data);
-    let bytes = borsh::to_vec(&listing.0).expect("writing to memory cannot fail");
-    Digest::of(&bytes)
-}
-
-/// Leaves out the times, and the index that SQLite derives from a write-ahead log.
-fn reduce_to_data(tree: &mut Tree) {
-    let databases = tree.keys().filter_map(|it| it.strip_suffix(b"-wal"));
-    let indexes: HashSet<_> = databases.map(|it| [it, b"-shm"].concat()).collect();
-    tree.retain(|path, _| !indexes.contains(path));
-    for node in tree.values_mut() {
-        if let Node::File { modified, .. }
-        | Node::Symlink { modified, .. }
-        | Node::Fifo { modified, .. } = node
-        {
-            *modified = FileTime::default();
-        }
-    }
+fn data_digest(listing: Listing) -> Digest {
+    Digest::of(&contents(listing).encode())
 }
 
 #[cfg(test)]
@@ -96,11 +78,12 @@ mod tests {
 
     #[test]
     fn copies_are_told_apart_by_their_data_alone() {
+        let [index, other] = ["a", "b"].map(|it| it.repeat(32 << 10));
         let files = |log, index| [("db", "rows"), ("db-wal", log), ("db-shm", index)];
-        let first = examined(&files("log", "index"), 1000, None);
+        let first = examined(&files("log", &*index), 1000, None);
         assert!(first.is_some());
-        assert_eq!(examined(&files("log", "other"), 2000, None), first);
-        assert_ne!(examined(&files("longer", "index"), 1000, None), first);
-        assert_eq!(examined(&files("log", "index"), 1000, Some("log")), None);
+        assert_eq!(examined(&files("log", &*other), 2000, None), first);
+        assert_ne!(examined(&files("longer", &*index), 1000, None), first);
+        assert_eq!(examined(&files("log", &*index), 1000, Some("log")), None);
     }
 }

@@ -88,8 +88,7 @@ impl RestartPoints {
         };
         let ended = match purpose {
             Purpose::Handover => Some(Ended::HandedOver),
-            Purpose::Rebuild(..) => false /*TODO_S*/
-                .then_some(Ended::Saved),
+            Purpose::Rebuild(..) => app.serving().has_saved().then_some(Ended::Saved),
         };
         let (board, mut why) = (self.store.board(), None);
         board.tell(Event::Stopped);
@@ -152,11 +151,10 @@ impl RestartPoints {
         if source.is_none() {
             self.await_floor(health).await;
         }
-        let is_uncopied =
-            matches!(app.serving().held(), Held::Served(_)) && self.store.kept().is_none();
+        let is_uncopied = app.serving().has_served() && self.store.kept().is_none();
         // Files that are half restored must never pass for those of a serving app.
         while let Err(error) = app.serving().begin_restore()
-            && matches!(app.serving().held(), Held::Served(_))
+            && app.serving().has_served()
         {
             health.unhealthy(format!(
                 "Recording that the app's files are restored failed: {error}. Check the disk."
@@ -207,6 +205,12 @@ impl RestartPoints {
         };
         self.keep_files(app, Purpose::Rebuild(health, at.ordinal))
             .await;
+    }
+
+    /// Whether nobody needs those files any more.
+    pub(in crate::executor) fn may_resume(&self) -> bool {
+        let view = self.store.view();
+        self.store.board().member().may_resume(&view)
     }
 
     /// Compares the app's files with the kept ones, which have the same calls.
@@ -266,7 +270,7 @@ impl RestartPoints {
             return;
         }
         let has_differed = !self.is_replay_strict && health.has_differences();
-        if !matches!(app.serving().held(), Held::Served(_))
+        if !app.serving().has_served()
             && let Err(error) = app.serving().begin_serving(applied, has_differed)
         {
             return tracing::debug!(%error, "cannot record that the app serves");
