@@ -201,6 +201,11 @@ pub(crate) fn is_empty(value: &Value) -> bool {
     }
 }
 
+/// The items of a list; none if it is absent.
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
 /// An object as the API server has it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Existing {

@@ -10,7 +10,7 @@ use byzantine_resource::{Problem, Spec};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::object::is_empty;
+use crate::object::{is_empty, items};
 use crate::render::Parts;
 
 pub(crate) use schema::mistake;
@@ -46,11 +46,6 @@ pub(crate) fn app_index(pod: &Value, first: bool) -> Option<usize> {
     let containers = items(&pod["containers"]);
     let named = containers.iter().position(|it| it["name"] == "app");
     named.or((first && !containers.is_empty()).then_some(0))
-}
-
-/// The items of a list; none if it is absent.
-pub(crate) fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// Moves what `spec` has fields for into them, and returns the rest of the pod spec.

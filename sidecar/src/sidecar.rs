@@ -20,6 +20,7 @@ mod retention;
 mod state_roots;
 mod successor;
 mod switching;
+mod tool;
 mod volume_tool;
 mod volumes;
 mod vote_recovery;

@@ -65,7 +65,7 @@ impl Pool {
 /// Why no response came; whether the request arrived is then unknown.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct TransportError(pub(super) String);
+pub(crate) struct TransportError(String);
 
 const CANNOT_CONNECT: &str = "cannot connect";
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::client::http_client::TransportError;
 use crate::output;
 
 /// How many bytes restart the time limit. Single bytes do not, or a peer could trickle for ever.
@@ -86,11 +85,8 @@ impl Pace {
         }
     }
 
-    /// Runs `work` until it ends or the time limit passes.
-    pub(crate) async fn watch<T>(
-        &self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, TransportError> {
+    /// Runs `work` until it ends or the time limit passes. The error says which limit that was.
+    pub(crate) async fn watch<T>(&self, work: impl Future<Output = T>) -> Result<T, String> {
         let mut work = std::pin::pin!(work);
         let mut left = self.state().left(self.limit).unwrap_or_default();
         loop {
@@ -138,15 +134,13 @@ impl State {
         left.filter(|left| !left.is_zero())
     }
 
-    fn stalled(&self, limit: Duration) -> TransportError {
+    fn stalled(&self, limit: Duration) -> String {
         let allowed = humantime::format_duration(self.allowed(limit));
         if self.is_waiting() || !self.is_long() {
-            return TransportError(format!("no response within {allowed}"));
+            return format!("no response within {allowed}");
         }
         let step = STEP_BYTES >> 10;
-        TransportError(format!(
-            "the transfer stalled: less than {step} KiB in {allowed}"
-        ))
+        format!("the transfer stalled: less than {step} KiB in {allowed}")
     }
 
     fn progress(&self) -> String {

@@ -11,9 +11,8 @@ use super::workload::{Workload, partial};
 use crate::action::Action;
 use crate::crd::adoption::AdoptionStage;
 use crate::names;
-use crate::object::{Existing, Kind};
+use crate::object::{Existing, Kind, items};
 use crate::observed::Observed;
-use crate::template::items;
 
 /// Where the adopted Services lead.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::record::Volume;
 use crate::action::Action;
-use crate::object::{Existing, Kind, Object};
+use crate::object::{Existing, Kind, Object, items};
 use crate::observed::Observed;
-use crate::template::{self, items};
+use crate::template;
 
 /// On a Deployment, the service that keeps it scaled to zero.
 const ADOPTED_ANNOTATION: &str = "byzantine.dev/adopted-by";

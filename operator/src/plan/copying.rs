@@ -6,12 +6,11 @@ use serde_json::Value;
 use super::objects;
 use crate::action::Action;
 use crate::adoption::Record;
-use crate::object::{Existing, Kind, Object};
+use crate::object::{Existing, Kind, Object, items};
 use crate::observed::Observed;
 use crate::pod::PodView;
 use crate::render::{seed, seed_pods};
 use crate::report::quoted;
-use crate::template::items;
 
 /// How far the first container of the pod on the Deployment's volume is.
 pub(super) enum Outcome {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{append, launcher, specs};
 use crate::names;
-use crate::template::items;
+use crate::object::items;
 
 /// The real port of the first reader.
 const FIRST_PORT: u32 = 15100;

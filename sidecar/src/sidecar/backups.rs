@@ -10,8 +10,8 @@ use byzantine_proof::{Chain, Membership};
 use byzantine_status::BackupMessage;
 use clap::Parser;
 
-use super::program::{exit_code, subcommand};
 use super::relay::Receipt;
+use super::tool::{exit_code, subcommand};
 use super::{Foundation, Shared};
 use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};
 use crate::driver::Snapshot;
@@ -80,10 +80,8 @@ pub fn run_backup_tool() -> Option<ExitCode> {
     let command: Command = subcommand("backup")?;
     let config = Config::load_for(&command.config, command.replica).map_err(io::Error::other);
     let done = config.and_then(|it| relay(&it.data));
-    Some(exit_code(
-        "cannot reach the sidecar's backup socket: ",
-        done,
-    ))
+    let prefix = "cannot reach the sidecar's backup socket: ";
+    Some(exit_code(prefix, done))
 }
 
 fn relay(data: &Path) -> io::Result<()> {

@@ -13,7 +13,7 @@ use byzantine_proof::Digest;
 use clap::{Args, Parser};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::program::{exit_code, subcommand};
+use super::tool::{exit_code, subcommand};
 use crate::storage::directory_snapshots::copy::{
     CopyError, Remote, Replacement, Seed, Source, Token, check_replaceable, serve,
 };

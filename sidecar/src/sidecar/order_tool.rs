@@ -9,7 +9,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::Position;
 use clap::{Args, Parser};
 
-use super::program::exit_code;
+use super::tool::exit_code;
 use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
 use crate::storage::void_approval::VoidApproval;
 

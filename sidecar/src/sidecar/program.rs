@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use byzantine_config::Config;
 use clap::Parser;
 
+use super::tool::exit_code;
 use crate::config;
 use crate::error::SidecarError;
 use crate::runtime::interposer::Interposer;
@@ -62,21 +63,6 @@ pub fn print_fingerprint(name: &str, arguments: &Arguments) -> ExitCode {
     let fingerprint = config.and_then(|it| sidecar::fingerprint::configured(&it));
     let printed = fingerprint.map(|it| println!("{}", serde_json::json!(it)));
     exit_code(&format!("{name}: "), printed)
-}
-
-/// The arguments of the subcommand `name`, if the process was started with it.
-pub(super) fn subcommand<P: Parser>(name: &str) -> Option<P> {
-    let is_asked = std::env::args_os().nth(1)? == name;
-    is_asked.then(|| P::parse_from(std::env::args_os().skip(1)))
-}
-
-/// The exit code for a result. An error is printed after `prefix`.
-pub(super) fn exit_code(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
-    let Err(error) = result else {
-        return ExitCode::SUCCESS;
-    };
-    eprintln!("{prefix}{error}");
-    ExitCode::FAILURE
 }
 
 fn try_run<E: From<SidecarError>>(

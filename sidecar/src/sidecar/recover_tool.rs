@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use byzantine_proof::Digest;
 use clap::{Parser, Subcommand};
 
-use super::program::{exit_code, subcommand};
+use super::tool::{exit_code, subcommand};
 use crate::recover::Pod;
 use crate::storage::archive;
 

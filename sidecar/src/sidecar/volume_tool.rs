@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use nix::sys::signal::{SigSet, Signal};
 
-use super::program::{exit_code, subcommand};
 use super::relay;
+use super::tool::{exit_code, subcommand};
 use crate::storage::archive;
 
 /// Copy the volume of a stopped replica.

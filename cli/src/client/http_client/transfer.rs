@@ -65,7 +65,7 @@ impl HttpClient {
         let url = head.uri.clone();
         let request = Request::from_parts(head, Either::Right(upload));
         let response = exchange.pace.watch(self.head(request)).await;
-        let response = response.map_err(|stalled| stalled.reaching(&url))?;
+        let response = response.map_err(|why| TransportError(why).reaching(&url))?;
         if response.is_err() {
             std::mem::replace(&mut *exchange.unsent(), Ok(Body::default()))?;
         }
@@ -95,7 +95,7 @@ impl Download {
             }
             Ok::<_, TransferError>(())
         };
-        pace.watch(read).await??;
+        pace.watch(read).await.map_err(TransportError)??;
         Ok(&self.ahead.0)
     }
 
@@ -111,7 +111,7 @@ impl Download {
             }
             Ok::<_, TransferError>(())
         };
-        pace.watch(read).await??;
+        pace.watch(read).await.map_err(TransportError)??;
         Ok(spool.finish()?)
     }
 }

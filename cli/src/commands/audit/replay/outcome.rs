@@ -1,6 +1,6 @@
 //! Why an audit does not pass.
 
-use byzantine_consensus::Request;
+use byzantine_consensus::{Answer, Request};
 use byzantine_sidecar::storage::ledger_copy::Objection;
 use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
@@ -152,4 +152,8 @@ pub(super) fn request_line(request: &Request) -> String {
     let line = format!("{} {}", request.method, request.target);
     let dots = if line.len() > SHOWN { "…" } else { "" };
     format!("{line:.SHOWN$}{dots}")
+}
+
+pub(super) fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
+    answer.as_ref().is_ok_and(|it| it.leaf == certified.leaf)
 }

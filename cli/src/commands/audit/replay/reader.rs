@@ -8,8 +8,7 @@ use byzantine_config::Reader;
 use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_sidecar::executor::Rerun;
 
-use super::outcome::{Cause, Stop, request_line};
-use super::rerun::is_equal;
+use super::outcome::{Cause, Stop, is_equal, request_line};
 use crate::host::app::control::Control;
 use crate::host::app::instance::Instance;
 use crate::host::app::process::Launch;

@@ -19,7 +19,7 @@ use byzantine_sidecar::storage::version_settings::is_conversion;
 
 use super::app::AuditedApp;
 use super::apps::Apps;
-use super::outcome::{Cause, Finding, Kind, Stop, request_line};
+use super::outcome::{Cause, Finding, Kind, Stop, is_equal, request_line};
 use super::progress::Progress;
 use super::source::Source;
 use crate::error::CliError;
@@ -503,10 +503,6 @@ fn adopted(call: u64, files: Digest) -> Stop {
     );
     let next = "ask them why, and compare the replicas' ledgers with `byz audit`, without --replay";
     Stop::undecided(Cause::AdoptedFiles, why, next)
-}
-
-pub(super) fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
-    answer.as_ref().is_ok_and(|it| it.leaf == certified.leaf)
 }
 
 /// Whether the replicas certified a 502 in place of the app's response. Its cause may have been a
