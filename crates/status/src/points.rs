@@ -1,7 +1,5 @@
 //! Requested restart points, and the ways on for a `Directory` app whose replay differs.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 /// The file in a sidecar's data directory that has its [`KeptFiles`] as JSON, from the time that its
@@ -96,8 +94,8 @@ pub struct KeptFiles {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lacking_writes: Option<u64>,
     /// Of its own files: their content without times, in up to 256 groups by the digest of the path.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub groups: BTreeMap<u8, FileGroup>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<FileGroup>,
 }
 
 /// Some of the files of a copy; usually one.
@@ -105,6 +103,8 @@ pub struct KeptFiles {
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct FileGroup {
+    /// A file is in the same group on every replica.
+    pub number: u8,
     /// The path of the first.
     pub path: String,
     /// Equal paths and contents have equal digests.

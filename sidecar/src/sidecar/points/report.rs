@@ -1,6 +1,5 @@
 //! What a member tells its administrator about restart points and kept files.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -21,7 +20,7 @@ pub(super) struct Reporter {
     /// What this process has last made of that file, if anything.
     written: Option<Vec<u8>>,
     /// The groups of the kept files with this digest.
-    groups: (String, BTreeMap<u8, FileGroup>),
+    groups: (String, Vec<FileGroup>),
     lacking: AcknowledgedWrites,
 }
 

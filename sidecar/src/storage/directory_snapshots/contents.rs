@@ -32,7 +32,7 @@ impl DirectorySnapshots {
     }
 
     /// The files of a copy in groups, which have the same numbers on every replica.
-    pub(crate) fn groups(&self, copy: &Summary) -> Result<BTreeMap<u8, FileGroup>, SnapshotError> {
+    pub(crate) fn groups(&self, copy: &Summary) -> Result<Vec<FileGroup>, SnapshotError> {
         let mut groups = BTreeMap::<u8, (String, Digest)>::new();
         for (root, tree) in contents(self.listing(copy)?).0 {
             for (path, node) in tree {
@@ -51,7 +51,8 @@ impl DirectorySnapshots {
         let described = |(number, (path, digest)): (u8, (String, Digest))| {
             let mut group = FileGroup::default();
             (group.path, group.digest) = (path, digest.to_string());
-            (number, group)
+            group.number = number;
+            group
         };
         Ok(groups.into_iter().map(described).collect())
     }

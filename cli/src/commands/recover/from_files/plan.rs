@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use byzantine_proof::Digest;
 use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, needs_serving_files};
-use byzantine_status::{KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
+use byzantine_status::{FileGroup, KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
@@ -288,17 +288,21 @@ fn contradicted(copy: &KeptFiles, all: &[KeptFiles], weak_quorum: usize) -> Vec<
     };
     let witnesses: Vec<&KeptFiles> = all.iter().filter(is_witness).collect();
     let against = |number: u8| {
-        let (own, said) = (copy.groups.get(&number), witnesses.iter());
-        let said: Vec<_> = said.map(|it| it.groups.get(&number)).collect();
+        let (own, said) = (group(copy, number), witnesses.iter());
+        let said: Vec<_> = said.map(|it| group(it, number)).collect();
         let is_agreed = |one| said.iter().filter(|it| **it == one).count() >= weak_quorum;
         let other = said.iter().find(|it| **it != own && is_agreed(**it))?;
-        let group = other.or(own).filter(|_| !is_agreed(own))?;
-        Some(quoted(&group.path))
+        let named = other.or(own).filter(|_| !is_agreed(own))?;
+        Some(quoted(&named.path))
     };
     (0..=u8::MAX)
         .filter_map(against)
         .take(NAMED_FILES)
         .collect()
+}
+
+fn group(copy: &KeptFiles, number: u8) -> Option<&FileGroup> {
+    copy.groups.iter().find(|it| it.number == number)
 }
 
 /// What is reported about each replica, once. With `own_word`, a replica that has responded speaks

@@ -225,7 +225,7 @@ fn a_file_that_differs_everywhere_does_not_hide_a_damaged_one() {
     let mut copies = copies("abcd");
     for (copy, database) in copies.iter_mut().zip(["empty", "full", "full", "full"]) {
         let log = json!({"path": "log", "digest": copy["digest"]});
-        copy["groups"] = json!({"1": log, "7": {"path": "notes\n.db", "digest": database}});
+        copy["groups"] = json!([log, {"number": 7, "path": "notes\n.db", "digest": database}]);
     }
     let plan = plan(&ANY, &copies).unwrap();
     assert_eq!(
