@@ -110,7 +110,7 @@ impl Directory {
                 }
             }
         }
-        self.check_files(tracker).await;
+        self.check_files(tracker, app).await;
         if std::mem::take(&mut self.wants_snapshot) {
             tracker.snapshots.satisfied();
         }
@@ -121,8 +121,23 @@ impl Directory {
         self.points.board().tell(directory::Event::Halted(call));
     }
 
+    /// Leaves an app that the sidecar has stopped as one whose replay has differed at this call.
+    fn halt_stopped(
+        &mut self,
+        of: (&mut Tracker, &Caller),
+        last: Instance,
+        call: u64,
+        why: String,
+    ) {
+        let (tracker, app) = of;
+        tracker.replayer.observe(Event::Stopped);
+        self.note_difference(call);
+        // Its end has begun a new instance, which would otherwise be rebuilt.
+        tracker.halt(app.instances().current().unwrap_or(last), why.into());
+    }
+
     /// Rule 86: compares the app's files with the kept ones, and returns whether that was due.
-    async fn check_files(&mut self, tracker: &mut Tracker) -> bool {
+    async fn check_files(&mut self, tracker: &mut Tracker, app: &Caller) -> bool {
         let (instance, applied) = match &tracker.state {
             AppState::Current { instance, applied } if self.points.is_check_due(*applied) => {
                 (instance.clone(), *applied)
@@ -136,11 +151,9 @@ impl Directory {
                 tracker.forget_state();
             }
             Checked::Held(why) => {
-                tracker.replayer.observe(Event::Stopped);
                 // A snapshot of this replay would pass for a later one.
                 self.points.discard_uncertified().await;
-                self.note_difference(applied);
-                tracker.halt(instance, why.into());
+                self.halt_stopped((tracker, app), instance, applied, why);
             }
         }
         true
@@ -154,7 +167,7 @@ impl Directory {
         app: &mut Caller,
         instance: &Instance,
     ) {
-        let is_checked = self.check_files(tracker).await;
+        let is_checked = self.check_files(tracker, app).await;
         let Some(applied) = tracker.applied().filter(|_| !is_checked) else {
             return;
         };
@@ -170,7 +183,7 @@ impl Directory {
 
     /// Rule 66: passes the restart points that an idle app has reached, before a call waits for them.
     pub(super) async fn pass_idle_points(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        if self.check_files(tracker).await {
+        if self.check_files(tracker, app).await {
             tracker.announce_if_up_to_date(app);
         }
         while let AppState::Current { instance, applied } = &tracker.state
@@ -349,9 +362,7 @@ impl Directory {
                 time: 0,
             };
             self.points.offer_files(at, app, &tracker.health).await;
-            tracker.replayer.observe(Event::Stopped);
-            self.note_difference(ordinal + 1);
-            tracker.halt(instance, OFFERED.into());
+            self.halt_stopped((tracker, app), instance, ordinal + 1, OFFERED.to_owned());
         }
     }
 

@@ -333,6 +333,8 @@ async fn the_only_app_that_still_serves_is_stopped_for_its_files() {
     );
     let refused = notes.run(&format!("{command} --yes")).await;
     assert!(refused.output.contains("trusts replica 3"), "{refused:#?}");
+    let stopped = |it: &Status| it.app.detail.contains("stopped in order");
+    notes.reports(3, stopped).await;
     assert!(
         refused.errors.contains("cannot be ruled out"),
         "{refused:#?}"
@@ -383,6 +385,7 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     fs::write(project.path().join("app.py"), &code).unwrap();
     let launch = Notes::launch(&faults, CRASH_SAFE).in_project(project.path());
     let mut notes = Notes::of(launch, faults).await;
+    notes.write("/").await;
     notes.service.stop().await;
     // It passes its trial once the write below is made, and fails in the pause.
     let failing = "import time\nwhile not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
@@ -402,7 +405,7 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes.fault("expired");
     notes.service.printed("switching: paused").await;
     notes.service.printed("was refused").await;
-    notes.has(1).await;
+    notes.has(2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -413,7 +416,7 @@ async fn a_start_names_the_edited_files_that_it_replaces_and_no_others() {
     fs::write(files.join("app/notes.db"), "by hand").unwrap();
     notes.service.start().await;
     notes.has(5).await;
-    let place = files.join("displaced/latest");
+    let place = files.join("displaced/first");
     notes
         .service
         .printed(&format!("notes.db. They are now in {}", place.display()))

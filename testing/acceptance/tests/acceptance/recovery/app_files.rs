@@ -209,7 +209,13 @@ impl Notes {
         let advice = format!("`byz recover --data {data} --from-files`");
         let status = async || byz(["status", "--data", &data]).output;
         until("it is advised", status, |it| it.contains(&advice)).await;
-        let adopted = recover(&self.service, &["--from-files", "--yes"]);
+        // Fewer copies are those of survivors whose files differ, so one of them is trusted.
+        let consent = if copies == 4 {
+            "--yes"
+        } else {
+            "--accept-loss"
+        };
+        let adopted = recover(&self.service, &["--from-files", consent]);
         says(&adopted, 0, &[]);
         self.write("/").await;
         adopted
