@@ -1,6 +1,5 @@
 //! Watches the replicas' status: says when a quorum serves, and how it goes.
 
-use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,7 +21,6 @@ use super::replay::{self, Replays};
 use super::shared::Phase;
 use crate::client::http_client::{HttpClient, document};
 use crate::host::console::Console;
-use crate::output::quoted;
 pub(super) use crate::service::admin::serves;
 use crate::service::admin::{ask, faults_left, lost_body_advice, statuses_of};
 use crate::service::data::gateway_port;
@@ -151,7 +149,7 @@ impl Watcher {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
         let mut replays = Replays::new(data_words(&self.data), variables);
-        let (mut outbound, mut warned) = (OutboundWarnings::default(), HashMap::new());
+        let mut outbound = OutboundWarnings::default();
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
@@ -163,7 +161,6 @@ impl Watcher {
             }
             let statuses = statuses_of(&answers);
             replays.report(&statuses, &self.console).await;
-            self.warn_of_files(&statuses, &mut warned).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
                 creation::mark_ready(&self.directory);
@@ -185,24 +182,6 @@ impl Watcher {
             self.console
                 .status(&self.status_line(&statuses, now.saturating_sub(executed)));
             executed = now;
-        }
-    }
-
-    /// Shows each replica's warnings about its app's files when they appear.
-    async fn warn_of_files(
-        &self,
-        statuses: &[Option<Status>],
-        last: &mut HashMap<u8, Vec<String>>,
-    ) {
-        for status in statuses.iter().flatten() {
-            let now = status.directory.iter().flat_map(|it| it.warnings.clone());
-            let before = last
-                .insert(status.replica, now.clone().collect())
-                .unwrap_or_default();
-            for warning in now.filter(|it| !before.contains(it)) {
-                let text = format!("replica {}: {}", status.replica, quoted(&warning));
-                self.console.warn(text).await;
-            }
         }
     }
 
