@@ -87,7 +87,7 @@ impl Member {
     pub fn new(is_crash_safe: bool, is_strict: bool) -> Self {
         Self {
             is_crash_safe,
-            custody: Custody::new(is_crash_safe, is_strict),
+            custody: Custody::new(is_strict),
             ..Self::default()
         }
     }

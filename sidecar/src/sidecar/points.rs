@@ -146,7 +146,7 @@ impl PointMember {
                 Duty::WithdrawApproval => done = FilesApproval::of(&self.data).withdraw(),
                 Duty::WithdrawRequest => done = FilesRequest::of(&self.data).withdraw(),
                 Duty::Check(after) => {
-                    board.tell(Event::Checked(self.first_write(search, after).await))
+                    board.tell(Event::Checked(self.first_write(search, after).await));
                 }
                 Duty::Promise(last) => {
                     let staged = self.store.staged();

@@ -74,7 +74,6 @@ pub enum CheckStep {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Custody {
-    is_crash_safe: bool,
     is_strict: bool,
     phase: Phase,
     /// Whether the replay is known to give the kept files once its app has stopped.
@@ -112,9 +111,8 @@ impl Permit {
 }
 
 impl Custody {
-    pub(super) fn new(is_crash_safe: bool, is_strict: bool) -> Self {
+    pub(super) fn new(is_strict: bool) -> Self {
         Self {
-            is_crash_safe,
             is_strict,
             ..Self::default()
         }
@@ -238,7 +236,7 @@ impl Member {
             return None;
         };
         let is_comparable = |it: &KeptCopy| it.is_exact && !it.is_outvoted && it.finished > after;
-        let is_due = self.custody.is_crash_safe && !self.custody.is_excused;
+        let is_due = self.is_crash_safe && !self.custody.is_excused;
         Some(kept.filter(|it| is_due && is_comparable(it))?.finished)
     }
 
@@ -279,7 +277,7 @@ impl Member {
     pub fn serve(&mut self, kept: Option<u64>, certified: Option<u64>, has_differed: bool) -> bool {
         let custody = &mut self.custody;
         let is_doubted = match custody.phase {
-            Phase::Replaying(_) => custody.is_crash_safe,
+            Phase::Replaying(_) => self.is_crash_safe,
             Phase::Passed(is_equal) => !is_equal,
             Phase::Serving(is_doubted) => is_doubted,
             _ => return false,

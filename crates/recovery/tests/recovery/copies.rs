@@ -102,7 +102,7 @@ fn no_claim_of_one_member_outranks_equal_copies_with_every_write() {
     // Their machines have restarted since.
     let rebooted = |it| {
         with(copy(it, 1, 5), |it| {
-            (it.is_saved, it.is_crash_safe) = (false, true)
+            (it.is_saved, it.is_crash_safe) = (false, true);
         })
     };
     let boasting = with(copy(FAULTY, 2, 9), |it| it.is_terminated = true);

@@ -124,7 +124,9 @@ impl Supervisor {
     ) -> Instance {
         let (connection, custody) = (Arc::new(stopped.0), instances.custody().cloned());
         let instance = instances.advance();
-        custody.iter().for_each(|it| it.begin(&connection));
+        if let Some(custody) = &custody {
+            custody.begin(&connection);
+        }
         send(&connection, &[START_APP]);
         let exit = await_exit(Arc::clone(&connection), instances, instance.clone());
         self.running = Some(Running {
