@@ -162,14 +162,17 @@ mod tests {
     #[test]
     fn plain_data_is_left_out_and_code_beside_it_arrives() {
         // What the project had, what the app has now, and the path of an edit.
-        let cases: [(&[&str], &[&str], &str, bool); 15] = [
+        let cases: [(&[&str], &[&str], &str, bool); 18] = [
             (&[], &["data.json"], "data.json", true),
             (&["data.json"], &["data.json"], "data.json", true),
             (&[], &["data.json"], "package.json", false),
             (&[], &["up/a.png"], "up/new/b.txt", true),
             (&["up/.gitkeep"], &["up/a.png"], "up/b.txt", true),
             (&["n/1.json"], &["n/2.json"], "n/13.json", true),
-            (&["n/1.json"], &["n/2.json"], "n/1.json", true),
+            (&["404.html"], &["1.html"], "404.html", false),
+            (&[], &["cafe.json"], "feed.json", false),
+            (&[], &["static/up/a.png"], "static/style.css", false),
+            (&[], &["blobs/ab/file"], "blobs/cd/other", true),
             (&["n/1.json"], &["n/2.json"], "n/schema.json", false),
             (&[], &["n-0af3-bbce.txt"], "n-77c1-1234.txt", true),
             (&["u/index"], &["u/7/photo"], "u/8/other", true),

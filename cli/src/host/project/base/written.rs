@@ -1,6 +1,6 @@
 //! Tells from a replica's files which other paths than those of databases are its app's data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -27,8 +27,9 @@ pub(super) struct Written<'a> {
     exclude: &'a Exclude,
     /// The [`pattern`] of each file that the app has created, and of its new directories.
     patterns: BTreeSet<Pattern>,
-    /// The directories in which it has created files, and the project had none.
-    directories: BTreeSet<PathBuf>,
+    /// The directories in or below which it has created files, and the project had none. True for
+    /// those that hold such a file themselves.
+    directories: BTreeMap<PathBuf, bool>,
 }
 
 /// A directory, the words of a name without its numbers, and an extension.
@@ -47,7 +48,7 @@ impl<'a> Written<'a> {
             recorded,
             exclude,
             patterns: BTreeSet::new(),
-            directories: BTreeSet::new(),
+            directories: BTreeMap::new(),
         };
         let relative = |it: &Path| it.strip_prefix(root).unwrap_or(it).to_owned();
         let entries = WalkDir::new(root)
@@ -67,8 +68,9 @@ impl<'a> Written<'a> {
             }
             let created = file.ancestors().take_while(|it| is_new(it));
             written.patterns.extend(created.filter_map(pattern));
-            let above = file.ancestors().skip(1).map(Path::to_owned);
-            written.directories.extend(above);
+            for (height, above) in file.ancestors().skip(1).enumerate() {
+                *written.directories.entry(above.to_owned()).or_default() |= height == 0;
+            }
         }
         written.directories.remove(Path::new(""));
         for (path, entry) in recorded[1].entries() {
@@ -86,9 +88,15 @@ impl<'a> Written<'a> {
     /// Whether the app has written this path, its directory, or others that are numbered like it.
     pub(super) fn is_data(&self, path: &Path, is_directory: bool) -> bool {
         let is_numbered_alike = |it| pattern(it).is_some_and(|it| self.patterns.contains(&it));
+        // A file beside the directories of the app's files may be code, as in `static/`.
+        let holds = |(height, above): (usize, &Path)| {
+            let has_files = self.directories.get(above);
+            has_files.is_some_and(|it| *it || height > 1)
+        };
+        let is_new = self.recorded[1].entry(path).is_none();
         !self.exclude.covers(path, is_directory)
-            && (path.ancestors().any(|it| self.directories.contains(it))
-                || path.ancestors().any(is_numbered_alike)
+            && (path.ancestors().enumerate().any(holds)
+                || (is_new && path.ancestors().any(is_numbered_alike))
                 || self.has_changed(path))
     }
 
@@ -114,8 +122,11 @@ impl<'a> Written<'a> {
 
 /// What `note-7.json` shares with `note-12.json`, and with a UUID in the place of the number.
 fn pattern(path: &Path) -> Option<Pattern> {
+    let stem = path.file_stem()?.to_string_lossy();
+    // A word such as `feed` is an identifier only in a name with a digit.
+    let has_id = stem.bytes().any(|it| it.is_ascii_digit());
     let word = |word: &str| {
-        if word.len() >= SHORTEST_ID && word.bytes().all(|it| it.is_ascii_hexdigit()) {
+        if has_id && word.len() >= SHORTEST_ID && word.bytes().all(|it| it.is_ascii_hexdigit()) {
             return "0".to_owned();
         }
         let digit = |it: char| if it.is_ascii_digit() { '0' } else { it };
@@ -123,7 +134,6 @@ fn pattern(path: &Path) -> Option<Pattern> {
         letters.dedup_by(|one, other| (*one, *other) == ('0', '0'));
         letters.into_iter().collect()
     };
-    let stem = path.file_stem()?.to_string_lossy();
     let words = stem.split_inclusive(['-', '_', '.']).flat_map(|it| {
         let bare = it.trim_end_matches(['-', '_', '.']);
         [word(bare), it[bare.len()..].to_owned()]
