@@ -64,6 +64,8 @@ pub(crate) struct ServingRecord {
     file: Option<File>,
     held: Held,
     stamp: u64,
+    /// While a read is under way: the last write.
+    before_read: Option<u64>,
 }
 
 struct Place {
@@ -116,6 +118,7 @@ impl ServingRecord {
             file: None,
             held,
             stamp,
+            before_read: None,
         }
     }
 
@@ -154,7 +157,7 @@ impl ServingRecord {
 
     /// The app has all calls up to this one, and serves.
     pub(crate) fn begin_serving(&mut self, applied: u64, is_outvoted: bool) -> io::Result<()> {
-        self.stamp = RandomState::new().hash_one(applied);
+        (self.stamp, self.before_read) = (RandomState::new().hash_one(applied), None);
         self.set_durably(Held::Served(Extent {
             finished: applied,
             begun: Some(applied),
@@ -165,19 +168,30 @@ impl ServingRecord {
 
     /// A write is about to be sent.
     pub(crate) fn begin(&mut self, call: u64) {
-        self.stamp = self.stamp.wrapping_add(1);
+        (self.stamp, self.before_read) = (self.stamp.wrapping_add(1), None);
         self.update(|it| {
             (it.finished, it.begun) = (call.saturating_sub(1), Some(call));
             it.is_terminated = false;
         });
     }
 
+    /// A read is about to be sent. It may change files too, so it counts as a write until it ends.
+    pub(crate) fn begin_read(&mut self, call: u64) {
+        if let Held::Served(extent) = self.held
+            && !extent.is_writing()
+        {
+            self.before_read = extent.begun;
+            self.update(|it| it.begun = Some(call));
+        }
+    }
+
     /// The app has responded to a call.
     pub(crate) fn finish(&mut self, call: u64) {
-        if matches!(self.held, Held::Served(it) if it.is_writing()) {
+        let last_write = self.before_read.take();
+        if last_write.is_none() && matches!(self.held, Held::Served(it) if it.is_writing()) {
             self.stamp = self.stamp.wrapping_add(1);
         }
-        self.update(|it| it.finished = call);
+        self.update(|it| (it.finished, it.begun) = (call, last_write.or(it.begun)));
     }
 
     /// The app got SIGTERM. This adds nothing to a stop that is recorded already.

@@ -404,11 +404,12 @@ impl Caller {
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
         let could_reuse = self.client.reuses();
-        if !harmless {
+        if harmless {
+            self.serving.begin_read(ordinal);
+        } else {
             self.serving.begin(ordinal);
         }
         let result = progress.within(self.app.timeout, &mut exchange).await;
-        // A read may change files too, so a replay is compared with them only after it.
         if matches!(result, Ok(Ok(_))) {
             self.serving.finish(ordinal);
         }
