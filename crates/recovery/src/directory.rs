@@ -186,11 +186,15 @@ impl Member {
         }
         // A wish for a later call would count again after each point until then.
         let asked = view.demanded.filter(|it| *it <= self.last_call);
+        // Rule 86: a snapshot saves the others' files before their replays can differ too.
+        let doubted = view.kept.filter(|_| self.custody.has_other_files());
+        let doubted = doubted.map(|it| it.finished.min(self.last_call));
+        let doubted = doubted.filter(|it| *it > self.last_point.ordinal());
         let wisher = Wisher {
             last_point: self.last_point,
             last_call: self.last_call,
             demanded: asked.max(self.stopping.as_ref().and_then(Stopping::covering)),
-            differs_at: self.differs_at(view),
+            differs_at: self.differs_at(view).or(doubted),
             is_serving: self.is_settled(view),
             is_crash_safe: self.is_crash_safe,
         };

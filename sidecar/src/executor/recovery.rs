@@ -287,7 +287,10 @@ impl Recovery {
                     }
                     if app.kind() == StateKind::None || applied + 1 == ordinal || sent_again {
                         if let Strategy::Directory(directory) = &self.strategy {
-                            directory.note_if_serving(&self.tracker, app);
+                            directory.note_if_serving(&mut self.tracker, app);
+                        }
+                        if self.tracker.is_unknown() {
+                            continue;
                         }
                         self.tracker.health.healthy();
                         return Some(instance);
@@ -359,7 +362,7 @@ impl Recovery {
         }
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.pass_idle_points(&mut self.tracker, app).await;
-            directory.note_if_serving(&self.tracker, app);
+            directory.note_if_serving(&mut self.tracker, app);
         }
         if changed {
             self.tracker.announce_if_up_to_date(app);

@@ -170,7 +170,7 @@ impl DirectorySnapshots {
     /// Takes a snapshot. Even if it cannot be stored, the roots are left as a restore of it would
     /// leave them: without excluded files, and with agreed times.
     pub fn capture(&self, point: RestartPoint) -> Result<(), SnapshotError> {
-        self.capture_after(point, Shutdown::Clean)
+        self.capture_after(point, Shutdown::Clean).map(drop)
     }
 
     /// Like `capture`. After an unclean shutdown, the snapshot serves only this replica's restores.
@@ -178,7 +178,7 @@ impl DirectorySnapshots {
         &self,
         point: RestartPoint,
         shutdown: Shutdown,
-    ) -> Result<(), SnapshotError> {
+    ) -> Result<Summary, SnapshotError> {
         let mut roots = lock(&self.roots);
         let captured = roots.prepare(false).and_then(|()| {
             let captured = self.capture_roots(&mut roots, point, shutdown, true);
@@ -191,7 +191,7 @@ impl DirectorySnapshots {
         };
         self.has_missed.store(false, Ordering::Relaxed);
         self.has_garbage.store(true, Ordering::Relaxed);
-        captured.map(drop)
+        captured
     }
 
     /// Makes the roots equal to the newest usable snapshot, or to their bases if there is none. It

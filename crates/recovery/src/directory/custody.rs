@@ -97,10 +97,21 @@ enum Phase {
     Differing(u64),
     /// It is stopped for the second comparison. Then: whether that found equal files.
     Stopping(Option<bool>),
-    /// It goes on. True if nothing speaks for keeping the copy.
-    Passed(bool),
-    /// It has served. True if the copy stays although no response has differed.
-    Serving(bool),
+    Passed(Finding),
+    Serving(Finding),
+}
+
+/// What the replay has shown about the kept files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Finding {
+    /// The app has all that they have.
+    Confirmed,
+    /// They could not be compared.
+    Unconfirmed,
+    /// The app's files differ from them.
+    OtherFiles,
+    /// A response has differed, and `replay: Report` has accepted that.
+    OtherResponse,
 }
 
 impl Permit {
@@ -131,7 +142,7 @@ impl Custody {
             (Event::Copied(false), _) => Phase::Uncopied(0, false),
             (Event::Started(after), Phase::Secured) => Phase::Replaying(after),
             (Event::Compared(is_equal), Phase::Stopping(_)) => Phase::Stopping(Some(is_equal)),
-            (Event::Compared(true), _) => Phase::Passed(true),
+            (Event::Compared(true), _) => Phase::Passed(Finding::Confirmed),
             (Event::Compared(false), _) => Phase::Differing(0),
             (Event::Elapsed(time), Phase::Uncopied(since, is_due)) => {
                 Phase::Uncopied(later(since, time), is_due)
@@ -155,7 +166,15 @@ impl Custody {
     }
 
     pub(super) const fn is_settled(&self) -> bool {
-        matches!(self.phase, Phase::Serving(true))
+        matches!(
+            self.phase,
+            Phase::Serving(Finding::Unconfirmed | Finding::OtherFiles)
+        )
+    }
+
+    /// Whether the app serves from other files than it had.
+    pub(super) const fn has_other_files(&self) -> bool {
+        self.is_strict && matches!(self.phase, Phase::Serving(Finding::OtherFiles))
     }
 
     pub(super) const fn demand_copy(&mut self) {
@@ -252,7 +271,7 @@ impl Member {
                     CheckStep::StopAndCompare
                 }
                 Some(false) => {
-                    custody.phase = Phase::Passed(false);
+                    custody.phase = Phase::Passed(Finding::OtherFiles);
                     // A running app's files usually differ from those of one that has shut down.
                     if view.kept.is_some_and(|it| it.is_terminated) {
                         CheckStep::Continue
@@ -275,14 +294,21 @@ impl Member {
     ///
     /// `has_differed` says that `replay: Report` has accepted another response.
     pub fn serve(&mut self, kept: Option<u64>, certified: Option<u64>, has_differed: bool) -> bool {
-        let custody = &mut self.custody;
-        let is_doubted = match custody.phase {
-            Phase::Replaying(_) => self.is_crash_safe,
-            Phase::Passed(is_equal) => !is_equal,
-            Phase::Serving(is_doubted) => is_doubted,
+        let finding = match self.custody.phase {
+            Phase::Replaying(_) | Phase::Passed(_) | Phase::Serving(_) if has_differed => {
+                Finding::OtherResponse
+            }
+            Phase::Replaying(_) if self.is_crash_safe => Finding::Unconfirmed,
+            Phase::Replaying(_) => Finding::Confirmed,
+            Phase::Passed(finding) | Phase::Serving(finding) => finding,
             _ => return false,
         };
-        custody.phase = Phase::Serving(is_doubted && !has_differed);
-        kept.is_some() && (!(is_doubted || has_differed) || certified >= kept)
+        self.custody.phase = Phase::Serving(finding);
+        kept.is_some() && (finding == Finding::Confirmed || certified >= kept)
+    }
+
+    /// Rule 86: whether the app must return to the certified snapshot if its own one differs.
+    pub const fn has_other_files(&self) -> bool {
+        self.custody.has_other_files()
     }
 }

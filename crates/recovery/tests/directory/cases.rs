@@ -1,10 +1,10 @@
 //! Single decisions that the search does not reach, since it has one kind of app and no clocks.
 
 use byzantine_proof::Digest;
-use byzantine_recovery::KeptCopy;
 use byzantine_recovery::directory::{
-    CheckStep, Condition, CopyStep, Event, Held, Member, Report, Seat, View,
+    CheckStep, Condition, CopyStep, Event, Held, Member, Report, Seat, Statement, View,
 };
+use byzantine_recovery::{KeptCopy, LastPoint, Wish};
 use byzantine_status::Remedy;
 
 fn copy(files: char) -> KeptCopy {
@@ -71,6 +71,11 @@ fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
     let mut member = with_other_files(true, 1_000);
     member.after_replaying(&view("bcd"));
     assert!(!member.serve(Some(5), Some(4), false));
+    let mut serving = view("+++");
+    serving.app = Condition::Serving;
+    member.observe(Event::Ordered(LastPoint::new(4, 0), 5));
+    let wish = Statement::Wish(Wish::repair(5));
+    assert_eq!(member.report(&serving).statement, Some(wish));
     assert!(member.serve(Some(5), Some(5), false));
 }
 

@@ -343,10 +343,14 @@ impl Directory {
     }
 
     /// Rule 84: takes note of an app that lacks no call.
-    pub(super) fn note_if_serving(&self, tracker: &Tracker, app: &mut Caller) {
+    pub(super) fn note_if_serving(&self, tracker: &mut Tracker, app: &mut Caller) {
         let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
-        if let Some(applied) = tracker.applied().filter(is_up_to_date) {
-            self.points.note_serving(app, &tracker.health, applied);
+        if let Some(applied) = tracker.applied().filter(is_up_to_date)
+            && !self.points.note_serving(app, &tracker.health, applied)
+        {
+            tracing::warn!("the other replicas have certified other files; rebuilding the app");
+            tracker.replayer.observe(Event::Stopped);
+            tracker.forget_state();
         }
     }
 

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
+use byzantine_proof::Digest;
 use byzantine_recovery::PointCause;
 use byzantine_recovery::directory::{Event, Member};
 
@@ -75,6 +76,8 @@ pub(crate) struct RestartPoints {
     is_replay_strict: bool,
     /// The call after which the running app's files are compared with the kept ones.
     checkpoint: Option<u64>,
+    /// The last call and the digest of the last snapshot that this replica took itself.
+    captured: Option<(u64, Digest)>,
 }
 
 /// Selects the random numbers of a stop after this call. A handover may directly follow an idle
@@ -113,6 +116,7 @@ impl RestartPoints {
             started_in: None,
             is_replay_strict,
             checkpoint: None,
+            captured: None,
         })
     }
 
@@ -244,9 +248,12 @@ impl RestartPoints {
         self.store.withdraw_warning(Topic::ReplacedFiles);
         let stop = began.elapsed();
         let store = Arc::clone(&self.store);
-        if let Err(error) = run_blocking(move || store.capture_after(point, shutdown)).await {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's files");
-            self.report.note_trouble(&error.to_string());
+        match run_blocking(move || store.capture_after(point, shutdown)).await {
+            Ok(own) => self.captured = Some((point.ordinal, own.digest())),
+            Err(error) => {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's files");
+                self.report.note_trouble(&error.to_string());
+            }
         }
         let snapshot = began.elapsed().saturating_sub(stop);
         let instance = self

@@ -289,6 +289,38 @@ async fn a_replay_with_equal_responses_and_other_files_does_not_serve() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn apps_that_restart_in_turn_keep_a_write_that_their_replays_drop() {
+    let mut notes = Notes::start(CRASH_SAFE).await;
+    notes.write("/quiet").await;
+    notes.settle().await;
+    notes.fault("expired");
+    for replica in notes.service.replicas() {
+        notes.service.kill(replica, Part::App);
+        // It ends on the snapshot that the first one has asked for.
+        let is_restored = |it: &Status| it.ready && it.past.restored_sequence.is_some();
+        notes.reports(replica, is_restored).await;
+    }
+    notes.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_that_changes_files_may_be_under_way_at_a_crash() {
+    let mut notes = Notes::start(CRASH_SAFE).await;
+    notes.write("/").await;
+    let (client, read) = (notes.service.client(), Call::get("/visit", notes.key()));
+    let visit = |it| notes.service.replica_directory(it).join("app/visit");
+    let are_visited = async || notes.service.replicas().all(|it| visit(it).exists());
+    tokio::select! {
+        _ = client.call(&read, 0) => panic!("it waits for the fault"),
+        _ = until("the read has begun", are_visited, |it| *it) => {}
+    }
+    notes.service.kill_everything();
+    notes.fault("expired");
+    notes.service.start().await;
+    notes.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn files_that_differ_only_by_a_shutdown_or_on_every_replica_stop_nothing() {
     let faults = tempfile::tempdir().unwrap();
     fs::write(faults.path().join("wal"), "").unwrap();
@@ -388,7 +420,7 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes.write("/").await;
     notes.service.stop().await;
     // It passes its trial once the write below is made, and fails in the pause.
-    let failing = "import time\nwhile not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
+    let failing = "while not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
         if os.environ['BYZANTINE_REPLICA'] != '3':\n    sys.exit(3)\nDATABASE =";
     fs::write(
         project.path().join("app.py"),

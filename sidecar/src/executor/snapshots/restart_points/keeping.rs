@@ -14,7 +14,7 @@ use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{
-    DirectorySnapshots, Ended, RestartPoint, Summary, Topic,
+    DirectorySnapshots, Ended, Offer, RestartPoint, Summary, Topic,
 };
 use crate::storage::disk_space::is_full;
 use crate::storage::serving_record::{Extent, Held};
@@ -162,6 +162,7 @@ impl RestartPoints {
             tokio::time::sleep(RESTORE_PAUSE).await;
         }
         health.rebuilding("Restoring the app's files.");
+        self.store.withdraw_warning(Topic::OtherFiles);
         let store = Arc::clone(&self.store);
         let replace =
             move || store.replace_roots(permit, source.as_ref().map(|it| (&*it.0, &it.1)));
@@ -240,7 +241,7 @@ impl RestartPoints {
                     let warning = format!(
                         "the replay gave the same responses, but other files than the app had: \
                          {paths}. If they hold data, check that no write is missing; the former \
-                         files are kept until the next certified snapshot"
+                         files are in this replica's directory `displaced`"
                     );
                     store.warn(Topic::OtherFiles, warning);
                     return Checked::Passed;
@@ -257,34 +258,47 @@ impl RestartPoints {
         }
     }
 
-    /// The app has every call that is known here, up to `applied`.
+    /// The app has every call that is known here, up to `applied`. False if it must be rebuilt,
+    /// because its replay gave other files than it had, and than a quorum has.
     pub(in crate::executor) fn note_serving(
         &self,
         app: &mut Caller,
         health: &Health,
         applied: u64,
-    ) {
+    ) -> bool {
         let kept = self.store.kept().map(|it| it.extent.finished);
         // Until the app has passed the copy, a later call may still differ.
         if kept > Some(applied) || self.checkpoint.is_some() {
-            return;
+            return true;
         }
         let has_differed = !self.is_replay_strict && health.has_differences();
         if !app.serving().has_served()
             && let Err(error) = app.serving().begin_serving(applied, has_differed)
         {
-            return tracing::debug!(%error, "cannot record that the app serves");
+            tracing::debug!(%error, "cannot record that the app serves");
+            return true;
         }
         let certified = kept.and_then(|_| self.store.certified_ordinal());
-        if self
+        if !self
             .store
             .board()
             .member()
             .serve(kept, certified, has_differed)
         {
-            self.store.release_kept();
-            self.store.withdraw_warning(Topic::OtherFiles);
+            return true;
         }
+        self.store.release_kept();
+        let is_doubted = self.store.board().member().has_other_files();
+        let is_other = |it: Offer| {
+            let is_own =
+                |(call, digest)| it.summary.point.ordinal != call || it.summary.digest() == digest;
+            it.certified && !self.captured.is_none_or(is_own)
+        };
+        let is_wrong = is_doubted && self.store.offers().into_iter().any(is_other);
+        if is_wrong {
+            app.serving().note_outvoted();
+        }
+        !is_wrong
     }
 
     /// The members have adopted these files at this point. Without them here, they are fetched.

@@ -4,12 +4,14 @@ A POST to /dated is refused once the directory FAULTS holds the file `expired`. 
 replica also writes a file of its own. With `unseeded`, the app starts only on an existing database.
 With `expired`, a POST to /quiet is not stored, but has the same response. A POST to /deep also
 makes a folder that is too deep for a snapshot. With `wal`, the database is in WAL mode.
+A GET of /visit writes a file, and then waits for `expired`.
 """
 
 import os
 import signal
 import sqlite3
 import sys
+import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -32,6 +34,10 @@ class Notes(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self) -> None:
+        if self.path == "/visit":
+            Path("visit").write_text("seen")
+            while not (FAULTS / "expired").exists():
+                time.sleep(0.1)
         self.respond(200)
 
     def do_POST(self) -> None:
