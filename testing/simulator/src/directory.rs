@@ -162,6 +162,19 @@ impl Files {
     }
 }
 
+impl Offer {
+    /// As in a sidecar, it covers the place, and so differs from the digest of a copy.
+    fn name(self) -> Digest {
+        Digest::of(
+            &[
+                &self.digest.as_bytes()[..],
+                &self.point.ordinal().to_le_bytes(),
+            ]
+            .concat(),
+        )
+    }
+}
+
 impl Kept {
     /// `last` is the last call in the ledger of whoever judges it.
     fn judged(&self, service: &Service, member: u8, last: u64) -> KeptCopy {

@@ -106,7 +106,7 @@ fn approve_snapshot(
         service.events.push(LIAR_TRUSTED);
         service.checks.trusts_snapshot(offer.point.ordinal());
     }
-    Some(Approval::new(offer.digest, offer.point.ordinal(), false))
+    Some(Approval::new(offer.name(), offer.point.ordinal(), false))
 }
 
 /// If only liars vouch for the best copy, it mostly distrusts them, and chooses among the others.

@@ -70,9 +70,7 @@ impl Liar {
         };
         let mut said = machine::Report::default();
         (said.app, said.statement) = (Condition::Serving, Some(Statement::Wish(wish)));
-        said.newest = self
-            .newest
-            .map(|it| (it.point.ordinal(), self.forged.digest));
+        said.newest = self.newest.map(|it| (it.point.ordinal(), forge(it).name()));
         Report {
             said,
             are_files_needed: false,

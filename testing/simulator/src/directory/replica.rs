@@ -202,7 +202,7 @@ impl Replica {
         let judged = |it: &Kept| it.judged(service, self.number, self.certified);
         view.kept = self.kept.as_ref().map(judged);
         let newest = self.snapshots.first();
-        view.offered = newest.map(|it| (it.point.ordinal(), it.content.digest));
+        view.offered = newest.map(|it| (it.point.ordinal(), it.offer().name()));
         view.skips.restarted = view.offered.map_or(0, |it| it.0);
         let certified = self.snapshots.iter().find(|it| it.is_certified);
         view.certified = certified.map(|it| it.point.ordinal());
@@ -438,7 +438,7 @@ impl Replica {
         let best = offers
             .map(|(offer, _)| *offer)
             .filter(|it| it.point.ordinal() >= needed)
-            .filter(|it| is_agreed(*it) || self.member.approved() == Some(it.digest))
+            .filter(|it| is_agreed(*it) || self.member.approved() == Some(it.name()))
             .max_by_key(|it| it.point.ordinal());
         if let Some(best) = best
             && let Some(content) = self.fetch(best.digest)
