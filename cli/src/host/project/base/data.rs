@@ -162,13 +162,14 @@ mod tests {
     #[test]
     fn plain_data_is_left_out_and_code_beside_it_arrives() {
         // What the project had, what the app has now, and the path of an edit.
-        let cases: [(&[&str], &[&str], &str, bool); 18] = [
+        let cases: [(&[&str], &[&str], &str, bool); 19] = [
             (&[], &["data.json"], "data.json", true),
             (&["data.json"], &["data.json"], "data.json", true),
             (&[], &["data.json"], "package.json", false),
             (&[], &["up/a.png"], "up/new/b.txt", true),
             (&["up/.gitkeep"], &["up/a.png"], "up/b.txt", true),
             (&["n/1.json"], &["n/2.json"], "n/13.json", true),
+            (&["n/1.json"], &["n/2.json"], "n/1.json", true),
             (&["404.html"], &["1.html"], "404.html", false),
             (&[], &["cafe.json"], "feed.json", false),
             (&[], &["static/up/a.png"], "static/style.css", false),

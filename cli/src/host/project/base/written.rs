@@ -25,7 +25,7 @@ pub(super) struct Written<'a> {
     /// The project of the last start, and that of the last one that served.
     recorded: [&'a Tree; 2],
     exclude: &'a Exclude,
-    /// The [`pattern`] of each file that the app has created, and of its new directories.
+    /// The [`pattern`] of each file that the app has created, and of its new, numbered directories.
     patterns: BTreeSet<Pattern>,
     /// The directories in or below which it has created files, and the project had none. True for
     /// those that hold such a file themselves.
@@ -66,8 +66,11 @@ impl<'a> Written<'a> {
             {
                 continue;
             }
-            let created = file.ancestors().take_while(|it| is_new(it));
-            written.patterns.extend(created.filter_map(pattern));
+            let created = file.ancestors().skip(1).take_while(|it| is_new(it));
+            let numbered = created
+                .filter_map(pattern)
+                .filter(|it| it.1.concat().contains('0'));
+            written.patterns.extend(numbered.chain(pattern(&file)));
             for (height, above) in file.ancestors().skip(1).enumerate() {
                 *written.directories.entry(above.to_owned()).or_default() |= height == 0;
             }
@@ -93,10 +96,11 @@ impl<'a> Written<'a> {
             let has_files = self.directories.get(above);
             has_files.is_some_and(|it| *it || height > 1)
         };
-        let is_new = self.recorded[1].entry(path).is_none();
+        // The project's own `404.html` is code, although the app writes `1.html` beside it.
+        let is_code = self.recorded[1].entry(path).is_some() && path.iter().count() == 1;
         !self.exclude.covers(path, is_directory)
             && (path.ancestors().enumerate().any(holds)
-                || (is_new && path.ancestors().any(is_numbered_alike))
+                || (!is_code && path.ancestors().any(is_numbered_alike))
                 || self.has_changed(path))
     }
 
