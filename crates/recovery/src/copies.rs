@@ -25,6 +25,8 @@ pub struct KeptCopy {
     pub is_crash_safe: bool,
     /// Whether the files are known to have nothing of a later write than `finished`.
     pub is_exact: bool,
+    /// A read after `finished` that was under way, and may have changed the files.
+    pub open_read: Option<u64>,
     /// Whether the app had stopped cleanly to hand them over in a switch.
     pub is_handed_over: bool,
     /// Whether f+1 [credible](Self::is_credible) copies agree on another content of one of its files.
@@ -61,6 +63,7 @@ impl KeptCopy {
             is_outvoted: false,
             is_crash_safe: false,
             is_exact: true,
+            open_read: None,
             is_handed_over: false,
             is_contradicted: false,
         }

@@ -229,6 +229,13 @@ impl DirectorySnapshots {
             None => self.with_newest(|it| apply(it.map(|it| (self, it))))?,
         };
         roots.finish();
+        let is_restored = |call| {
+            point.is_some_and(|it| it.ordinal >= call) && self.certified_ordinal() >= Some(call)
+        };
+        let differing = lock(&self.difference).as_ref().map(|it| it.ordinal);
+        if differing.is_some_and(is_restored) {
+            *lock(&self.difference) = None;
+        }
         let edits = displaced.finish()?;
         Ok(Replaced { point, edits })
     }

@@ -64,8 +64,7 @@ pub(crate) struct ServingRecord {
     file: Option<File>,
     held: Held,
     stamp: u64,
-    /// While a read is under way: the last write.
-    before_read: Option<u64>,
+    open_read: Option<u64>,
 }
 
 struct Place {
@@ -82,6 +81,8 @@ struct Stored {
     extent: Option<Extent>,
     /// Changes with each restore, and when a write begins or ends. Earlier releases leave it 0.
     stamp: u64,
+    /// A read that was sent, and has no response. Earlier releases leave it empty.
+    open_read: Option<u64>,
 }
 
 /// Whether the app's directories hold the files from which the version with this label has served.
@@ -105,6 +106,7 @@ impl ServingRecord {
         };
         let stored: Option<Stored> = fs::read(&place.path).ok().and_then(|it| decode(&it));
         let stamp = stored.as_ref().map_or(0, |it| it.stamp);
+        let open_read = stored.as_ref().and_then(|it| it.open_read);
         let held = stored.map_or(Held::Unknown, |stored| {
             let is_exact = place.boot.is_some() && stored.boot == place.boot;
             let extent = stored.extent.filter(|_| stored.version == place.version);
@@ -118,7 +120,7 @@ impl ServingRecord {
             file: None,
             held,
             stamp,
-            before_read: None,
+            open_read,
         }
     }
 
@@ -157,7 +159,7 @@ impl ServingRecord {
 
     /// The app has all calls up to this one, and serves.
     pub(crate) fn begin_serving(&mut self, applied: u64, is_outvoted: bool) -> io::Result<()> {
-        (self.stamp, self.before_read) = (RandomState::new().hash_one(applied), None);
+        (self.stamp, self.open_read) = (RandomState::new().hash_one(applied), None);
         self.set_durably(Held::Served(Extent {
             finished: applied,
             begun: Some(applied),
@@ -168,30 +170,30 @@ impl ServingRecord {
 
     /// A write is about to be sent.
     pub(crate) fn begin(&mut self, call: u64) {
-        (self.stamp, self.before_read) = (self.stamp.wrapping_add(1), None);
+        (self.stamp, self.open_read) = (self.stamp.wrapping_add(1), None);
         self.update(|it| {
             (it.finished, it.begun) = (call.saturating_sub(1), Some(call));
             it.is_terminated = false;
         });
     }
 
-    /// A read is about to be sent. It may change files too, so it counts as a write until it ends.
+    /// A read is about to be sent. It may change files too, as one that counts visits does.
     pub(crate) fn begin_read(&mut self, call: u64) {
-        if let Held::Served(extent) = self.held
-            && !extent.is_writing()
-        {
-            self.before_read = extent.begun;
-            self.update(|it| it.begun = Some(call));
-        }
+        self.open_read = Some(call);
+        self.update(|_| {});
+    }
+
+    pub(crate) const fn open_read(&self) -> Option<u64> {
+        self.open_read
     }
 
     /// The app has responded to a call.
     pub(crate) fn finish(&mut self, call: u64) {
-        let last_write = self.before_read.take();
-        if last_write.is_none() && matches!(self.held, Held::Served(it) if it.is_writing()) {
+        if matches!(self.held, Held::Served(it) if it.is_writing()) {
             self.stamp = self.stamp.wrapping_add(1);
         }
-        self.update(|it| (it.finished, it.begun) = (call, last_write.or(it.begun)));
+        self.open_read = None;
+        self.update(|it| it.finished = call);
     }
 
     /// The app got SIGTERM. This adds nothing to a stop that is recorded already.
@@ -239,6 +241,7 @@ impl ServingRecord {
                 Held::Unknown | Held::Unfinished => None,
             },
             stamp: self.stamp,
+            open_read: self.open_read,
         };
         let mut options = OpenOptions::new();
         let file = match &mut self.file {

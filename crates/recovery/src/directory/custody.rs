@@ -62,7 +62,7 @@ pub enum CheckStep {
     StopAndCompare,
     /// Send the app no call, and ask again after a pause.
     Wait,
-    /// The app may go on.
+    /// The app may go on, perhaps to another checkpoint.
     Continue,
     /// It may go on, but its administrator must be told that its files differ.
     Warn,
@@ -93,6 +93,10 @@ enum Phase {
     Secured,
     /// The app has started after this call.
     Replaying(u64),
+    /// Its files are compared. If they differ, that is repeated after this read.
+    Comparing(Option<u64>),
+    /// They have differed before this read. True once the app has been let on to it.
+    Postponed(u64, bool),
     /// Its files have differed from the kept ones for so many milliseconds.
     Differing(u64),
     /// It is stopped for the second comparison. Then: whether that found equal files.
@@ -143,6 +147,7 @@ impl Custody {
             (Event::Started(after), Phase::Secured) => Phase::Replaying(after),
             (Event::Compared(is_equal), Phase::Stopping(_)) => Phase::Stopping(Some(is_equal)),
             (Event::Compared(true), _) => Phase::Passed(Finding::Confirmed),
+            (Event::Compared(false), Phase::Comparing(Some(read))) => Phase::Postponed(read, false),
             (Event::Compared(false), _) => Phase::Differing(0),
             (Event::Elapsed(time), Phase::Uncopied(since, is_due)) => {
                 Phase::Uncopied(later(since, time), is_due)
@@ -251,8 +256,10 @@ impl Member {
 
     /// Rule 86: the call after which the app gets no other until [`Self::after_replaying`] allows it.
     pub fn checkpoint(&self, kept: Option<KeptCopy>) -> Option<u64> {
-        let Phase::Replaying(after) = self.custody.phase else {
-            return None;
+        let after = match self.custody.phase {
+            Phase::Replaying(after) => after,
+            Phase::Postponed(read, _) => return Some(read),
+            _ => return None,
         };
         let is_comparable = |it: &KeptCopy| it.is_exact && !it.is_outvoted && it.finished > after;
         let is_due = self.is_crash_safe && !self.custody.is_excused;
@@ -263,7 +270,18 @@ impl Member {
     pub fn after_replaying(&mut self, view: &View) -> CheckStep {
         let custody = &mut self.custody;
         match custody.phase {
-            Phase::Replaying(_) => CheckStep::Compare,
+            Phase::Replaying(_) => {
+                custody.phase = Phase::Comparing(view.kept.and_then(|it| it.open_read));
+                CheckStep::Compare
+            }
+            Phase::Postponed(read, false) => {
+                custody.phase = Phase::Postponed(read, true);
+                CheckStep::Continue
+            }
+            Phase::Postponed(..) => {
+                custody.phase = Phase::Comparing(None);
+                CheckStep::Compare
+            }
             Phase::Differing(since) => match custody.is_contradicted(view, since) {
                 None => CheckStep::Wait,
                 Some(true) => {

@@ -80,6 +80,25 @@ fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
 }
 
 #[test]
+fn files_that_a_read_may_have_changed_are_compared_before_and_after_it() {
+    for (is_equal, last) in [
+        (true, CheckStep::Continue),
+        (false, CheckStep::StopAndCompare),
+    ] {
+        let (mut member, mut view) = (Member::new(true, true), view("aaa"));
+        view.kept.as_mut().unwrap().open_read = Some(7);
+        member.before_replacing(Held::Unfinished, &view);
+        member.observe(Event::Started(0));
+        for (call, is_equal, step) in [(5, false, CheckStep::Continue), (7, is_equal, last)] {
+            assert_eq!(member.checkpoint(view.kept), Some(call));
+            assert_eq!(member.after_replaying(&view), CheckStep::Compare);
+            member.observe(Event::Compared(is_equal));
+            assert_eq!(member.after_replaying(&view), step);
+        }
+    }
+}
+
+#[test]
 fn files_from_before_a_reboot_never_stop_an_app() {
     let (mut member, mut torn) = (Member::new(true, true), copy('a'));
     member.before_replacing(Held::Unfinished, &View::default());

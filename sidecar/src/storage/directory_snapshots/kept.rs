@@ -32,12 +32,14 @@ pub(crate) struct Kept {
     pub(crate) is_crash_safe: bool,
 }
 
-/// How the app of some kept files has ended in order.
+/// How the app of some kept files has ended, unless it was killed between two calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Ended {
     Saved,
     /// For the next version, in the pause of a switch.
     HandedOver,
+    /// This read was under way.
+    Reading(u64),
 }
 
 /// The digest of a copy, and its last write.
@@ -46,7 +48,7 @@ type Name = (Digest, Option<u64>);
 /// The copies in one store.
 pub(super) struct Copies {
     kept: Record<Option<Kept>>,
-    /// The last copy whose app has ended in order.
+    /// How the app of the last such copy has ended.
     ended: Record<Option<(Name, Ended)>>,
     /// The copies whose adoption this member has signed, each with the last call after which that
     /// can be ordered. The others rely on them until then.
@@ -190,7 +192,10 @@ impl DirectorySnapshots {
     pub(crate) fn kept_copy(&self) -> Option<KeptCopy> {
         let copies = lock(&self.copies);
         let mut copy = copies.kept.get().as_ref()?.judged(0);
-        copy.is_saved |= copies.ended().is_some();
+        match copies.ended() {
+            Some(Ended::Reading(call)) => copy.open_read = Some(call),
+            ended => copy.is_saved |= ended.is_some(),
+        }
         copy.is_handed_over = copies.ended() == Some(Ended::HandedOver);
         Some(copy)
     }

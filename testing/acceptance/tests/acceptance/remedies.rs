@@ -304,20 +304,26 @@ async fn apps_that_restart_in_turn_keep_a_write_that_their_replays_drop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_that_changes_files_may_be_under_way_at_a_crash() {
-    let mut notes = Notes::start(CRASH_SAFE).await;
-    notes.write("/").await;
-    let (client, read) = (notes.service.client(), Call::get("/visit", notes.key()));
-    let visit = |it| notes.service.replica_directory(it).join("app/visit");
-    let are_visited = async || notes.service.replicas().all(|it| visit(it).exists());
-    tokio::select! {
-        _ = client.call(&read, 0) => panic!("it waits for the fault"),
-        _ = until("the read has begun", are_visited, |it| *it) => {}
+async fn a_read_that_is_under_way_at_a_crash_neither_stops_the_service_nor_hides_a_lost_write() {
+    for write in ["/", "/quiet"] {
+        let mut notes = Notes::start(CRASH_SAFE).await;
+        notes.write(write).await;
+        let (client, read) = (notes.service.client(), Call::get("/visit", notes.key()));
+        let visit = |it| notes.service.replica_directory(it).join("app/visit");
+        let are_visited = async || notes.service.replicas().all(|it| visit(it).exists());
+        tokio::select! {
+            _ = client.call(&read, 0) => panic!("it waits for the fault"),
+            _ = until("the read has begun", are_visited, |it| *it) => {}
+        }
+        notes.service.kill_everything();
+        notes.fault("expired");
+        notes.service.spawn();
+        if write == "/quiet" {
+            let command = notes.advised("byz recover --data DIR --from-files").await;
+            notes.succeeds(&format!("{command} --yes")).await;
+        }
+        notes.has(1).await;
     }
-    notes.service.kill_everything();
-    notes.fault("expired");
-    notes.service.start().await;
-    notes.has(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

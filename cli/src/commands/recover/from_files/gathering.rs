@@ -27,7 +27,8 @@ pub(super) async fn gather(
     if !serving.is_empty() {
         output::print(format_args!(
             "The app still serves on {}, and may have writes that the others lack. It is stopped \
-             in order first, and its files are kept.",
+             in order first, and its files are kept. If you can undo what has made the replays \
+             differ, do that instead, and restart only those replicas.",
             named(&serving)
         ));
         let is_given = arguments.consent.yes || arguments.consent.accept_loss;

@@ -348,8 +348,8 @@ fn basis(chosen: &ChosenCopy) -> String {
         format!("The service continues from the files of {holders}, on which f+1 replicas agree.")
     } else {
         format!(
-            "Too few copies are equal, so this trusts {holders}: if that is faulty, the service \
-             continues from a wrong state."
+            "Too few replicas have these files and say the same of them, so this trusts {holders}: \
+             if that is faulty, the service continues from a wrong state."
         )
     }
 }

@@ -88,7 +88,14 @@ impl RestartPoints {
         };
         let ended = match purpose {
             Purpose::Handover => Some(Ended::HandedOver),
-            Purpose::Rebuild(..) => app.serving().has_saved().then_some(Ended::Saved),
+            Purpose::Rebuild(..) => {
+                let read = app
+                    .serving()
+                    .open_read()
+                    .filter(|_| self.stops.is_crash_safe());
+                let saved = app.serving().has_saved().then_some(Ended::Saved);
+                read.map(Ended::Reading).or(saved)
+            }
         };
         let (board, mut why) = (self.store.board(), None);
         board.tell(Event::Stopped);
@@ -240,8 +247,9 @@ impl RestartPoints {
                 CheckStep::Warn => {
                     let warning = format!(
                         "the replay gave the same responses, but other files than the app had: \
-                         {paths}. If they hold data, check that no write is missing; the former \
-                         files are in this replica's directory `displaced`"
+                         {paths}. If they hold data, run `byz snapshot` before another app \
+                         restarts, and check that no write is missing; the former files are in this \
+                         replica's directory `displaced`"
                     );
                     store.warn(Topic::OtherFiles, warning);
                     return Checked::Passed;
@@ -253,7 +261,10 @@ impl RestartPoints {
                          had, so it may lack a write. They differ in {paths}."
                     ));
                 }
-                _ => return Checked::Passed,
+                _ => {
+                    self.checkpoint = store.board().member().checkpoint(view.kept);
+                    return Checked::Passed;
+                }
             }
         }
     }

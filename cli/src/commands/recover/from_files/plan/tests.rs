@@ -148,7 +148,7 @@ fn one_replica_cannot_forge_the_reports_of_others() {
     for expected in [
         "replica 1: aaaa",
         "replica 3: cccc",
-        "Too few copies are equal",
+        "Too few replicas have these files",
     ] {
         assert!(text.contains(expected), "{text}");
     }
