@@ -28,10 +28,10 @@ use adoption::Adoption;
 use custody::Custody;
 use stopping::Stopping;
 
-pub use adoption::{Approval, Duty, Obstacle};
+pub use adoption::{Duty, Obstacle};
 pub use custody::{CheckStep, CopyStep, Held, Permit};
 pub use passage::Passage;
-pub use view::{Condition, Report, Seat, Statement, Stop, View};
+pub use view::{Approval, Condition, Report, Seat, Statement, Stop, View};
 
 /// What has happened at a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,22 +4,8 @@ use std::collections::BTreeSet;
 
 use byzantine_proof::Digest;
 
-use super::{Condition, Event, Member, Statement, View};
+use super::{Approval, Condition, Event, Member, Statement, View};
 use crate::restarts::RestartPlace;
-
-/// The approval of kept files, or of another member's snapshot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub struct Approval {
-    /// Names the files.
-    pub digest: Digest,
-    /// They have every write up to this call.
-    pub finished: u64,
-    /// Whether they are approved even if they lack an acknowledged write.
-    pub accepts_loss: bool,
-    /// Tells a repeated approval from the first.
-    pub given: u128,
-}
 
 /// What a member must do before its next report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,18 +70,6 @@ pub(super) struct Adoption {
 enum Offer {
     Due,
     Made,
-}
-
-impl Approval {
-    /// That of the files with this digest, which have every write up to the call `finished`.
-    pub const fn new(digest: Digest, finished: u64, accepts_loss: bool) -> Self {
-        Self {
-            digest,
-            finished,
-            accepts_loss,
-            given: 0,
-        }
-    }
 }
 
 impl Adoption {

@@ -3,7 +3,6 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
-use super::Approval;
 use crate::copies::KeptCopy;
 use crate::restarts::RestartPlace;
 use crate::skips::SkipStance;
@@ -60,6 +59,20 @@ pub enum Statement {
         /// the signer's check and the adoption.
         after: u64,
     },
+}
+
+/// The approval of kept files, or of another member's snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Approval {
+    /// Names the files.
+    pub digest: Digest,
+    /// They have every write up to this call.
+    pub finished: u64,
+    /// Whether they are approved even if they lack an acknowledged write.
+    pub accepts_loss: bool,
+    /// Tells a repeated approval from the first.
+    pub given: u128,
 }
 
 /// What one member tells the others.
@@ -130,6 +143,18 @@ impl Seat {
     /// Whether the others are no quorum without so many members.
     pub(super) const fn needs_one_of(self, members: usize) -> bool {
         self.peers + 1 < self.quorum + members
+    }
+}
+
+impl Approval {
+    /// That of the files with this digest, which have every write up to the call `finished`.
+    pub const fn new(digest: Digest, finished: u64, accepts_loss: bool) -> Self {
+        Self {
+            digest,
+            finished,
+            accepts_loss,
+            given: 0,
+        }
     }
 }
 
