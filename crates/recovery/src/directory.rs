@@ -41,6 +41,8 @@ pub enum Event {
     Elapsed(u64),
     /// The last restart point that the order has reached, and its last call for the app.
     Ordered(LastPoint, u64),
+    /// This call has committed, whether or not the app gets it.
+    Committed(u64),
     /// No process of the app is alive any more.
     Stopped,
     /// After [`CopyStep::Verify`]: the last call in the newest snapshot that can be restored.
@@ -75,6 +77,7 @@ pub struct Member {
     is_crash_safe: bool,
     last_point: LastPoint,
     last_call: u64,
+    committed: u64,
     /// The call at which the app has halted, and for how many milliseconds.
     halted: Option<(u64, u64)>,
     custody: Custody,
@@ -101,6 +104,7 @@ impl Member {
                 }
             }
             Event::Ordered(point, call) => (self.last_point, self.last_call) = (point, call),
+            Event::Committed(call) => self.committed = self.committed.max(call),
             Event::Halted(call) => self.halted = Some((call, 0)),
             Event::Resumed => self.halted = None,
             Event::Left => self.stopping = None,
@@ -144,7 +148,11 @@ impl Member {
         let all = view.peers.iter().map(|(id, it)| (*id, it));
         let all = all.chain([(seat.replica, own)]);
         let signed = all.filter_map(|(id, it)| Some((id, it.statement?)));
-        if let Some(adoption @ Statement::Adoption { .. }) = own.statement {
+        if let Some(adoption @ Statement::Adoption { after, .. }) = own.statement {
+            // A request that comes too late takes a call, and so outdates the next signatures too.
+            if after < self.committed {
+                return None;
+            }
             let equal = signed.filter(|it| it.1 == adoption).map(|it| it.0);
             return Some(equal.collect()).filter(|it: &Vec<u8>| it.len() >= seat.quorum);
         }

@@ -26,6 +26,7 @@ use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
+use crate::executor::app::stamp::ordinal;
 use crate::executor::app::supervisor::{Ending, Stopped, Supervisor};
 use crate::executor::readers::Readers;
 use crate::runtime::tasks::run_blocking;
@@ -170,6 +171,9 @@ impl RestartPoints {
     /// Takes note of a committed batch.
     pub(in crate::executor) fn observe(&mut self, execution: &Execution) {
         self.placing.observe(execution);
+        if let Some(call) = execution.items.iter().rev().find_map(ordinal) {
+            self.board().member().observe(Event::Committed(call));
+        }
         if let Some((digest, point)) = self.placing.adoption_in(execution) {
             self.adopt(digest, point);
         }

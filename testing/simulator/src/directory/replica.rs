@@ -312,6 +312,7 @@ impl Replica {
         }
         let ordered = Event::Ordered(self.finder.last_point(), self.finder.last_app_call());
         self.member.observe(ordered);
+        self.member.observe(Event::Committed(self.known));
         let kept = self.kept.as_ref().map(|it| it.finished);
         if matches!(self.app, App::Runs(_)) && kept <= Some(self.passed) {
             self.has_served = true;
