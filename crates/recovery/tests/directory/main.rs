@@ -17,9 +17,7 @@ const CRASH_SAFE: Scenario = Scenario {
     writes: 1,
 };
 
-/// With `BYZANTINE_FULL`, clients make one more write at any moment.
-fn explore(mut scenario: Scenario) -> search::Found {
-    scenario.writes += u8::from(std::env::var_os("BYZANTINE_FULL").is_some());
+fn explore(scenario: Scenario) -> search::Found {
     let found = search::explore(scenario);
     println!("{scenario:?}: {found:?}");
     found
@@ -44,6 +42,7 @@ fn an_app_that_saves_at_sigterm_loses_only_what_a_crash_takes() {
 fn a_replay_that_drops_a_write_without_a_trace_never_serves() {
     let found = explore(Scenario {
         replay: Replay::Drops,
+        writes: 2,
         ..CRASH_SAFE
     });
     assert!(found.adoptions > 0, "{found:?}");
@@ -62,6 +61,7 @@ fn files_that_cannot_be_copied_survive_on_some_member() {
 fn an_app_whose_replays_are_faithful_needs_no_administrator() {
     let found = explore(Scenario {
         replay: Replay::Faithful,
+        writes: 2,
         ..CRASH_SAFE
     });
     assert_eq!((found.adoptions, found.stopped_apps), (0, 0));
