@@ -90,7 +90,13 @@ impl Choice<'_> {
     /// The replicas whose serving apps must be stopped for their files before there is a plan.
     pub(super) fn apps_to_stop(&self, statuses: &[Option<Status>]) -> Vec<u8> {
         let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
-        let copies = self.judged(&copies_in(statuses), weak_quorum);
+        let all = copies_in(statuses);
+        // A digest that no copy has is a mistake, and must not cost the last app that serves.
+        let is_unknown = |named: Digest| all.iter().all(|it| it.digest != named.to_string());
+        if !all.is_empty() && self.digest.is_some_and(is_unknown) {
+            return Vec::new();
+        }
+        let copies = self.judged(&all, weak_quorum);
         let reports = || statuses.iter().flatten();
         let halted = reports().filter_map(|it| points(it)?.remedy).count();
         let (best, quorum) = (

@@ -266,6 +266,12 @@ fn a_serving_app_is_stopped_only_for_better_files_or_for_its_signature() {
     assert_eq!(to_stop(&three(stuck(&copies("aaa")))), [0; 0]);
     assert_eq!(to_stop(&three(stuck(&copies("abc")))), [3]);
     assert_eq!(to_stop(&three(json!({"remedy": "Repair"}))), [0; 0]);
+    let mistyped = Choice {
+        digest: Some(digest('f')),
+        ..ANY
+    };
+    let reports = statuses(&three(stuck(&copies("abc"))));
+    assert_eq!(mistyped.apps_to_stop(&reports), [0; 0]);
     let two = stuck(&copies("aa"));
     assert_eq!(to_stop(&[two.clone(), two, serving, Value::Null]), [2]);
 }
