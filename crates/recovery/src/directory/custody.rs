@@ -62,7 +62,7 @@ pub enum CheckStep {
     StopAndCompare,
     /// Send the app no call, and ask again after a pause.
     Wait,
-    /// The app may go on, perhaps to another checkpoint.
+    /// The app may go on, perhaps to another comparison.
     Continue,
     /// It may go on, but its administrator must be told that its files differ.
     Warn,
@@ -255,7 +255,7 @@ impl Member {
     }
 
     /// Rule 86: the call after which the app gets no other until [`Self::after_replaying`] allows it.
-    pub fn checkpoint(&self, kept: Option<KeptCopy>) -> Option<u64> {
+    pub fn compare_after(&self, kept: Option<KeptCopy>) -> Option<u64> {
         let after = match self.custody.phase {
             Phase::Replaying(after) => after,
             Phase::Postponed(read, _) => return Some(read),
@@ -266,7 +266,7 @@ impl Member {
         Some(kept.filter(|it| is_due && is_comparable(it))?.finished)
     }
 
-    /// Rule 86: the steps at the [checkpoint](Self::checkpoint).
+    /// Rule 86: the steps after the call that [`Self::compare_after`] names.
     pub fn after_replaying(&mut self, view: &View) -> CheckStep {
         let custody = &mut self.custody;
         match custody.phase {

@@ -36,7 +36,7 @@ fn with_other_files(is_strict: bool, waited: u64) -> Member {
     let mut member = Member::new(true, is_strict);
     member.before_replacing(Held::Unfinished, &View::default());
     member.observe(Event::Started(0));
-    assert_eq!(member.checkpoint(Some(copy('a'))), Some(5));
+    assert_eq!(member.compare_after(Some(copy('a'))), Some(5));
     member.observe(Event::Compared(false));
     member.observe(Event::Elapsed(waited));
     member
@@ -90,7 +90,7 @@ fn files_that_a_read_may_have_changed_are_compared_before_and_after_it() {
         member.before_replacing(Held::Unfinished, &view);
         member.observe(Event::Started(0));
         for (call, is_equal, step) in [(5, false, CheckStep::Continue), (7, is_equal, last)] {
-            assert_eq!(member.checkpoint(view.kept), Some(call));
+            assert_eq!(member.compare_after(view.kept), Some(call));
             assert_eq!(member.after_replaying(&view), CheckStep::Compare);
             member.observe(Event::Compared(is_equal));
             assert_eq!(member.after_replaying(&view), step);
@@ -104,7 +104,7 @@ fn files_from_before_a_reboot_never_stop_an_app() {
     member.before_replacing(Held::Unfinished, &View::default());
     member.observe(Event::Started(0));
     torn.is_exact = false;
-    assert_eq!(member.checkpoint(Some(torn)), None);
+    assert_eq!(member.compare_after(Some(torn)), None);
     assert!(!member.serve(Some(5), None, false));
 }
 

@@ -264,7 +264,7 @@ impl Replica {
         applied: u64,
     ) {
         let (log, view) = known;
-        let is_checking = self.member.checkpoint(view.kept) == Some(applied)
+        let is_checking = self.member.compare_after(view.kept) == Some(applied)
             || self.member.report(view).app == Condition::Waiting;
         if is_checking {
             return self.check(view, applied);

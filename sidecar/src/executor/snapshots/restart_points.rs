@@ -76,7 +76,7 @@ pub(crate) struct RestartPoints {
     /// Whether a write that differs stops a replay.
     is_replay_strict: bool,
     /// The call after which the running app's files are compared with the kept ones.
-    checkpoint: Option<u64>,
+    compare_after: Option<u64>,
     /// The last call and the digest of the last snapshot that this replica took itself.
     captured: Option<(u64, Digest)>,
 }
@@ -116,7 +116,7 @@ impl RestartPoints {
             started_after: 0,
             started_in: None,
             is_replay_strict,
-            checkpoint: None,
+            compare_after: None,
             captured: None,
         })
     }
@@ -143,12 +143,12 @@ impl RestartPoints {
     /// The last call that the running app may be sent, as far as the order is known here.
     pub(in crate::executor) fn last_call(&self) -> u64 {
         let last = self.placing.finder().last_call();
-        last.min(self.checkpoint.unwrap_or(last))
+        last.min(self.compare_after.unwrap_or(last))
     }
 
     /// Rule 86: whether the files of an app with so many calls must be compared before its next one.
     pub(in crate::executor) fn is_check_due(&self, applied: u64) -> bool {
-        self.checkpoint.is_some_and(|it| it <= applied)
+        self.compare_after.is_some_and(|it| it <= applied)
     }
 
     /// Whether the running app may be sent this call, if the batch that begins with it commits.
@@ -444,7 +444,7 @@ impl RestartPoints {
         self.count_from(point);
         self.board().tell(Event::Started(self.started_after));
         let kept = self.store.kept_copy();
-        self.checkpoint = self.store.board().member().checkpoint(kept);
+        self.compare_after = self.store.board().member().compare_after(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);

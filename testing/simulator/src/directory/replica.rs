@@ -329,8 +329,8 @@ impl Replica {
         let (App::Runs(files), Some(kept)) = (&self.app, &self.kept) else {
             return;
         };
-        let checkpoint = self.member.checkpoint(Some(kept.judged(service, 0, 0)));
-        if checkpoint == Some(self.passed) {
+        let compare_after = self.member.compare_after(Some(kept.judged(service, 0, 0)));
+        if compare_after == Some(self.passed) {
             let is_equal = files.writes == kept.content.files.writes;
             if self.member.after_replaying(&self.view(service)) == CheckStep::Compare {
                 self.member.observe(Event::Compared(is_equal));

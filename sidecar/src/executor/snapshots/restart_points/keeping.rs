@@ -224,7 +224,7 @@ impl RestartPoints {
     /// Compares the app's files with the kept ones, which have the same calls.
     pub(in crate::executor) async fn check_files(&mut self, health: &Health) -> Checked {
         let (store, mut paths) = (Arc::clone(&self.store), String::new());
-        self.checkpoint = None;
+        self.compare_after = None;
         loop {
             let view = self.view().await;
             let step = store.board().member().after_replaying(&view);
@@ -262,7 +262,7 @@ impl RestartPoints {
                     ));
                 }
                 _ => {
-                    self.checkpoint = store.board().member().checkpoint(view.kept);
+                    self.compare_after = store.board().member().compare_after(view.kept);
                     return Checked::Passed;
                 }
             }
@@ -279,7 +279,7 @@ impl RestartPoints {
     ) -> bool {
         let kept = self.store.kept().map(|it| it.extent.finished);
         // Until the app has passed the copy, a later call may still differ.
-        if kept > Some(applied) || self.checkpoint.is_some() {
+        if kept > Some(applied) || self.compare_after.is_some() {
             return true;
         }
         let has_differed = !self.is_replay_strict && health.has_differences();
