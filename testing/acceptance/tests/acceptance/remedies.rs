@@ -426,7 +426,8 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes.write("/").await;
     notes.service.stop().await;
     // It passes its trial once the write below is made, and fails in the pause.
-    let failing = "while not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
+    let failing = "(FAULTS / 'tried').touch()\n\
+        while not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
         if os.environ['BYZANTINE_REPLICA'] != '3':\n    sys.exit(3)\nDATABASE =";
     fs::write(
         project.path().join("app.py"),
@@ -438,6 +439,9 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
         .service
         .reconfigure(launch.with_options(&["--switch", "--max-pause=4m"]));
     notes.service.start_without(Some(3)).await;
+    // Until then the old version runs there, and could get the write only after it has expired.
+    let is_tried = async || notes.faults.path().join("tried").exists();
+    until("the trial begins", is_tried, |it| *it).await;
     notes.write("/dated").await;
     notes.settle_on(0..3).await;
     notes.fault("expired");
