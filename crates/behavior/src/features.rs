@@ -133,6 +133,13 @@ features! {
     Arm64Launcher: 7, Library;
     /// Go 1.26 can use `crypto/rand` in FIPS 140-3 mode.
     GoFips: 7, Library;
+
+    /// Only a response that a quorum gave is certified, and an outvoted app votes until its repair.
+    QuorumResponses: 8, Adoptable;
+    /// A response that its connection cuts off is a lost answer.
+    CutResponses: 8, Adoptable;
+    /// The response to a git push has one framing.
+    GitPushFraming: 8, Adoptable;
 }
 
 impl Feature {

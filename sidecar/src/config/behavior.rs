@@ -25,6 +25,8 @@ pub enum Behavior {
     V6,
     /// Version 7.
     V7,
+    /// Version 8.
+    V8,
 }
 
 impl Behavior {
@@ -40,6 +42,7 @@ impl Behavior {
         Self::V5,
         Self::V6,
         Self::V7,
+        Self::V8,
     ];
 
     /// The version with this number, if this release knows it.
@@ -89,7 +92,7 @@ impl Behavior {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 7 to the \
+                rule: "it needs behavior version 2 or later; for a new service, write 8 to the \
                        file `behavior` beside app.secret",
             });
         }
