@@ -55,6 +55,8 @@ pub enum Event {
     Compared(bool),
     /// The app has stopped at this call, and gets no more.
     Halted(u64),
+    /// The app's files give way to the snapshot of other members, and must be kept.
+    Superseded,
     /// A halted app is rebuilt.
     Resumed,
     /// After [`Duty::Check`]: the first acknowledged write that the approved files lack.
@@ -107,6 +109,7 @@ impl Member {
             Event::Committed(call) => self.committed = self.committed.max(call),
             Event::Halted(call) => self.halted = Some((call, 0)),
             Event::Resumed => self.halted = None,
+            Event::Superseded => self.custody.demand_copy(),
             Event::Left => self.stopping = None,
             _ => {}
         }
@@ -198,11 +201,14 @@ impl Member {
         let doubted = view.kept.filter(|_| self.custody.has_other_files());
         let doubted = doubted.map(|it| it.finished.min(self.last_call));
         let doubted = doubted.filter(|it| *it > self.last_point.ordinal());
+        // Rule 89: a point that has not repaired the app calls for the next one.
+        let opposed = view.opposed.map(|_| self.last_point.ordinal() + 1);
+        let opposed = opposed.filter(|it| *it <= self.last_call && self.is_settled(view));
         let wisher = Wisher {
             last_point: self.last_point,
             last_call: self.last_call,
             demanded: asked.max(self.stopping.as_ref().and_then(Stopping::covering)),
-            differs_at: self.differs_at(view).or(doubted),
+            differs_at: self.differs_at(view).or(doubted).or(opposed),
             is_serving: self.is_settled(view),
             is_crash_safe: self.is_crash_safe,
         };

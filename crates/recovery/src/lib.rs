@@ -6,12 +6,14 @@
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 //!
 //! A [`replay::Planner`] decides which calls a replay sends, and a [`directory::Member`] what happens
-//! to the files of a `Directory` app.
+//! to the files of a `Directory` app. A [`differences::Conduct`] decides when an app whose responses
+//! differ is repaired.
 //! [`key_expiry`] and an [`AnchorSearch`] decide where a bounded ledger begins.
 
 mod anchors;
 mod catalog;
 mod copies;
+pub mod differences;
 pub mod directory;
 mod disclosure;
 mod downloader;

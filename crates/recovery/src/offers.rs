@@ -25,6 +25,10 @@ pub struct Offers<M> {
     excluded: BTreeSet<ReplicaId>,
     /// The last peer whose snapshot was fetched on its word alone.
     last_single: Option<ReplicaId>,
+    /// The snapshots for which each peer vouches. Without it, a peer vouches for all that it offers.
+    vouched: Option<BTreeMap<ReplicaId, Vec<Digest>>>,
+    /// Whether this replica is a member that vouches for its own.
+    vouches: bool,
 }
 
 impl<M: Snapshot> Offers<M> {
@@ -37,12 +41,20 @@ impl<M: Snapshot> Offers<M> {
             offered: BTreeMap::new(),
             excluded: BTreeSet::new(),
             last_single: None,
+            vouched: None,
+            vouches: membership.member(replica).is_some(),
         }
     }
 
     /// Replaces a peer's offer.
     pub fn record(&mut self, peer: ReplicaId, offered: Vec<M>) {
         self.offered.insert(peer, offered);
+    }
+
+    /// Rule 90: where an app that was outvoted still takes snapshots, fewer than q equal ones count only
+    /// as far as members vouch for them. Replaces what the peers and this replica say about that.
+    pub fn record_vouchers(&mut self, peers: BTreeMap<ReplicaId, Vec<Digest>>, vouches: bool) {
+        (self.vouched, self.vouches) = (Some(peers), vouches && self.is_member);
     }
 
     /// A snapshot is wanted from now on. Earlier offers lapse: their peers may have diverged since.
@@ -75,13 +87,15 @@ impl<M: Snapshot> Offers<M> {
     pub fn trust(&self, manifest: &M) -> Trust {
         match usize::from(self.is_member) + self.peers_with(manifest) {
             holders if holders >= self.quorum => Trust::Certified,
-            holders if holders >= self.weak_quorum => Trust::Verified,
+            _ if usize::from(self.vouches) + self.vouchers(manifest) >= self.weak_quorum => {
+                Trust::Verified
+            }
             _ => Trust::Accepted,
         }
     }
 
     /// The newest that f+1 replicas offer with equal bytes: one of them is correct, and its app is
-    /// not known to have diverged, or it would not offer it.
+    /// not known to have diverged, or it would not vouch for it.
     pub fn agreed(&self, wanted: Sequence, here: &[M]) -> Option<M> {
         let useful = self.useful(wanted, here).map(|(_, it)| it);
         useful
@@ -135,7 +149,21 @@ impl<M: Snapshot> Offers<M> {
     }
 
     fn is_agreed(&self, manifest: &M) -> bool {
-        self.peers_with(manifest) >= self.weak_quorum
+        self.vouchers(manifest) >= self.weak_quorum || self.peers_with(manifest) >= self.quorum
+    }
+
+    fn vouchers(&self, manifest: &M) -> usize {
+        let Some(vouched) = &self.vouched else {
+            return self.peers_with(manifest);
+        };
+        let has_it = |peer| {
+            self.offered
+                .get(peer)
+                .is_some_and(|it| it.contains(manifest))
+        };
+        let digest = manifest.digest();
+        let vouchers = vouched.iter().filter(|(_, all)| all.contains(&digest));
+        vouchers.filter(|(peer, _)| has_it(*peer)).count()
     }
 
     fn peers_with(&self, manifest: &M) -> usize {

@@ -11,11 +11,11 @@ use crate::wishes::Wish;
 /// A member's place in its configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seat {
-    pub(super) replica: u8,
+    pub(crate) replica: u8,
     /// How many peers tell it their reports when it asks. None do for a guest.
-    pub(super) peers: usize,
+    pub(crate) peers: usize,
     pub(super) weak_quorum: usize,
-    pub(super) quorum: usize,
+    pub(crate) quorum: usize,
 }
 
 /// The condition of a member's app. Releases exchange its encoding.
@@ -109,6 +109,12 @@ pub struct View {
     pub kept: Option<KeptCopy>,
     /// The last call of the newest snapshot that may be certified, and the digest.
     pub offered: Option<(u64, Digest)>,
+    /// Whether f+1 holders make a snapshot trusted only if they vouch for it (rule 90).
+    pub needs_vouchers: bool,
+    /// The last call of the newest agreed snapshot that any member offers.
+    pub agreed: Option<u64>,
+    /// The last call at which f+1 members have differed from its serving app, until its repair.
+    pub opposed: Option<u64>,
     /// The last call of its newest certified snapshot.
     pub certified: Option<u64>,
     /// Its newest snapshot of any kind, and its skips.
