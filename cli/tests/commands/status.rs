@@ -325,10 +325,12 @@ fn the_verdict_and_the_exit_code_do_not_depend_on_words() {
             "votes-lost" => "votes-lost",
             "cut-off" | "awaits-body" | "awaits-restart-point" => "no-quorum",
             "disk-full" | "app-volume-full" => "disks-full",
+            "opposed" => "serving",
             _ => "apps-fail",
         };
+        let code = i32::from(state != "serving");
         // One replica with the cause is tolerated.
-        for (affected, state, code) in [(4, state, 1), (1, "serving", 0)] {
+        for (affected, state, code) in [(4, state, code), (1, "serving", 0)] {
             for wording in sample.wordings() {
                 let text = status_with(" --output json", code, |status| {
                     let mut report = json!(status);
@@ -361,11 +363,12 @@ fn the_advised_void_does_not_depend_on_words() {
 
 #[test]
 fn a_cause_of_all_replicas_is_one_finding_with_one_step() {
-    for sample in samples() {
+    // An opposed app serves, and needs no step.
+    for sample in samples().iter().filter(|it| it.kind() != "opposed") {
         for options in ["", " --verbose"] {
             let text = status_with(options, 1, |status| {
                 let own = format!("127.0.0.1:808{}", status.replica);
-                let report = having(&sample, status).to_string();
+                let report = having(sample, status).to_string();
                 serde_json::from_str(&report.replace("127.0.0.1:8080", &own)).unwrap()
             });
             assert_eq!(steps(&text).len(), 1, "{text}");

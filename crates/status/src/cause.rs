@@ -60,6 +60,8 @@ pub enum Cause {
         /// Whether it is a `Directory` app, whose files may hold the write.
         directory: bool,
     },
+    /// f+1 replicas gave another response than this app. It keeps serving, and is repaired later.
+    Opposed,
 }
 
 impl Cause {
@@ -77,7 +79,8 @@ impl Cause {
             | Self::Outvoted
             | Self::AwaitsBody { .. }
             | Self::AwaitsRestartPoint
-            | Self::StoppedAtWrite { .. } => false,
+            | Self::StoppedAtWrite { .. }
+            | Self::Opposed => false,
         }
     }
 
@@ -148,6 +151,10 @@ impl fmt::Display for Cause {
                         "If the app cannot be corrected, `byz void {request}` gives up this write."
                     )
                 }
+            }
+            Self::Opposed => {
+                "Other replicas gave another response than this app. It keeps serving, and is \
+                 repaired later."
             }
         };
         formatter.write_str(text)
