@@ -33,6 +33,7 @@ use std::time::Duration;
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
+use byzantine_recovery::differences::Event;
 use byzantine_status::Cause;
 use tokio::sync::watch;
 
@@ -44,7 +45,7 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::IDLE_RECORD;
+use crate::storage::versions::{IDLE_RECORD, OUTVOTED};
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -68,6 +69,7 @@ use reads::ReadQueue;
 use recovery::Recovery;
 use recovery::data_marks::{DataMarks, EarlyMark};
 use recovery::idle_record::IdleRecord;
+use recovery::outvoted::OutvotedMark;
 use replay::{Replayer, Voids};
 use snapshot_schedule::SnapshotSchedule;
 
@@ -166,6 +168,7 @@ impl Executor {
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let kind = parts.app.state.kind;
         let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
+        let outvoted = OutvotedMark::open(parts.left_out.with_file_name(OUTVOTED));
         let mut replayer = Replayer::new(
             Arc::clone(&parts.history),
             Arc::clone(&parts.blobs),
@@ -199,7 +202,7 @@ impl Executor {
             reads: ReadQueue::default(),
             app,
             early_mark: marks.early_mark(),
-            recovery: Recovery::new(kind, health, replayer, snapshots, idle, marks),
+            recovery: Recovery::new(kind, health, replayer, snapshots, idle, (marks, outvoted)),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),
@@ -242,6 +245,7 @@ impl Executor {
     #[must_use]
     pub fn with_last_call(mut self, due: u64) -> Self {
         self.recovery.set_due(due);
+        self.recovery.recall_outvoted(due);
         self.history_notice.note(due);
         self
     }
@@ -394,6 +398,7 @@ impl Executor {
             return Ok(true);
         }
         let sequence = execution.sequence;
+        self.recovery.review_conduct(&mut self.app).await;
         self.recovery.count_votes(&mut self.app, &execution).await;
         self.snapshots
             .before(&execution, &mut self.recovery, &mut self.app)
@@ -404,11 +409,23 @@ impl Executor {
         let mut outcomes = None;
         if execution.recorded.is_none() {
             self.recovery.end_startup();
+            let first_call = execution.items.iter().find_map(ordinal);
+            let live = first_call.filter(|_| !self.history.was_fetched(sequence));
+            let was_usable = !self.recovery.is_halted();
+            live.inspect(|it| self.recovery.conduct().tell(Event::Live(*it)));
             outcomes = Some(if self.recovery.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]
             } else {
                 self.execute(execution, log).await?
             });
+            // The app may have given responses before it failed in this batch.
+            let has_responded = outcomes.iter().flatten().any(Option::is_some);
+            if let Some(call) = live
+                .and(last_call)
+                .filter(|_| has_responded && (was_usable || !self.recovery.is_halted()))
+            {
+                self.recovery.conduct().tell(Event::Voted(call));
+            }
         }
         if let Some(ordinal) = last_call {
             self.recovery.set_due(ordinal);

@@ -53,6 +53,7 @@ use crate::runtime::gate::Gate;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::{BlobReader, NoSpace};
+use crate::storage::conduct::ConductBoard;
 use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
@@ -119,7 +120,7 @@ pub struct Gateway {
     memory: Pools,
     lookups: Semaphore,
     stopping: AtomicBool,
-    health: Option<watch::Receiver<AppHealth>>,
+    health: Option<(watch::Receiver<AppHealth>, Arc<ConductBoard>)>,
 }
 
 /// The body of an HTTP/1.1 or an HTTP/2 request.
@@ -193,11 +194,15 @@ impl Gateway {
         Self { unordered, ..self }
     }
 
-    /// Refuses requests while the app has a replay mismatch. Usually all apps have it, so a request
-    /// would get a 502 and take effect much later, when the cause is corrected.
+    /// Rule 92: refuses requests while the app has a replay mismatch, unless q others say that they
+    /// vote. A request would get a 502 and take effect much later, when the cause is corrected.
     #[must_use]
-    pub(crate) fn watching(self, health: watch::Receiver<AppHealth>) -> Self {
-        let health = Some(health);
+    pub(crate) fn watching(
+        self,
+        health: watch::Receiver<AppHealth>,
+        conduct: Arc<ConductBoard>,
+    ) -> Self {
+        let health = Some((health, conduct));
         Self { health, ..self }
     }
 
@@ -376,7 +381,7 @@ impl Gateway {
         if self
             .health
             .as_ref()
-            .is_some_and(|it| it.borrow().replay_mismatch)
+            .is_some_and(|(it, conduct)| it.borrow().replay_mismatch && !conduct.do_others_serve())
         {
             let detail = "This replica's application did not reproduce the certified history. \
                           The operator finds the request that differs in the replica's status.";

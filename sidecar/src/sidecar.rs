@@ -353,7 +353,10 @@ impl Foundation {
         let admins = watch::Sender::new(Arc::clone(&active.admin));
         let gateway = self.gateway(&active.gateway, fronts.subscribe());
         Ok(Running {
-            gateway: gateway.watching(shared.health.clone()),
+            gateway: gateway.watching(
+                shared.health.clone(),
+                Arc::clone(self.stores.snapshots.conduct()),
+            ),
             http: listeners.http,
             stop_driver,
             executor: Worker::spawn("executor", executor.run())?,

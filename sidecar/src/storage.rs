@@ -4,6 +4,7 @@ pub(crate) mod app_volume;
 pub(crate) mod archive;
 mod behavior_record;
 pub mod blobs;
+pub(crate) mod conduct;
 pub mod configurations;
 pub mod directory;
 pub mod directory_snapshots;

@@ -6,6 +6,7 @@
 //! digest because f+1 replicas offer it, or a certified leaf names the state.
 
 mod certifying;
+mod claims;
 mod directory;
 mod fetching;
 mod following;
@@ -30,6 +31,7 @@ use crate::runtime::tasks::run_blocking;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::{Manifest, Snapshots};
 use certifying::Poll;
+use claims::Claims;
 use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
@@ -99,6 +101,7 @@ pub struct Transfer {
     /// Takes the place of `fetching` for a `Directory` app.
     directory: Option<Exchange>,
     stances: Option<Stances>,
+    claims: Option<Claims>,
 }
 
 /// Why the transfer cannot go on.
@@ -120,6 +123,7 @@ impl Transfer {
             others: ids.filter(|id| *id != parts.replica).collect(),
             directory: Exchange::new(&parts.snapshots, &parts.membership, parts.replica),
             stances: Stances::new(&parts),
+            claims: None,
             offers: Offers::new(&parts.membership, parts.replica),
             parts,
             inbox,
@@ -146,6 +150,7 @@ impl Transfer {
     async fn carry(&mut self) -> Result<(), Ended> {
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut news = self.parts.snapshots.conduct().news.subscribe();
         loop {
             tokio::select! {
                 delivered = self.inbox.recv() => {
@@ -156,6 +161,8 @@ impl Transfer {
                         self.take_horizon(from, message).await?;
                     } else if let Some(stance) = stances::decode(&bytes) {
                         self.take_stance(from, stance).await?;
+                    } else if let Some(claim) = claims::decode(&bytes) {
+                        self.take_claim(from, claim).await?;
                     } else {
                         tracing::warn!(%from, "cannot decode state transfer message");
                     }
@@ -165,6 +172,8 @@ impl Transfer {
                     self.tell_stance().await?;
                     self.exchange(|exchange| exchange.tick(Instant::now())).await?;
                 }
+                Some(()) = Claims::changed(self.claims.as_mut()) => self.tell_claim().await?,
+                Ok(()) = news.changed() => ticks.reset_immediately(),
                 _ = ticks.tick() => {
                     self.tell_stance().await?;
                     self.check_following().await?;
@@ -175,6 +184,7 @@ impl Transfer {
                         self.check_certifying().await?;
                         self.check_fetching().await?;
                     }
+                    self.tell_claim().await?;
                 }
             }
         }
@@ -192,11 +202,15 @@ impl Transfer {
         match message {
             Message::Directory(DirectoryMessage::Report(_)) => {
                 self.tell_guest_stance(from).await?;
+                self.tell_guest_claim(from).await?;
                 self.exchange(move |exchange| exchange.report_to(from))
                     .await
             }
+            Message::AskSnapshots => {
+                self.tell_guest_claim(from).await?;
+                self.offer(from).await
+            }
             Message::AskEntries(_)
-            | Message::AskSnapshots
             | Message::AskChunk { .. }
             | Message::Directory(DirectoryMessage::AskChunk { .. }) => {
                 self.take_from_member(from, message).await

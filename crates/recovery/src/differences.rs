@@ -154,6 +154,11 @@ impl Conduct {
         self.outvoted > self.agreed
     }
 
+    /// Whether it may have given another response to this call than the certified one.
+    pub const fn is_outvoted_from(&self, call: u64) -> bool {
+        self.outvoted >= call
+    }
+
     /// Rule 89: whether the app must be given up at once if it is outvoted on this write. A new member
     /// stands in for one that may have acknowledged it.
     pub const fn has_inherited(&self, call: u64) -> bool {

@@ -17,6 +17,10 @@ pub struct PointStatus {
     pub crash_safe: bool,
     /// A snapshot at or after this call has all that the app was sent.
     pub last_call: u64,
+    /// From behavior version 8 on: whether its app has given every certified response since its last
+    /// agreed snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vouches: Option<bool>,
     /// The last restart point that was skipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped_ordinal: Option<u64>,

@@ -96,6 +96,7 @@ impl Reporter {
         let ready = reasons.is_empty();
         let causes = [
             self.missing_quorum(snapshot),
+            self.is_opposed().then_some(Cause::Opposed),
             (!self.room.is_enough()).then_some(Cause::DiskFull),
             self.room
                 .is_app_volume_low()
@@ -198,6 +199,13 @@ impl Reporter {
             replay_mismatch: health.replay_mismatch,
             replay_differences: health.replay_differences,
         }
+    }
+
+    /// An app without state has nothing to repair.
+    fn is_opposed(&self) -> bool {
+        self.state != StateKind::None
+            && self.snapshots.conduct().opposed().is_some()
+            && self.health.borrow().healthy
     }
 
     fn app_trouble(&self) -> Option<Detail> {

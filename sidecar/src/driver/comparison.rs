@@ -1,5 +1,5 @@
 //! Whose app answered otherwise, and how. Agreement does not rest on this: it tells people, and
-//! tells a sidecar that its own app has gone wrong.
+//! tells a sidecar how its own app's responses compare.
 //!
 //! It watches what goes into the core and what comes out. A certificate does not wait for the last
 //! member, so sequences are kept here for a while after.
@@ -14,6 +14,7 @@ use byzantine_config::ReaderPaths;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Answer, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence};
 use byzantine_proof::ReplicaId;
+use byzantine_recovery::differences;
 
 use crate::config::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
 use crate::submission::readers::{ReaderPort, is_for_reader};
@@ -28,7 +29,18 @@ pub(super) struct Comparison {
     /// What the app has run in this turn.
     ran: Vec<Sequence>,
     effects: Vec<Effect>,
+    findings: Vec<Finding>,
     reader_paths: Option<ReaderPaths>,
+    /// f+1.
+    weak_quorum: usize,
+}
+
+/// Rule 89: what is known about the own app's responses.
+#[derive(Debug, PartialEq)]
+pub(super) enum Finding {
+    Conduct(differences::Event),
+    /// Its first response to a write of this sequence that is not the certified one, and that call.
+    WrongWrite(Sequence, u64),
 }
 
 /// What the driver has to send or tell.
@@ -52,12 +64,19 @@ impl Comparison {
             slots: BTreeMap::new(),
             ran: Vec::new(),
             effects: Vec::new(),
+            findings: Vec::new(),
             reader_paths: None,
+            weak_quorum: usize::MAX,
         }
     }
 
     pub(super) fn with_readers(mut self, readers: Option<&ReaderPort>) -> Self {
         self.reader_paths = readers.map(|it| it.paths.clone());
+        self
+    }
+
+    pub(super) const fn opposed_by(mut self, weak_quorum: usize) -> Self {
+        self.weak_quorum = weak_quorum;
         self
     }
 
@@ -124,6 +143,10 @@ impl Comparison {
         std::mem::take(&mut self.effects)
     }
 
+    pub(super) fn take_findings(&mut self) -> Vec<Finding> {
+        std::mem::take(&mut self.findings)
+    }
+
     fn on_ran(&mut self, sequence: Sequence, outcomes: &[Outcome]) {
         if let Some(slot) = self.slots.get_mut(&sequence) {
             slot.ran(outcomes);
@@ -159,6 +182,7 @@ impl Comparison {
         let slot = self.slots.entry(sequence).or_insert_with(new);
         change(slot);
         slot.ask(&mut self.effects);
+        slot.review(self.weak_quorum, &mut self.findings);
         slot.judge(&mut self.effects);
     }
 

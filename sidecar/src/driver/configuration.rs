@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_consensus::{Approvals, Execution, Members, Outcome, Sequence};
@@ -12,6 +13,7 @@ use super::Driver;
 use super::approval::Proposal;
 use super::lifecycle::Core;
 use crate::config::App;
+use crate::storage::conduct::ConductBoard;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::version_settings::Conversion;
 use crate::submission::AppHealth;
@@ -42,6 +44,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) due_point: watch::Receiver<Option<DuePoint>>,
     pub(crate) conversion: Option<Conversion>,
     pub(crate) readers: Option<ReaderPort>,
+    pub(crate) conduct: Arc<ConductBoard>,
 }
 
 /// The way to the executor for batches that have not committed.
@@ -86,6 +89,7 @@ impl ConfigurationParts {
             due_point: watch::channel(None).1,
             conversion: None,
             readers: None,
+            conduct: Arc::default(),
         }
     }
 }

@@ -20,7 +20,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
 use super::clients::Clients;
-use super::comparison::{Comparison, Effect};
+use super::comparison::{Comparison, Effect, Finding};
 use super::notices::Notices;
 use super::stages::Stages;
 use super::{Backlog, CallHistory, ConfigurationParts, JournalLog, Offers};
@@ -30,6 +30,7 @@ use crate::message::signature_cache;
 use crate::peers::{Peers, is_guest};
 use crate::runtime::interposer::{Interposer, Outbound};
 use crate::storage::blobs::BlobStore;
+use crate::storage::conduct::ConductBoard;
 use crate::storage::directory;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::Snapshots;
@@ -85,6 +86,7 @@ pub(super) struct DriverIo {
     pub(super) backlog: Backlog,
     offers: Option<Offers>,
     readers: Option<ReaderPort>,
+    conduct: Arc<ConductBoard>,
     due_point: watch::Receiver<Option<DuePoint>>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
@@ -110,7 +112,8 @@ impl DriverIo {
             notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
             stages: Stages::default(),
             comparison: Comparison::new(own, parts.ledger.sequence())
-                .with_readers(configuration.readers.as_ref()),
+                .with_readers(configuration.readers.as_ref())
+                .opposed_by(membership.weak_quorum()),
             lacking: Lacking::default(),
             owed: BTreeMap::new(),
             disclosure: Disclosure::default(),
@@ -122,6 +125,7 @@ impl DriverIo {
             backlog: std::mem::take(&mut configuration.backlog),
             offers: configuration.offers.take(),
             readers: configuration.readers.clone(),
+            conduct: Arc::clone(&configuration.conduct),
             due_point: configuration.due_point.clone(),
             passed: Vec::new(),
             health: configuration.health.clone(),
@@ -175,13 +179,24 @@ impl DriverIo {
 
     /// Sends and tells what the comparison of answers has come to.
     pub(super) fn report_comparison(&mut self) {
+        for finding in self.comparison.take_findings() {
+            match finding {
+                _ if !self.conduct.is_active() => {}
+                Finding::Conduct(event) => self.conduct.tell(event),
+                Finding::WrongWrite(sequence, call) => {
+                    if self.conduct.conduct().has_inherited(call) {
+                        self.parts.diverged.send_replace(Some(sequence));
+                    }
+                }
+            }
+        }
         for effect in self.comparison.take_effects() {
             match effect {
                 Effect::Send(to, frame) => self.queue(Recipients::One(to), &frame),
                 Effect::Differs(divergence) => self.parts.telemetry.diverged(divergence),
                 Effect::Outvoted(replica, sequence, index) => {
                     self.notices.outvoted(replica, sequence, index);
-                    if replica == self.own {
+                    if replica == self.own && !self.conduct.is_active() {
                         self.parts.diverged.send_replace(Some(sequence));
                     }
                 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome};
 use byzantine_proof::{RequestBase, ResponseLeaf};
+use byzantine_recovery::differences::Event;
 use byzantine_recovery::replay::MAX_ATTEMPTS;
 
 use super::Executor;
@@ -47,6 +48,14 @@ impl Executor {
         let (mut measured, mut was_large) = (Instant::now(), false);
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
+        // Rule 91: a response from before the restart becomes a vote too.
+        if let Some(call) = execution.items[..outcomes.len()]
+            .iter()
+            .rev()
+            .find_map(ordinal)
+        {
+            self.recovery.conduct().tell(Event::Voted(call));
+        }
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }

@@ -30,8 +30,8 @@ use process::{Process, Served, Urgency};
 /// How often a read is sent at most.
 const MAX_ATTEMPTS: usize = 3;
 
-const OUTVOTED: &str = "This replica's readers are still outvoted after a rebuild of the app, so their \
-    responses depend on their memory. Next: see the differences in `byz status`, and remove the cache \
+const OUTVOTED: &str = "This replica's readers are still outvoted after they were replaced, so their \
+    responses may depend on their memory. Next: see the differences in `byz status`, and remove the cache \
     or the random numbers that the app keeps in memory, or exclude that path in readOnlyPaths.";
 
 /// The readers of one replica.

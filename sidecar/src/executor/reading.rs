@@ -73,6 +73,7 @@ impl Executor {
     async fn review_readers(&mut self) {
         if let Some(readers) = self.recovery.readers()
             && let Some(sequence) = readers.review().await
+            && !self.recovery.conduct().is_active()
         {
             self.recovery.diverged(&mut self.app, sequence).await;
         }

@@ -8,6 +8,7 @@ mod directory;
 mod durable;
 pub(super) mod idle_record;
 mod memory;
+pub(super) mod outvoted;
 mod reading;
 pub(super) mod rebuild_backoff;
 mod restarting;
@@ -42,6 +43,7 @@ use crate::telemetry::detail::Detail;
 use data_marks::DataMarks;
 use directory::Directory;
 use idle_record::IdleRecord;
+use outvoted::OutvotedMark;
 use strategy::Strategy;
 use tracker::{Restarter, Tracker};
 
@@ -60,6 +62,7 @@ const CATCHING_UP: &str = "The replica is waiting for an earlier write that exce
 pub(super) struct Recovery {
     tracker: Tracker,
     strategy: Strategy,
+    outvoted: OutvotedMark,
     health_checked: Instant,
     /// Whether the batch of the latest late call came from peers with its certificate.
     was_late_call_fetched: bool,
@@ -72,11 +75,12 @@ impl Recovery {
         replayer: Replayer,
         snapshots: Arc<Snapshots>,
         idle: IdleRecord,
-        marks: DataMarks,
+        (marks, outvoted): (DataMarks, OutvotedMark),
     ) -> Self {
         Self {
             tracker: Tracker::new(health, replayer, snapshots),
             strategy: Strategy::of(kind, idle, marks),
+            outvoted,
             health_checked: Instant::now(),
             was_late_call_fetched: false,
         }
@@ -180,6 +184,11 @@ impl Recovery {
 
     pub(super) const fn is_unknown(&self) -> bool {
         self.tracker.is_unknown()
+    }
+
+    /// Whether the app gets no calls until it is repaired.
+    pub(super) const fn is_halted(&self) -> bool {
+        matches!(self.tracker.state, AppState::Invalid { .. })
     }
 
     /// Whether the last call may or may not have been executed.
@@ -286,7 +295,7 @@ impl Recovery {
                         continue;
                     }
                     if app.kind() == StateKind::None || applied + 1 == ordinal || sent_again {
-                        if let Strategy::Directory(directory) = &self.strategy {
+                        if let Strategy::Directory(directory) = &mut self.strategy {
                             directory.note_if_serving(&mut self.tracker, app);
                         }
                         if self.tracker.is_unknown() {
@@ -383,6 +392,7 @@ impl Recovery {
             return self.tracker.health.set_blocked(true);
         }
         self.settle_late_call(app).await;
+        self.review_conduct(app).await;
         self.review_directory(app).await;
         self.resume_if_unblocked(app).await;
         self.review_skipped(app).await;

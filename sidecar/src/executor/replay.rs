@@ -17,6 +17,7 @@ use byzantine_config::ReadPaths;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 use byzantine_determinism::Drift;
+use byzantine_recovery::differences;
 use byzantine_recovery::replay::{
     Call, Difference, End, Event, Kind, Planner, Reason, Remedy, Step,
 };
@@ -82,6 +83,8 @@ pub(super) struct Replayer {
     read_paths: ReadPaths,
     /// Whether one of the differences is at such a path.
     has_declared_difference: bool,
+    /// The last write whose certified response the app must repeat.
+    owed: u64,
 }
 
 /// One replay: the app, and how far to bring it.
@@ -127,11 +130,17 @@ impl Replayer {
             voids: None,
             read_paths: ReadPaths::default(),
             has_declared_difference: false,
+            owed: u64::MAX,
         }
     }
 
     pub(super) fn set_read_paths(&mut self, paths: ReadPaths) {
         self.read_paths = paths;
+    }
+
+    /// Rule 92: an app that gives another response to a later write only counts as outvoted.
+    pub(super) const fn set_owed(&mut self, call: u64) {
+        self.owed = call;
     }
 
     pub(super) const fn planner(&self) -> &Planner<Instance> {
@@ -346,6 +355,11 @@ impl Replayer {
         finding: &Finding<'_>,
         remedy: Option<Remedy>,
     ) -> Result<(), ReplayError> {
+        if let Some(call) = ordinal(finding.item) {
+            self.snapshots
+                .conduct()
+                .tell(differences::Event::Missed(call));
+        }
         let detail = match remedy {
             Some(Remedy::Void) => {
                 self.offer_void(finding.item);
@@ -454,6 +468,12 @@ impl Replayer {
             return Ok(());
         };
         let OrderedCall { item, ordinal, .. } = call.ordered;
+        if ordinal > self.owed && !self.planner.is_new_version() {
+            self.plan(|it| it.judge(&call.planned, Difference::Excused));
+            let outvoted = differences::Event::Outvoted(ordinal);
+            self.snapshots.conduct().tell(outvoted);
+            return Ok(());
+        }
         let how = difference(answer, &self.with_content(expected.answer));
         let difference = match answer {
             _ if self.is_excused(item, ordinal) => Difference::Excused,

@@ -146,7 +146,7 @@ impl Opened<'_> {
     ) -> Result<ActiveConfiguration, SidecarError> {
         let (seat, (journal, records)) = (self.seat, self.journal);
         let superseded = watch::Sender::new(false);
-        let (mut transfer, messages, commands) = seat.transfer()?;
+        let (mut transfer, messages, commands) = seat.transfer(&shared.health)?;
         let (gateway, submissions) = seat.gateway(shared);
         let (reader, reads) = seat.reads(shared).filter(|_| seat.member).unzip();
         let (peers, peer_events) = seat.peers(shared)?;
@@ -186,6 +186,7 @@ impl Opened<'_> {
             due_point: shared.due_point.subscribe(),
             conversion: seat.foundation.version.conversion(&seat.chain),
             readers: shared.readers.clone(),
+            conduct: Arc::clone(seat.foundation.stores.snapshots.conduct()),
         };
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,
@@ -297,6 +298,7 @@ impl Seat<'_> {
             ledger: Arc::clone(&stores.ledger),
             store: Arc::clone(stores.snapshots.directories().filter(|_| is_current)?),
             health: shared.health.clone(),
+            conduct: Arc::clone(stores.snapshots.conduct()),
             data: config.data.clone(),
             can_request: has_requested_points(self.configuration()),
             is_crash_safe: config.directory.as_ref()?.crash_safe,

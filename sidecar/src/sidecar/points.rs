@@ -19,6 +19,7 @@ use crate::config::limits::VOTE_LIFETIME_MS;
 use crate::executor::AcknowledgedWrites;
 use crate::message::point_request::{self, Signed};
 use crate::runtime::tasks::run_blocking;
+use crate::storage::conduct::ConductBoard;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, Stance};
 use crate::storage::ledger::Ledger;
 use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
@@ -47,6 +48,7 @@ pub(super) struct PointMember {
     pub(super) ledger: Arc<Ledger>,
     pub(super) store: Arc<DirectorySnapshots>,
     pub(super) health: watch::Receiver<AppHealth>,
+    pub(super) conduct: Arc<ConductBoard>,
     pub(super) data: PathBuf,
     /// Whether the configuration has requested points and agreed skips.
     pub(super) can_request: bool,
@@ -113,6 +115,9 @@ impl PointMember {
         });
         let newest = self.store.clean_offers().into_iter().next();
         view.offered = newest.map(|it| (it.summary.point.ordinal, it.summary.digest()));
+        (view.needs_vouchers, view.agreed) =
+            (self.conduct.is_active(), self.conduct.newest_agreed());
+        view.opposed = self.conduct.opposed();
         view.staged = self.store.staged().map(|it| it.digest());
         view.demanded = SnapshotRequest::of(&self.data).covering();
         view.is_asked_for_files = FilesRequest::of(&self.data).is_made();

@@ -8,13 +8,14 @@ use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Configuration;
 use byzantine_recovery::Origin;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use super::Stores;
 use super::configuration::Seat;
 use crate::config::StateKind;
 use crate::driver::{Replays, Retained};
 use crate::storage::snapshots::SnapshotError;
+use crate::submission::AppHealth;
 use crate::transfer::{Command, Delivered, Transfer, TransferParts};
 
 impl Stores {
@@ -44,6 +45,7 @@ impl Stores {
 impl Seat<'_> {
     pub(super) fn transfer(
         &self,
+        health: &watch::Receiver<AppHealth>,
     ) -> Result<(Transfer, mpsc::Sender<Delivered>, mpsc::Receiver<Command>), SnapshotError> {
         let stores = &self.foundation.stores;
         let (mut transfer, messages, commands) = Transfer::new(TransferParts {
@@ -54,6 +56,17 @@ impl Seat<'_> {
             snapshots: stores.versions.exchanged(self.configuration())?,
         });
         transfer.set_number(self.foundation.replica);
+        if self.configuration().http().has(Feature::QuorumResponses) {
+            let config = &self.foundation.config;
+            let is_current = self.configuration().app() == config.app.label();
+            // Only an administrator deletes the data in a pod.
+            let is_rebuilt_in_turn = match config.app.state.kind {
+                StateKind::Memory => true,
+                StateKind::Durable => config.enrolment.is_none(),
+                StateKind::None | StateKind::Directory => false,
+            };
+            transfer.follow_conduct(is_current.then(|| health.clone()), is_rebuilt_in_turn);
+        }
         Ok((transfer, messages, commands))
     }
 

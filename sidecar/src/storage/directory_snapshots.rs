@@ -43,7 +43,7 @@ mod warnings;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
@@ -137,6 +137,8 @@ pub struct DirectorySnapshots {
     gave_up: Mutex<Record<Option<u64>>>,
     /// Whether this replica needs the others' snapshots in place of its own.
     has_missed: AtomicBool,
+    /// The last call of the newest snapshot that may allow pruning.
+    prunable: AtomicU64,
     /// The calls between this replica's last two restart points, after which it has found none.
     interval: Mutex<Range<u64>>,
     warnings: Mutex<Warnings>,
@@ -161,6 +163,7 @@ impl DirectorySnapshots {
             skipped_points: Mutex::new(SkippedPoints::load(data)),
             gave_up: Mutex::new(Record::load(store.join("gave-up"))),
             has_missed: AtomicBool::new(false),
+            prunable: AtomicU64::new(u64::MAX),
             interval: Mutex::default(),
             warnings: Mutex::default(),
             directory: store,
@@ -260,6 +263,27 @@ impl DirectorySnapshots {
         lock(&self.catalog).clean().cloned().collect()
     }
 
+    /// Rule 90: the usable snapshots for which this member vouches, including the certified ones.
+    pub(crate) fn vouched(&self) -> Vec<Digest> {
+        lock(&self.catalog).vouched().collect()
+    }
+
+    /// Records that durably.
+    pub(crate) fn vouch(&self, snapshot: Digest) -> Result<(), SnapshotError> {
+        lock(&self.catalog).vouch(snapshot)
+    }
+
+    /// Rule 91: discards all other snapshots at the point from which the app continues with this one.
+    /// A restore could otherwise take back responses that the member gives from here on.
+    pub(crate) fn continue_from(&self, point: RestartPoint, snapshot: Digest) {
+        lock(&self.catalog).discard(|it, digest| it.point == point && digest != snapshot);
+        self.has_garbage.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn discard(&self, snapshot: Digest) {
+        lock(&self.catalog).discard(|_, digest| digest == snapshot);
+    }
+
     pub(crate) const fn board(&self) -> &Board {
         &self.board
     }
@@ -318,13 +342,23 @@ impl DirectorySnapshots {
 
     /// The sequence of the newest certified snapshot.
     pub(crate) fn certified(&self) -> Option<Sequence> {
-        self.retention().newest()
+        self.retention_up_to(u64::MAX).newest()
     }
 
     /// How far bodies may be pruned. Only certified snapshots count.
     pub(crate) fn retention(&self) -> Retention<Sequence> {
+        self.retention_up_to(self.prunable.load(Ordering::Relaxed))
+    }
+
+    /// Rule 90: snapshots after this call allow no pruning, although they are certified.
+    pub(crate) fn set_prunable(&self, call: u64) {
+        self.prunable.store(call, Ordering::Relaxed);
+    }
+
+    fn retention_up_to(&self, call: u64) -> Retention<Sequence> {
         let catalog = lock(&self.catalog);
-        let certified = catalog.usable().filter(|offer| offer.certified);
+        let counts = |it: &&Offer| it.certified && it.summary.point.ordinal <= call;
+        let certified = catalog.usable().filter(counts);
         Retention::new(certified.map(|offer| (offer.summary.point.sequence, Standing::Verified)))
     }
 

@@ -208,6 +208,11 @@ impl ServingRecord {
         self.update(|it| it.is_outvoted = true);
     }
 
+    /// The files are those of an agreed snapshot again, and the app has not been outvoted since.
+    pub(crate) fn note_agreed(&mut self) {
+        self.update(|it| it.is_outvoted = false);
+    }
+
     fn update(&mut self, change: impl FnOnce(&mut Extent)) {
         if let Held::Served(extent) = &mut self.held {
             change(extent);

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 use super::directory_snapshots::DirectorySnapshots;
 use crate::runtime::tasks::lock;
+use crate::storage::conduct::ConductBoard;
 
 pub(crate) use byzantine_recovery::Floor;
 pub use manifest::{CHUNK_BYTES, MAX_SNAPSHOT_BYTES, Manifest};
@@ -84,6 +85,7 @@ pub struct Snapshots {
     changed: watch::Sender<u64>,
     /// The snapshots of a `Directory` app, which has no others.
     directories: Option<Arc<DirectorySnapshots>>,
+    conduct: Arc<ConductBoard>,
 }
 
 #[derive(Default)]
@@ -110,6 +112,7 @@ impl Snapshots {
             wanted: watch::Sender::new(None),
             changed: watch::Sender::new(0),
             directories: None,
+            conduct: Arc::default(),
         };
         snapshots.read()?;
         Ok(snapshots)
@@ -125,6 +128,11 @@ impl Snapshots {
     /// The snapshots of a `Directory` app.
     pub const fn directories(&self) -> Option<&Arc<DirectorySnapshots>> {
         self.directories.as_ref()
+    }
+
+    /// How the responses of this version's app have compared with the others'.
+    pub(crate) const fn conduct(&self) -> &Arc<ConductBoard> {
+        &self.conduct
     }
 
     fn read(&self) -> Result<(), SnapshotError> {

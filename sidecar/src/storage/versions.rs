@@ -37,6 +37,9 @@ pub(crate) const REPLAY_MISMATCH: &str = "replay-mismatch";
 /// Names the call from which a durable app's data differs from the other replicas'.
 pub(crate) const DIVERGED: &str = "app-diverged";
 
+/// Exists while an app that keeps voting has been outvoted since its last certified snapshot.
+pub(crate) const OUTVOTED: &str = "app-outvoted";
+
 /// Exists from before a durable app gets a snapshot until the result is verified.
 pub(crate) const RESTORING: &str = "app-restoring";
 
@@ -85,6 +88,7 @@ pub(crate) fn own_files() -> impl Iterator<Item = &'static str> {
         LEFT_OUT,
         REPLAY_MISMATCH,
         DIVERGED,
+        OUTVOTED,
         RESTORING,
         FAILED_WRITES,
         LAST_FAILED,

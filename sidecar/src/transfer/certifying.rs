@@ -1,10 +1,12 @@
 //! Finds out which of this replica's snapshots others have too, from the peers' offers, and for
 //! which a certified leaf names the state.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
 use byzantine_recovery::Trust;
+use byzantine_recovery::differences::Event;
 
 use super::{Ended, Transfer};
 use crate::runtime::backoff::Backoff;
@@ -55,8 +57,13 @@ impl Transfer {
             backoff,
         });
         for manifest in self.parts.snapshots.unverified() {
-            // An app that reported another state is outvoted, which makes its snapshots doubtful.
-            if self.certified_state(&manifest).await?.is_some() {
+            // An app that reported another state is outvoted. Before behavior version 8, that has
+            // made its snapshots doubtful.
+            let (board, call) = (Arc::clone(self.parts.snapshots.conduct()), manifest.ordinal);
+            if self.certified_state(&manifest).await?.is_some()
+                && !board.conduct().is_outvoted_from(call)
+            {
+                board.tell(Event::Certified(call));
                 self.verify(manifest).await;
             }
         }

@@ -21,7 +21,7 @@ use byzantine_recovery::RestartPlace;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Offer, Summary};
 use crate::storage::snapshots::{SnapshotError, Snapshots};
 use comparison::Comparisons;
-use fetch::Fetch;
+use fetch::{Fetch, Purpose};
 use reports::Reports;
 
 /// How often an unchanged report is repeated, since a link may have lost it.
@@ -64,6 +64,7 @@ pub(super) type Outbox = Vec<(ReplicaId, DirectoryMessage)>;
 pub(super) struct Exchange {
     snapshots: Arc<Snapshots>,
     store: Arc<DirectorySnapshots>,
+    replica: ReplicaId,
     others: Vec<ReplicaId>,
     reports: Reports,
     reported: Option<(Vec<Offer>, Instant)>,
@@ -86,6 +87,7 @@ impl Exchange {
         Some(Self {
             store: Arc::clone(snapshots.directories()?),
             snapshots: Arc::clone(snapshots),
+            replica,
             others: membership.ids().filter(|id| *id != replica).collect(),
             reports: Reports::new(membership.order_quorum(), membership.weak_quorum()),
             reported: None,
@@ -100,9 +102,11 @@ impl Exchange {
 
     pub(super) fn tick(&mut self, now: Instant) -> Outbox {
         self.reports.expire(now);
-        self.certify();
+        self.review();
         self.compare_points();
         let mut outbox = self.report(now);
+        // Members may be waiting for the report at a restart point.
+        let is_urgent = !outbox.is_empty() && self.snapshots.conduct().is_active();
         let wanted = self.snapshots.wanted().is_some();
         self.wanted_since = wanted.then(|| self.wanted_since.unwrap_or(now));
         if let Err(error) = self.choose_download(now) {
@@ -112,6 +116,7 @@ impl Exchange {
         if self.fetch.is_none() && !wanted {
             outbox.extend(self.comparisons.tick(&self.store, &self.reports, now));
             if self.store.has_garbage()
+                && !is_urgent
                 && let Err(error) = self.store.collect_garbage()
             {
                 tracing::warn!(%error, "cannot remove unused snapshot content");
@@ -129,7 +134,7 @@ impl Exchange {
         match message {
             DirectoryMessage::Report(offers) => {
                 self.reports.insert(from, offers, now);
-                self.certify();
+                self.review();
                 Vec::new()
             }
             DirectoryMessage::AskChunk { snapshot, chunk } => {
@@ -162,11 +167,34 @@ impl Exchange {
         vec![(guest, DirectoryMessage::Report(self.store.clean_offers()))]
     }
 
+    /// Counts the holders of each snapshot, and records what follows from their number.
+    pub(super) fn review(&mut self) {
+        let board = Arc::clone(self.snapshots.conduct());
+        let count = |this: &mut Self| {
+            let mut vouched = board.vouchers();
+            vouched.insert(this.replica, this.store.vouched());
+            let own = (this.replica, &this.store.clean_offers()[..]);
+            this.reports.count(own, &vouched);
+        };
+        count(self);
+        self.certify();
+        if !board.is_active() {
+            return;
+        }
+        let vouched = board.conduct().vouched();
+        if let Some(Err(error)) = vouched.map(|it| self.store.vouch(it)) {
+            self.snapshots.note_trouble(&error.to_string());
+        }
+        count(self);
+        self.store.set_prunable(self.reports.holdings.prunable());
+        board.set_holdings(self.reports.holdings.clone());
+    }
+
     fn certify(&self) {
         let clean = self.store.clean_offers();
         for offer in self.store.offers().into_iter().filter(|it| !it.certified) {
             let (is_clean, summary) = (clean.contains(&offer), offer.summary);
-            if !self.reports.is_certified(summary.digest(), is_clean) {
+            if !self.reports.holdings.is_certified(summary.digest()) {
                 continue;
             }
             let ordinal = summary.point.ordinal;
@@ -209,15 +237,20 @@ impl Exchange {
 
     /// Begins a download, unless one is running that is still needed and still served.
     fn choose_download(&mut self, now: Instant) -> Result<(), SnapshotError> {
+        let chosen = self.snapshots.conduct().chosen();
         if let Some(fetch) = &self.fetch {
-            let needed = self.wanted_since.is_some() || !fetch.is_for_recovery();
+            let needed = match fetch.purpose() {
+                Purpose::Recovery => self.wanted_since.is_some(),
+                Purpose::Choice => chosen == Some(fetch.snapshot()),
+                Purpose::Reserve => chosen.is_none(),
+            };
             if needed && !self.sources(fetch.snapshot()).is_empty() {
                 return Ok(());
             }
         }
         self.fetch.take().map_or(Ok(()), Fetch::abandon)?;
         let paused = self.failed.is_some_and(|at| now < at + RETRY_PAUSE);
-        let offer = self.approved_copy().or_else(|| self.candidate(now));
+        let offer = self.approved_copy().or_else(|| self.candidate(chosen, now));
         let Some(offer) = offer.filter(|_| !paused) else {
             return Ok(());
         };
@@ -228,8 +261,12 @@ impl Exchange {
             self.sources(snapshot),
         );
         tracing::info!(sequence, bytes, ?sources, "fetching a snapshot");
-        let for_recovery = self.wanted_since.is_some();
-        let begun = Fetch::begin(Arc::clone(&self.store), offer, for_recovery, now);
+        let purpose = match self.wanted_since {
+            _ if chosen == Some(snapshot) => Purpose::Choice,
+            Some(_) => Purpose::Recovery,
+            None => Purpose::Reserve,
+        };
+        let begun = Fetch::begin(Arc::clone(&self.store), offer, purpose, now);
         self.fetch = Some(begun.inspect_err(|error| self.refuse_if_invalid(snapshot, error))?);
         Ok(())
     }
@@ -260,10 +297,11 @@ impl Exchange {
 
     /// The newest snapshot that the executor needs, or that was certified in place of a local or
     /// missed one. The latter lets a replica whose directory differs, or whose app fails to stop,
-    /// prune and recover like the others.
-    fn candidate(&self, now: Instant) -> Option<Offer> {
+    /// prune and recover like the others. Under rule 91, only the `chosen` one replaces a local one.
+    fn candidate(&self, chosen: Option<Digest>, now: Instant) -> Option<Offer> {
         let own = self.store.offers();
-        let wanted = self.snapshots.wanted();
+        let (wanted, holdings) = (self.snapshots.wanted(), &self.reports.holdings);
+        let needs_vouchers = self.snapshots.conduct().is_active();
         let newest_own = own.first().map_or(0, |it| it.summary.point.ordinal);
         let overdue = self
             .wanted_since
@@ -271,16 +309,20 @@ impl Exchange {
         let candidates = self.reports.summaries().filter_map(|(digest, summary)| {
             let point = summary.point;
             let useful = match wanted {
+                _ if chosen.is_some() => chosen == Some(digest),
                 Some(wanted) => point.sequence >= wanted && point.ordinal >= newest_own,
                 None if point.ordinal > newest_own => self.store.has_missed(),
+                None if needs_vouchers => false,
                 None => own
                     .iter()
                     .any(|it| !it.certified && it.summary.point == point),
             };
-            let certified = self.reports.is_certified(digest, false);
-            // A faulty replica can complete a quorum for one peer alone, which then prunes.
+            let certified = holdings.is_certified(digest);
+            // A faulty replica can complete a quorum for one peer alone.
+            let is_agreed = holdings.is_agreed(digest)
+                || (!needs_vouchers && self.reports.has_correct_holder(digest));
             let trusted = certified
-                || (overdue && self.reports.has_correct_holder(digest))
+                || (is_agreed && (overdue || chosen.is_some()))
                 || self.is_vouched_for(digest, summary);
             let available = !self.refused.contains(&digest) && !self.sources(digest).is_empty();
             let is_new = own.iter().all(|it| it.summary != *summary);
@@ -303,6 +345,11 @@ impl Exchange {
         }
         tracing::info!(snapshot = ?fetch.snapshot(), "fetched a snapshot");
         self.faulty.clear();
+        if fetch.purpose() == Purpose::Choice
+            && self.snapshots.conduct().is_passed_over(fetch.snapshot())
+        {
+            self.store.discard(fetch.snapshot());
+        }
         // The executor asks again if it is of no use.
         self.snapshots.satisfied();
         self.snapshots.note_added();

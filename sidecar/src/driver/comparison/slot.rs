@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Outcome, Sequence};
+use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Judgement, Outcome, Sequence};
 use byzantine_proof::{Digest, LeafKind, ReplicaId};
+use byzantine_recovery::differences::Event;
 
-use super::Effect;
+use super::{Effect, Finding};
 use crate::message::diff::{differences, leaf};
+use crate::message::request::is_safe;
 use crate::telemetry::status::Divergence;
 
 /// The most answers of one member that are fetched to show people what differs.
@@ -21,6 +23,10 @@ pub(super) struct Slot {
     sequence: Sequence,
     /// Place, method and target of each request that the own app was given.
     requests: Vec<(u32, String)>,
+    /// Those that are calls.
+    calls: Vec<Call>,
+    /// How many members have differed from the own answers, and for how many that was reviewed.
+    dissenters: (usize, usize),
     /// The places of those that ran on readers.
     reads: Vec<u32>,
     /// Its outcomes, by place.
@@ -34,6 +40,12 @@ pub(super) struct Slot {
     awaited: BTreeMap<ReplicaId, Vec<u8>>,
 }
 
+struct Call {
+    place: usize,
+    ordinal: u64,
+    is_write: bool,
+}
+
 struct Claim {
     leaves: Leaves,
     judged: bool,
@@ -45,6 +57,8 @@ impl Slot {
             own,
             sequence,
             requests: Vec::new(),
+            calls: Vec::new(),
+            dissenters: (0, 0),
             reads: Vec::new(),
             ours: Vec::new(),
             bytes: 0,
@@ -58,6 +72,15 @@ impl Slot {
         self.reads = reads;
         let line = |it: &ExecutionItem| [&it.request.method, " ", &it.request.target].concat();
         self.requests = items.iter().map(|it| (it.place.index, line(it))).collect();
+        let call = |it: &ExecutionItem| match it.judgement {
+            Judgement::Call(ordinal) => Some(Call {
+                place: it.place.index as usize,
+                ordinal,
+                is_write: !is_safe(&it.request.method),
+            }),
+            _ => None,
+        };
+        self.calls = items.iter().filter_map(call).collect();
     }
 
     /// Puts outcomes in their places. Of a followed sequence the app is not given 408s and 422s.
@@ -105,12 +128,58 @@ impl Slot {
             self.awaited.entry(*member).or_insert_with(|| {
                 let places: Vec<u8> = claim.differences(&ours.leaves).take(DIFFERENCES).collect();
                 if !places.is_empty() {
+                    self.dissenters.0 += 1;
                     let ask = Ask::Answers(self.sequence, places.clone());
                     effects.push(Effect::Send(*member, Frame::Ask(ask)));
                 }
                 places
             });
         }
+    }
+
+    /// Rule 89: holds the own answers against the members', and once against the certified ones.
+    pub(super) fn review(&mut self, weak_quorum: usize, findings: &mut Vec<Finding>) {
+        let Some(ours) = self.claims.get(&self.own) else {
+            return;
+        };
+        let leaf = |of: &Leaves, call: &Call| *of.get(call.place)?;
+        let differs = |of: &Leaves, call: &Call| {
+            let both = leaf(of, call).zip(leaf(&ours.leaves, call));
+            both.is_some_and(|(theirs, ours)| theirs != ours)
+        };
+        let mut tell = |event| findings.push(Finding::Conduct(event));
+        let (dissenters, reviewed) = &mut self.dissenters;
+        if std::mem::replace(reviewed, *dissenters) < *dissenters {
+            let against = |call| {
+                self.claims
+                    .values()
+                    .filter(move |it| differs(&it.leaves, call))
+            };
+            let opposed = self
+                .calls
+                .iter()
+                .rfind(|it| against(*it).count() >= weak_quorum);
+            opposed.inspect(|it| tell(Event::Opposed(it.ordinal)));
+        }
+        let certified = self.certified.as_ref().filter(|_| !ours.judged);
+        let (Some(certified), Some(first), Some(last)) =
+            (certified, self.calls.first(), self.calls.last())
+        else {
+            return;
+        };
+        let is_given =
+            |it| leaf(certified, it).is_none_or(|hash| leaf(&ours.leaves, it) == Some(hash));
+        tell(Event::Compared(
+            first.ordinal,
+            last.ordinal,
+            self.calls.iter().all(is_given),
+        ));
+        let mut wrong = self.calls.iter().filter(|it| differs(certified, it));
+        wrong
+            .clone()
+            .for_each(|it| tell(Event::Outvoted(it.ordinal)));
+        let write = wrong.find(|it| it.is_write);
+        findings.extend(write.map(|it| Finding::WrongWrite(self.sequence, it.ordinal)));
     }
 
     /// Names the members whose answers are not the certified ones.

@@ -39,6 +39,8 @@ pub(super) struct Directory {
     wants_snapshot: bool,
     /// Whether the last replay has differed.
     has_differed: bool,
+    /// Whether a replay has differed since the app served last.
+    is_muted: bool,
     /// When an app that has not started is tried again.
     next_start: Option<Instant>,
 }
@@ -51,6 +53,7 @@ impl Directory {
             fallbacks: 0,
             wants_snapshot: false,
             has_differed: false,
+            is_muted: false,
             next_start: None,
         }
     }
@@ -70,6 +73,9 @@ impl Directory {
             self.points.board().tell(directory::Event::Resumed);
             tracker.snapshots.satisfied();
         }
+        let conduct = tracker.snapshots.conduct();
+        let owed = (self.is_muted && conduct.is_active()).then(|| conduct.conduct().owed());
+        tracker.replayer.set_owed(owed.unwrap_or(u64::MAX));
         tracker.replayer.suspect(app.take_dropped());
         let (started, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
         self.next_start = started.is_err().then(|| Instant::now() + START_PAUSE);
@@ -117,7 +123,7 @@ impl Directory {
     }
 
     fn note_difference(&mut self, call: u64) {
-        self.has_differed = true;
+        (self.has_differed, self.is_muted) = (true, true);
         self.points.board().tell(directory::Event::Halted(call));
     }
 
@@ -230,8 +236,10 @@ impl Directory {
             tracker.replayer.observe(Event::Stopped);
         }
         match passed {
-            Ok(instance) => tracker.state.set_applied(instance, applied),
-            Err(_) => tracker.forget_state(),
+            Ok(instance) if self.points.keeps_files(point, &tracker.health).await => {
+                tracker.state.set_applied(instance, applied);
+            }
+            _ => tracker.forget_state(),
         }
     }
 
@@ -343,11 +351,13 @@ impl Directory {
     }
 
     /// Rule 84: takes note of an app that lacks no call.
-    pub(super) fn note_if_serving(&self, tracker: &mut Tracker, app: &mut Caller) {
+    pub(super) fn note_if_serving(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
-        if let Some(applied) = tracker.applied().filter(is_up_to_date)
-            && !self.points.note_serving(app, &tracker.health, applied)
-        {
+        let Some(applied) = tracker.applied().filter(is_up_to_date) else {
+            return;
+        };
+        self.is_muted = false;
+        if !self.points.note_serving(app, &tracker.health, applied) {
             tracing::warn!("the other replicas have certified other files; rebuilding the app");
             tracker.replayer.observe(Event::Stopped);
             tracker.forget_state();

@@ -1,6 +1,7 @@
 //! Recovery of a `Durable` app. It reports what it has applied and continues there, after a
 //! snapshot if it has lost its data.
 
+use byzantine_recovery::differences;
 use byzantine_recovery::replay::Event;
 
 use super::LOG_TARGET;
@@ -51,6 +52,8 @@ impl Durable {
         let marks = self.rebuilder.marks();
         if applied == 0 {
             marks.note_empty();
+            let rebuilt = differences::Event::Rebuilt(None);
+            tracker.snapshots.conduct().tell(rebuilt);
         }
         match marks.diverged_at() {
             Some(ordinal) if applied >= ordinal => {

@@ -3,6 +3,7 @@
 
 use std::io;
 
+use byzantine_recovery::differences::Event;
 use byzantine_status::Cause;
 
 use super::LOG_TARGET;
@@ -66,6 +67,7 @@ impl Memory {
         app.instances().mark_used(&instance);
         self.rebuilder.marks().end_restore();
         tracker.begin_rebuild(instance.clone(), 0);
+        tracker.snapshots.conduct().tell(Event::Rebuilt(None));
         self.rebuilder.rebuild(tracker, app, &instance, end).await;
     }
 

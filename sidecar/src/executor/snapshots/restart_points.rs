@@ -4,6 +4,7 @@
 //! differ from the others. Every replica therefore restarts its app after the same calls, and a
 //! replay begins at such a point with the same time and key.
 
+mod choosing;
 mod keeping;
 mod migration;
 mod placing;
@@ -17,8 +18,8 @@ use std::time::{Duration, Instant};
 use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Digest;
-use byzantine_recovery::PointCause;
 use byzantine_recovery::directory::{Event, Member};
+use byzantine_recovery::{PointCause, differences};
 
 use crate::config::{Behavior, ReplayCheck, StateDirectory};
 use crate::error::{LedgerError, SidecarError};
@@ -253,7 +254,12 @@ impl RestartPoints {
         let stop = began.elapsed();
         let store = Arc::clone(&self.store);
         match run_blocking(move || store.capture_after(point, shutdown)).await {
-            Ok(own) => self.captured = Some((point.ordinal, own.digest())),
+            Ok(own) => {
+                self.captured = Some((point.ordinal, own.digest()));
+                let conduct = self.report.conduct();
+                conduct.tell(differences::Event::Captured(point.into(), own.digest()));
+                conduct.news.send_replace(());
+            }
             Err(error) => {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's files");
                 self.report.note_trouble(&error.to_string());
@@ -409,6 +415,7 @@ impl RestartPoints {
                     if let Some(point) = point {
                         self.report.note_restored(point.sequence);
                     }
+                    self.note_restored(point);
                     return point;
                 }
                 Err(error) => {

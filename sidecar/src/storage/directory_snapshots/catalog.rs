@@ -22,6 +22,9 @@ const LEASE: Duration = Duration::from_mins(1);
 /// Ends the record of an unclean snapshot. Earlier releases, which would certify it, discard it.
 const UNCLEAN: &[u8] = b"unclean";
 
+/// Ends the record of an uncertified snapshot for which the member vouches.
+const VOUCHED: &[u8] = b"vouched";
+
 /// The snapshots of one replica.
 pub(super) struct Catalog {
     directory: PathBuf,
@@ -39,6 +42,7 @@ struct Record {
     complete: bool,
     /// False if it was only ever taken after unclean shutdowns.
     clean: bool,
+    vouched: bool,
 }
 
 impl Catalog {
@@ -104,26 +108,41 @@ impl Catalog {
         offer.certified |= known.is_some_and(|known| known.offer.certified);
         let clean =
             shutdown == Shutdown::Clean || offer.certified || known.is_some_and(|it| it.clean);
-        let mut body = borsh::to_vec(&offer).map_err(failed(&self.directory))?;
-        if !clean {
-            body.extend_from_slice(UNCLEAN);
-        }
-        let bytes = [Digest::of(&body).as_bytes(), &body[..]].concat();
-        let path = self.directory.join(digest.to_string());
-        byzantine_files::write_atomically(&path, &bytes).map_err(failed(&path))?;
+        let record = Record {
+            digest,
+            vouched: offer.certified || known.is_some_and(|it| it.vouched),
+            offer,
+            complete: true,
+            clean,
+        };
+        record.write(&self.directory)?;
         self.records.retain(|record| record.digest != digest);
-        self.records.insert(
-            0,
-            Record {
-                digest,
-                offer,
-                complete: true,
-                clean,
-            },
-        );
+        self.records.insert(0, record);
         self.sort();
         self.evict();
         Ok(())
+    }
+
+    /// The complete snapshots that are certified, or for which the member vouches.
+    pub(super) fn vouched(&self) -> impl Iterator<Item = Digest> {
+        let vouched = self.records.iter().filter(|it| it.complete && it.vouched);
+        vouched.map(|record| record.digest)
+    }
+
+    pub(super) fn vouch(&mut self, digest: Digest) -> Result<(), SnapshotError> {
+        let is_new = |it: &&mut Record| it.digest == digest && it.clean && !it.vouched;
+        let Some(record) = self.records.iter_mut().find(is_new) else {
+            return Ok(());
+        };
+        record.vouched = true;
+        let written = record.write(&self.directory);
+        record.vouched = written.is_ok();
+        written
+    }
+
+    /// Discards the snapshots for which `is_needless` holds.
+    pub(super) fn discard(&mut self, is_needless: impl Fn(&Summary, Digest) -> bool) {
+        self.retain(|record| !is_needless(&record.offer.summary, record.digest));
     }
 
     pub(super) fn set_complete(&mut self, digest: Digest, complete: bool) {
@@ -206,6 +225,18 @@ impl Record {
         }
     }
 
+    fn write(&self, directory: &Path) -> Result<(), SnapshotError> {
+        let mut body = borsh::to_vec(&self.offer).map_err(failed(directory))?;
+        if !self.clean {
+            body.extend_from_slice(UNCLEAN);
+        } else if self.vouched && !self.offer.certified {
+            body.extend_from_slice(VOUCHED);
+        }
+        let bytes = [Digest::of(&body).as_bytes(), &body[..]].concat();
+        let path = directory.join(self.digest.to_string());
+        byzantine_files::write_atomically(&path, &bytes).map_err(failed(&path))
+    }
+
     fn parse(path: &Path, bytes: &[u8]) -> Option<Self> {
         let (checksum, body) = bytes.split_first_chunk::<32>()?;
         let mut rest = body;
@@ -214,9 +245,10 @@ impl Record {
         let intact = Digest::of(body).as_bytes() == checksum && path.ends_with(digest.to_string());
         intact.then_some(Self {
             digest,
+            vouched: offer.certified || rest == VOUCHED,
             offer,
             complete: true,
-            clean: rest.is_empty(),
+            clean: rest.is_empty() || rest == VOUCHED,
         })
     }
 }

@@ -11,6 +11,7 @@ use byzantine_recovery::directory::{Condition, Report, Seat, Stop};
 use super::Kept;
 use super::skipped::MAX_RUNS;
 use crate::message::point_request::Signed;
+use crate::storage::conduct::seat;
 
 /// How long a stance counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);
@@ -72,10 +73,8 @@ impl Stance {
 impl Peers {
     /// Nobody has said anything in this configuration yet.
     pub(crate) fn of(members: &Membership, replica: ReplicaId) -> Self {
-        let peers = members.member(replica).map_or(0, |_| members.n() - 1);
-        let quorums = (members.weak_quorum(), members.order_quorum());
         Self {
-            seat: Some(Seat::new(replica.0, peers, quorums)),
+            seat: Some(seat(members, replica)),
             stances: BTreeMap::new(),
         }
     }

@@ -60,7 +60,7 @@ impl Comparisons {
         let (peer, other) = dissent[self.attempts % dissent.len()];
         let mut difference = DirectoryDifference::default();
         (difference.ordinal, difference.peer) = (own.point.ordinal, peer.0);
-        difference.from_certified = reports.is_certified(other.digest(), false);
+        difference.from_certified = reports.holdings.is_certified(other.digest());
         if other.listing.bytes > own.listing.bytes + EXTRA_LISTING_BYTES {
             store.note_difference(difference);
             return None;

@@ -10,10 +10,21 @@ use super::{DirectoryMessage, Outbox};
 use crate::storage::directory_snapshots::{DirectorySnapshots, Download, Offer};
 use crate::storage::snapshots::SnapshotError;
 
+/// Why a snapshot is fetched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The executor cannot go on without one.
+    Recovery,
+    /// The executor has chosen it at a restart point.
+    Choice,
+    /// A later restore may need it.
+    Reserve,
+}
+
 /// A download and its open requests.
 pub(super) struct Fetch {
     snapshot: Digest,
-    for_recovery: bool,
+    purpose: Purpose,
     download: Download,
     downloader: Downloader<ReplicaId, Digest>,
     began: Instant,
@@ -23,12 +34,12 @@ impl Fetch {
     pub(super) fn begin(
         store: Arc<DirectorySnapshots>,
         offer: Offer,
-        for_recovery: bool,
+        purpose: Purpose,
         now: Instant,
     ) -> Result<Self, SnapshotError> {
         Ok(Self {
             snapshot: offer.summary.digest(),
-            for_recovery,
+            purpose,
             download: Download::begin(store, offer)?,
             downloader: Downloader::default(),
             began: now,
@@ -39,9 +50,8 @@ impl Fetch {
         self.snapshot
     }
 
-    /// Whether it began because the executor needed a snapshot.
-    pub(super) const fn is_for_recovery(&self) -> bool {
-        self.for_recovery
+    pub(super) const fn purpose(&self) -> Purpose {
+        self.purpose
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::differences::{Holding, Holdings};
 
 use crate::storage::directory_snapshots::{Offer, Summary};
 
@@ -17,14 +18,17 @@ const MAX_REPORTED: usize = 32;
 pub(super) struct Reports {
     quorum: usize,
     weak_quorum: usize,
+    /// What follows from these reports and the own one, as of the last [`Reports::count`].
+    pub(super) holdings: Holdings,
     peers: BTreeMap<ReplicaId, (BTreeMap<Digest, Offer>, Instant)>,
 }
 
 impl Reports {
-    pub(super) const fn new(quorum: usize, weak_quorum: usize) -> Self {
+    pub(super) fn new(quorum: usize, weak_quorum: usize) -> Self {
         Self {
             quorum,
             weak_quorum,
+            holdings: Holdings::default(),
             peers: BTreeMap::new(),
         }
     }
@@ -53,13 +57,26 @@ impl Reports {
         peers.filter_map(move |(peer, (offers, _))| Some((*peer, offers.get(&snapshot)?)))
     }
 
-    /// Whether q replicas have the snapshot, or f+1 say that q had it.
-    pub(super) fn is_certified(&self, snapshot: Digest, is_here: bool) -> bool {
-        let witnesses = self.holders(snapshot).filter(|(_, offer)| offer.certified);
-        self.holders(snapshot).count() + usize::from(is_here) >= self.quorum
-            || witnesses.count() >= self.weak_quorum
+    /// Counts the reports with this replica's own, given the snapshots for which each vouches.
+    pub(super) fn count(
+        &mut self,
+        (replica, own): (ReplicaId, &[Offer]),
+        vouched: &BTreeMap<ReplicaId, Vec<Digest>>,
+    ) {
+        let others = self.peers.iter().flat_map(|(peer, (offers, _))| {
+            offers.iter().map(|(digest, offer)| (*peer, *digest, offer))
+        });
+        let own = own.iter().map(|it| (replica, it.summary.digest(), it));
+        let all = others.chain(own).map(|(id, digest, offer)| {
+            let mut holding = Holding::new(id.0, offer.summary.point.into(), digest);
+            holding.is_vouched = vouched.get(&id).is_some_and(|it| it.contains(&digest));
+            holding.is_certified = offer.certified;
+            holding
+        });
+        self.holdings = Holdings::new(all.collect(), (self.weak_quorum, self.quorum));
     }
 
+    /// Whether f+1 peers have the snapshot.
     pub(super) fn has_correct_holder(&self, snapshot: Digest) -> bool {
         self.holders(snapshot).count() >= self.weak_quorum
     }
@@ -83,7 +100,7 @@ impl Reports {
             })
             .collect();
         let certified =
-            |(_, summary): &(ReplicaId, &Summary)| self.is_certified(summary.digest(), false);
+            |(_, summary): &(ReplicaId, &Summary)| self.holdings.is_certified(summary.digest());
         if dissent.len() < self.weak_quorum {
             dissent.clear();
         } else if dissent.iter().any(certified) {

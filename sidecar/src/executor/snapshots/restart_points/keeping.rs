@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_proof::Digest;
+use byzantine_recovery::differences;
 use byzantine_recovery::directory::{self, CheckStep, CopyStep, Event, Permit, View};
 use tokio::sync::watch;
 
@@ -228,6 +229,10 @@ impl RestartPoints {
         loop {
             let view = self.view().await;
             let step = store.board().member().after_replaying(&view);
+            if let (CheckStep::Warn, Some(kept)) = (step, view.kept) {
+                let missed = differences::Event::Missed(kept.finished);
+                self.report.conduct().tell(missed);
+            }
             if step == CheckStep::StopAndCompare {
                 self.stop_readers().await;
                 self.supervisor.terminate(self.stops.grace()).await;

@@ -1,0 +1,86 @@
+//! Rule 91: compares the app's files with the other members' at a restart point, before its next call.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_proof::Digest;
+use byzantine_recovery::differences::{Choice, Event};
+use byzantine_recovery::directory;
+
+use super::RestartPoints;
+use crate::executor::app::health::Health;
+use crate::runtime::tasks::run_blocking;
+use crate::storage::directory_snapshots::RestartPoint;
+
+/// Between two looks at what the members report.
+const PAUSE: Duration = Duration::from_millis(5);
+
+const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
+
+impl RestartPoints {
+    /// Whether the app continues from the snapshot that it has just left at this point. Otherwise the
+    /// newest snapshot is another one, from which it must be rebuilt.
+    pub(in crate::executor) async fn keeps_files(
+        &self,
+        point: RestartPoint,
+        health: &Health,
+    ) -> bool {
+        let Some((_, own)) = self.captured.filter(|it| it.0 == point.ordinal) else {
+            return true;
+        };
+        let (board, began, mut is_fetching) = (self.report.conduct(), Instant::now(), false);
+        let has = |snapshot: Digest| {
+            let offers = self.store.clean_offers();
+            offers.iter().any(|it| it.summary.digest() == snapshot)
+        };
+        let mut choice = Choice::Wait(false);
+        while has(own) {
+            choice = board.choose(began.elapsed());
+            is_fetching |= matches!(choice, Choice::Take(..));
+            match choice {
+                Choice::Take(snapshot, _) if has(snapshot) => break,
+                Choice::Wait(true) | Choice::Take(_, true) => health.rebuilding(WAITING),
+                Choice::Wait(_) | Choice::Take(..) => {}
+                _ => break,
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        let snapshot = match choice {
+            Choice::Take(snapshot, _) if has(snapshot) => snapshot,
+            _ => own,
+        };
+        if is_fetching {
+            let store = Arc::clone(&self.store);
+            board.end_choice(snapshot);
+            run_blocking(move || store.continue_from(point, snapshot)).await;
+        }
+        if snapshot != own {
+            let ordinal = point.ordinal;
+            tracing::warn!(
+                ordinal,
+                "the app continues from the files of other replicas"
+            );
+            self.board().tell(directory::Event::Superseded);
+        }
+        snapshot == own
+    }
+
+    /// The app's files are those of the newest snapshot, which is at this point, or of the base.
+    pub(super) fn note_restored(&self, point: Option<RestartPoint>) {
+        let restored = self
+            .store
+            .newest_summary()
+            .filter(|it| Some(it.point) == point);
+        // A process that was killed during a choice may have left both snapshots.
+        if let Some(it) = restored
+            .as_ref()
+            .filter(|_| self.report.conduct().is_active())
+        {
+            self.store.continue_from(it.point, it.digest());
+        }
+        let digest = restored.map_or(Digest::of(&[]), |it| it.digest());
+        let is_vouched = self.store.vouched().contains(&digest);
+        let start = point.map(|it| (it.into(), digest, is_vouched));
+        self.report.conduct().tell(Event::Rebuilt(start));
+    }
+}
