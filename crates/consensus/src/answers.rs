@@ -3,12 +3,15 @@
 mod resolve;
 mod slot;
 mod tally;
+mod wait;
 
 use std::collections::BTreeMap;
 
 use byzantine_proof::tree::Frontier;
 
 use self::slot::Slot;
+pub(crate) use self::wait::Outside;
+use self::wait::Unreliable;
 use crate::{
     Answer, Attestation, Blob, Certificate, Certified, Context, Digest, Frame, LedgerState, Notice,
     Promise, Ran, Record, ReplicaId, Result, ResultVote, Results, Run, Sequence, Settled, Signed,
@@ -26,6 +29,7 @@ pub(crate) struct Answers {
     attested: Sequence,
     /// The sequence of the last RESOLVE that this process ran.
     last_resolve: Sequence,
+    unreliable: Unreliable,
 }
 
 impl Answers {
@@ -101,9 +105,14 @@ impl Answers {
     }
 
     /// Sends the RESULTs, PROMISEs and ATTESTs that are due.
-    pub(crate) fn vote(&mut self, cx: &Context) {
+    pub(crate) fn vote(&mut self, cx: &Context, outside: &Outside<'_>) {
+        let mut progress = false;
         for (sequence, slot) in &mut self.slots {
-            slot.vote(cx, *sequence, self.attested);
+            slot.vote(cx, *sequence);
+            progress = slot.tally.note_progress(cx, progress) && cx.members.has_marks();
+            if *sequence > self.attested {
+                slot.promise(cx, outside, &mut self.unreliable);
+            }
         }
         self.settle(cx);
         self.attest(cx);

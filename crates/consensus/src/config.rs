@@ -28,6 +28,19 @@ pub struct Config {
 pub trait VerdictWriter: Send + Sync + std::fmt::Debug {
     /// The answer to `request`, on which the replicas did not agree.
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer;
+
+    /// Rule 87: from behavior version 8 on, the answer to a request for which no quorum is known to
+    /// have given one response. `differs` tells whether two replicas gave different ones, which
+    /// `disagreement` may have no room to show.
+    fn verdict_without_quorum(
+        &self,
+        place: Place,
+        request: &Request,
+        disagreement: &Disagreement,
+        _differs: bool,
+    ) -> Answer {
+        self.verdict(place, request, disagreement)
+    }
 }
 
 /// What was on disk.

@@ -214,5 +214,6 @@ mod tests {
         assert!(!world.has_no_effect(&request));
         assert!(!world.serves_read(&request));
         assert_eq!(world.quiet_time(1), None);
+        assert!(!world.is_idle(ReplicaId(1)));
     }
 }

@@ -65,6 +65,10 @@ pub const UNCERTIFIED_BYTES_AT_MOST: usize = 4 * UNCERTIFIED_BYTES;
 pub const PROMISE_BYTES: usize = 5 << 10;
 /// The longest field block that a PROMISE shows.
 pub const PROMISED_FIELDS: usize = 4 << 10;
+/// The default of `app.timeout`.
+pub(crate) const APP_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a member counts as unreliable after it differed, or missed a long wait.
+pub(crate) const UNRELIABLE_FOR: Duration = Duration::from_mins(10);
 
 /// How often T doubles before it stays as it is.
 pub const TIMEOUT_DOUBLINGS: u32 = 3;

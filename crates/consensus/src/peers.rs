@@ -38,6 +38,12 @@ impl Peers {
         self.gone.contains(&member)
     }
 
+    /// Rule 88: whether another member has no link, or says that it abstains.
+    pub(crate) fn is_absent(&self, member: ReplicaId) -> bool {
+        let status = self.statuses.get(&member);
+        self.is_gone(member) || status.is_none_or(|it| it.awaits.is_some())
+    }
+
     /// Whether a member says that it neither proposes nor prepares in this view.
     fn sits_out(&self, cx: &Context, member: ReplicaId) -> bool {
         let says = |it: &Status| it.sits_out && it.view == cx.view;

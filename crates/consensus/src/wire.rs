@@ -6,6 +6,7 @@ mod certificate;
 mod counted;
 mod ending;
 mod evidence;
+mod findings;
 mod frame;
 mod message;
 mod read;
@@ -20,8 +21,8 @@ use bytes::Bytes;
 pub(crate) use counted::at_most;
 pub(crate) use view_change::Demands;
 pub use {
-    batch::*, blob::*, certificate::*, ending::*, evidence::*, frame::*, message::*, read::*,
-    request::*, signed::*,
+    batch::*, blob::*, certificate::*, ending::*, evidence::*, findings::*, frame::*, message::*,
+    read::*, request::*, signed::*,
 };
 
 /// The one encoding of a value, in no more memory than it needs.

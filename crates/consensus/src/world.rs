@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use byzantine_proof::ClientSignature;
 
+use crate::limits::APP_TIMEOUT;
 use crate::{
     Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, ReadCall, ReadEnd,
     ReadTicket, Record, ReplicaId, Request, RequestId, Sequence, UnixMillis,
@@ -152,6 +153,17 @@ pub trait World {
     /// before the primary proposes an empty batch. Members need not agree on it.
     fn quiet_time(&self, _calls: u64) -> Option<Duration> {
         None
+    }
+
+    /// Rule 88: `app.timeout`, which is how long a missing RESULT is waited for. Members need not
+    /// agree on it.
+    fn app_timeout(&self) -> Duration {
+        APP_TIMEOUT
+    }
+
+    /// Rule 88: whether another member says that its app does not vote.
+    fn is_idle(&self, _member: ReplicaId) -> bool {
+        false
     }
 
     /// Answers clients and appends to the ledger, all or nothing. It need not be durable before

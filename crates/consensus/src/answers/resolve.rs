@@ -13,20 +13,28 @@ impl Answers {
         above.filter_map(|(at, it)| (it.answers()? > 0).then_some((*at, it)))
     }
 
-    /// Rule 21: whether a sequence that has run here needs a RESOLVE.
+    /// Rule 21: whether a sequence that has run here needs a RESOLVE. None does behind one that still
+    /// waits (88): it can have no certificate yet, and a PROMISE that only the primary was sent would
+    /// stop its proposals until the backups suspect it.
     pub(crate) fn wants_resolve(&self, cx: &Context) -> bool {
-        self.open()
-            .any(|(_, slot)| slot.ran.is_some() && slot.tally.wants_resolve(cx))
+        let is_past_waiting = |slot: &&Slot| slot.tally.has_evidence(cx) || !cx.members.has_marks();
+        let mut slots = self
+            .open()
+            .map(|(_, slot)| slot)
+            .take_while(is_past_waiting);
+        slots.any(|slot| slot.ran.is_some() && slot.tally.wants_resolve(cx))
     }
 
     /// Rule 21: if a RESOLVE is wanted, whether it is due: all has run, and has evidence.
     pub(crate) fn resolve_is_due(&self, cx: &Context) -> Option<bool> {
-        let is_due = || self.open().all(|(_, it)| it.ran.is_some()) && self.panel(cx).is_some();
+        let is_ready = |(_, it): (_, &Slot)| it.ran.is_some() && it.tally.has_evidence(cx);
+        let has_panel = || cx.members.has_marks() || self.panel(cx).is_some();
+        let is_due = || self.open().all(is_ready) && has_panel();
         self.wants_resolve(cx).then(is_due)
     }
 
-    /// Rule 21: n−f members that have promised in every dispute. With other members for each, two
-    /// groups of apps could each win one.
+    /// Before behavior version 8: n−f members that have promised in every dispute. With other
+    /// members for each, two groups of apps could each win one.
     fn panel(&self, cx: &Context) -> Option<Vec<ReplicaId>> {
         let tallies = || self.open().map(|(_, slot)| &slot.tally);
         let disputes = || tallies().filter(|it| it.agreed().is_none());
@@ -43,10 +51,15 @@ impl Answers {
         self.last_resolve > cx.certified
     }
 
-    /// Rule 19: the evidence for all that is open.
+    /// Rule 19: the evidence for all that is open, once a RESOLVE is due. With marks, a further
+    /// PROMISE can only turn a 502 into a response, so it has all that are here.
     pub(crate) fn resolutions(&self, cx: &Context) -> Option<Vec<Resolution>> {
-        let panel = self.panel(cx)?;
         let resolution = |(sequence, slot): (_, &Slot)| {
+            let panel = if cx.members.has_marks() {
+                slot.tally.promisers().collect()
+            } else {
+                self.panel(cx)?
+            };
             let evidence = slot.tally.evidence(&panel)?;
             Some(Resolution { sequence, evidence })
         };

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use byzantine_proof::tree::Frontier;
 
 use super::tally::Tally;
+use super::wait::{Outside, Unreliable};
 use crate::{
     Answer, Attestation, Blob, Certificate, CheckpointCertificate, Context, Digest, Entry, Frame,
     Notice, Ran, Record, ReplicaId, Resolution, Run, Sequence, TreeHead, Votes,
@@ -42,14 +43,18 @@ impl Slot {
         self.run.as_ref().map(|run| run.items.len())
     }
 
-    /// Sends RESULT, counts those of others, and sends PROMISE if they do not agree.
-    pub(super) fn vote(&mut self, cx: &Context, sequence: Sequence, attested: Sequence) {
+    /// Sends RESULT, and counts those of others.
+    pub(super) fn vote(&mut self, cx: &Context, sequence: Sequence) {
         if let (Some(ran), Some(answers @ 1..)) = (&self.ran, self.answers()) {
             self.tally.send_result(cx, sequence, ran);
             self.tally.count(cx, sequence, answers);
-            if self.resolved.is_none() && sequence > attested {
-                self.tally.promise_if_stuck(cx, sequence, ran);
-            }
+        }
+    }
+
+    /// Sends PROMISE if it is due, unless a RESOLVE has settled the sequence.
+    pub(super) fn promise(&mut self, cx: &Context, outside: &Outside<'_>, known: &mut Unreliable) {
+        if let Some(ran) = self.ran.as_ref().filter(|_| self.resolved.is_none()) {
+            self.tally.promise_if_stuck(cx, ran, outside, known);
         }
     }
 
@@ -118,7 +123,12 @@ impl Slot {
             leaves.push(decision.unwrap_or_else(|how| {
                 let request = run.whole.requests.iter().find(|it| it.identity == *id);
                 let request = request.expect("a batch has what runs").decoded();
-                let answer = cx.config.verdicts.verdict(*place, &request, &how);
+                let (writer, why) = (&cx.config.verdicts, &how.disagreement);
+                let answer = if cx.members.has_marks() {
+                    writer.verdict_without_quorum(*place, &request, why, how.differs)
+                } else {
+                    writer.verdict(*place, &request, why)
+                };
                 let hash = answer.leaf_hash();
                 self.others.insert(hash, answer);
                 hash

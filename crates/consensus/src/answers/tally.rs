@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::wait::{Outside, Unreliable, Wait};
 use crate::limits::PROMISE_BYTES;
 use crate::{
     Context, Digest, Evidence, Frame, Give, Notice, Promise, PromisedAnswer, Ran, Record,
@@ -18,8 +19,8 @@ pub(super) struct Tally {
     results: Results,
     /// The leaves on which they agree, and since when.
     agreed: Option<(Vec<Digest>, Duration)>,
-    /// Since when n−f are here.
-    enough_since: Option<Duration>,
+    /// There once n−f are here that do not agree.
+    wait: Option<Wait>,
     promises: Vec<Signed<Promise>>,
 }
 
@@ -82,21 +83,31 @@ impl Tally {
         self.agreed.as_ref().map(|(leaves, _)| &leaves[..])
     }
 
-    /// Rule 17: sends PROMISE if n−f RESULTs have not agreed for long, or never can.
-    pub(super) fn promise_if_stuck(&mut self, cx: &Context, sequence: Sequence, ran: &Ran) {
+    /// Rule 17: sends PROMISE if n−f RESULTs do not agree, and the wait for others is over.
+    pub(super) fn promise_if_stuck(
+        &mut self,
+        cx: &Context,
+        ran: &Ran,
+        outside: &Outside<'_>,
+        unreliable: &mut Unreliable,
+    ) {
         let stuck = self.agreed.is_none() && self.results.0.len() >= cx.members.correct;
-        if !stuck || self.own.is_none() || self.promise_of(cx.own()).is_some() {
+        let due = stuck && self.promise_of(cx.own()).is_none();
+        let Some(sequence) = self.own.as_ref().filter(|_| due).map(|it| it.body.sequence) else {
             return;
-        }
-        let since = *self.enough_since.get_or_insert(cx.now());
-        let missing = cx.members.n - self.results.0.len();
-        let hopeless = (0..ran.leaves.len()).any(|at| self.most(at) + missing < cx.members.quorum);
-        if hopeless || cx.has_come(since + cx.short_timeout()) {
-            let own = cx.sign(Promise {
-                sequence,
-                leaves: ran.leaves.clone(),
-                answers: self.open_answers(cx, ran),
-            });
+        };
+        let wait = self.wait.get_or_insert_with(|| Wait::new(cx));
+        let is_over = if cx.members.has_marks() {
+            wait.review(cx, &self.results, &ran.leaves, unreliable);
+            if self.promises.len() > cx.members.f {
+                wait.urge(cx);
+            }
+            wait.is_over(cx, outside, unreliable)
+        } else {
+            wait.is_over_without_marks(cx, &self.results, ran.leaves.len())
+        };
+        if is_over {
+            let own = cx.sign(self.promise(cx, sequence, ran));
             self.promises.push(own.clone());
             cx.out
                 .bind(Record::Promised(own.clone()), Frame::Promise(own));
@@ -104,15 +115,38 @@ impl Tally {
         }
     }
 
-    /// How many RESULTs name the commonest leaf of an answer.
-    fn most(&self, index: usize) -> usize {
-        let support = self.results.support(index);
-        support.fold(0, |most, (_, count)| most.max(count))
+    /// Rule 87: the own leaves, but a marked one wherever q RESULTs are equal.
+    fn promise(&self, cx: &Context, sequence: Sequence, ran: &Ran) -> Promise {
+        let mut promise = Promise {
+            sequence,
+            leaves: ran.leaves.clone(),
+            answers: self.open_answers(cx, ran),
+        };
+        if !cx.members.has_marks() {
+            return promise;
+        }
+        let (results, quorum) = (&self.results, cx.members.quorum);
+        for (index, leaf) in promise.leaves.iter_mut().enumerate() {
+            *leaf = results.leaf(index, quorum).or(*leaf);
+        }
+        promise.with_findings((0..ran.leaves.len()).map(|at| results.finding(at, quorum)))
+    }
+
+    /// Rule 88: starts the wait over if RESULTs have just ended that of an earlier sequence, and
+    /// tells whether they have ended that one or this one.
+    pub(super) fn note_progress(&mut self, cx: &Context, before: bool) -> bool {
+        if self.agreed.is_some() {
+            return self.wait.take().is_some() || before;
+        }
+        if let Some(wait) = self.wait.as_mut().filter(|_| before) {
+            wait.start_over(cx);
+        }
+        before
     }
 
     fn open_answers(&self, cx: &Context, ran: &Ran) -> Vec<PromisedAnswer> {
         let all = (0..=u8::MAX).zip(&ran.outcomes);
-        let open = all.filter(|(at, _)| self.most(usize::from(*at)) < cx.members.quorum);
+        let open = all.filter(|(at, _)| self.results.most(usize::from(*at)) < cx.members.quorum);
         let open = open.filter_map(|(at, it)| Some(PromisedAnswer::new(at, it.as_ref()?)));
         let mut bytes = 0;
         let fits = |answer: &PromisedAnswer| {
@@ -127,7 +161,10 @@ impl Tally {
             Some(first) if first.body == signed.body => {}
             Some(_) => cx.equivocated(signed.sender, signed.body.sequence, "PROMISE"),
             None => {
-                ensure(signed.body.is_sound(), Rejection::Malformed)?;
+                ensure(
+                    signed.body.is_sound_among(&cx.members),
+                    Rejection::Malformed,
+                )?;
                 cx.members.check(&signed)?;
                 self.promises.push(signed);
             }
@@ -149,6 +186,11 @@ impl Tally {
         let overdue = |(_, since): &(_, Duration)| cx.has_come(*since + cx.short_timeout());
         self.promises.len() >= cx.members.correct
             || (!self.promises.is_empty() && self.agreed.as_ref().is_some_and(overdue))
+    }
+
+    /// Whether a RESOLVE could settle the sequence.
+    pub(super) fn has_evidence(&self, cx: &Context) -> bool {
+        self.agreed.is_some() || self.promises.len() >= cx.members.correct
     }
 
     pub(super) fn promisers(&self) -> impl Iterator<Item = ReplicaId> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Replica;
+use crate::answers::Outside;
 use crate::limits::{
     ASK_AFTER, ASK_SOON, INLINE_BYTES, STATUS_INTERVAL, UNCERTIFIED_BYTES,
     UNCERTIFIED_BYTES_AT_MOST,
@@ -65,7 +66,7 @@ impl Replica {
         }
         self.start_tentatively(world)?;
         self.commit();
-        self.answers.vote(&self.cx);
+        self.vote_on_answers(world);
         self.review_abstention();
         if self.cx.is_member() {
             self.watch_primary();
@@ -233,6 +234,14 @@ impl Replica {
     }
 
     // Running and certifying.
+
+    fn vote_on_answers(&mut self, world: &dyn World) {
+        let outside = Outside {
+            app_timeout: world.app_timeout(),
+            is_absent: &|member| self.peers.is_absent(member) || world.is_idle(member),
+        };
+        self.answers.vote(&self.cx, &outside);
+    }
 
     /// Rule 9: starts committed batches in the order of their sequences, each once.
     fn start_committed(&mut self, world: &mut dyn World) -> Result<(), Stopped> {

@@ -7,8 +7,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::MAX_MEMBERS;
 
 use crate::{
-    Digest, Members, Promise, PromisedAnswer, Rejection, Result, ResultVote, Sequence, Signed,
-    at_most,
+    Digest, Finding, Members, Promise, PromisedAnswer, Rejection, Result, ResultVote, Sequence,
+    Signed, at_most, ensure,
 };
 
 /// The part of a RESOLVE that settles one sequence.
@@ -25,7 +25,7 @@ pub struct Resolution {
 pub enum Evidence {
     /// RESULTs that agree.
     Results(Results),
-    /// PROMISEs of exactly n−f members.
+    /// PROMISEs of n−f members, or from behavior version 8 on of more.
     Promises(#[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")] Vec<Signed<Promise>>),
 }
 
@@ -35,8 +35,16 @@ pub struct Results(
     #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")] pub Vec<Signed<ResultVote>>,
 );
 
-/// The leaf of one answer; or a certified 502, where none is known to be a correct replica's.
-type Decision = Result<Digest, Disagreement>;
+/// The leaf of one answer; or a certified 502.
+type Decision = Result<Digest, Undecided>;
+
+/// Why an answer gets a certified 502.
+#[derive(Debug)]
+pub(crate) struct Undecided {
+    pub(crate) disagreement: Disagreement,
+    /// Whether two replicas are known to have given different answers.
+    pub(crate) differs: bool,
+}
 
 /// What the PROMISEs say of an answer that too few of them share.
 #[derive(Debug, Clone, Default)]
@@ -60,12 +68,31 @@ impl Results {
     /// Rule 14: for each answer the leaf that a quorum names. Two quorums share a correct replica,
     /// which sends one RESULT, so no other RESULTs give other leaves.
     pub(crate) fn agreed(&self, answers: usize, quorum: usize) -> Option<Vec<Digest>> {
-        let agreed = |index| self.support(index).find(|(_, count)| *count >= quorum);
-        (0..answers).map(|index| Some(agreed(index)?.0)).collect()
+        (0..answers).map(|at| self.leaf(at, quorum)).collect()
+    }
+
+    /// The leaf that a quorum names for an answer.
+    pub(crate) fn leaf(&self, index: usize, quorum: usize) -> Option<Digest> {
+        Some(self.support(index).find(|(_, count)| *count >= quorum)?.0)
+    }
+
+    /// How many RESULTs name the commonest leaf of an answer.
+    pub(crate) fn most(&self, index: usize) -> usize {
+        let support = self.support(index);
+        support.fold(0, |most, (_, count)| most.max(count))
+    }
+
+    /// Rule 87: what they show of an answer.
+    pub(crate) fn finding(&self, index: usize, quorum: usize) -> Finding {
+        match self.most(index) {
+            most if most >= quorum => Finding::Marked,
+            most if most < self.support(index).count() => Finding::Differing,
+            _ => Finding::TooFew,
+        }
     }
 
     /// Each leaf that a RESULT names for an answer, with the number of RESULTs that name it.
-    pub(crate) fn support(&self, at: usize) -> impl Iterator<Item = (Digest, usize)> {
+    fn support(&self, at: usize) -> impl Iterator<Item = (Digest, usize)> {
         let named = move || self.0.iter().filter_map(move |it| *it.body.leaves.get(at)?);
         named().map(move |leaf| (leaf, named().filter(|other| *other == leaf).count()))
     }
@@ -81,35 +108,61 @@ impl Resolution {
                 let leaves = results.check(self.sequence, answers, members)?;
                 Ok(leaves.into_iter().map(Ok).collect())
             }
-            Evidence::Promises(promises) if promises.len() == members.correct => {
-                members.check_each(promises, |it| it.sequence == self.sequence && it.is_sound())?;
+            Evidence::Promises(promises) => {
+                let (count, has_marks) = (promises.len(), members.has_marks());
+                let is_enough = count == members.correct || (has_marks && count > members.correct);
+                ensure(is_enough, Rejection::Certificate)?;
+                let fits =
+                    |it: &Promise| it.sequence == self.sequence && it.is_sound_among(members);
+                members.check_each(promises, fits)?;
                 let decide = |index| decide(promises, index, members);
                 Ok((0..answers).map(decide).collect())
             }
-            Evidence::Promises(_) => Err(Rejection::Certificate),
         }
     }
 }
 
-/// The leaf that q name; else the only one that f+1 name, which a correct replica's app gave.
+/// Rule 87: the leaf that q name, or that f+1 mark. Either way q replicas gave it. Before behavior
+/// version 8, f+1 need only name it.
 fn decide(promises: &[Signed<Promise>], index: usize, members: &Members) -> Decision {
-    let mut counts: BTreeMap<Digest, usize> = BTreeMap::new();
-    for leaf in promises.iter().filter_map(|it| it.body.leaf(index)) {
+    let all = || promises.iter().map(|it| &it.body);
+    let named = count(all().filter_map(|it| it.leaf(index)));
+    let backers = all().filter(|it| !members.has_marks() || it.finding(index) == Finding::Marked);
+    let backed = count(backers.filter_map(|it| it.leaf(index)));
+    let only = |least| only_with(&backed, least);
+    if let Some(leaf) = only_with(&named, members.quorum).or_else(|| only(members.f + 1)) {
+        return Ok(leaf);
+    }
+    let shown = all().flat_map(|it| {
+        if members.has_marks() {
+            it.parts().0
+        } else {
+            &it.answers
+        }
+    });
+    let shown = shown.filter(|it| usize::from(it.index) == index);
+    let answers = named.values().sum();
+    Err(Undecided {
+        disagreement: Disagreement {
+            answers,
+            lost: promises.len() - answers,
+            shown: shown.cloned().collect(),
+        },
+        differs: named.len() > 1 || all().any(|it| it.finding(index) == Finding::Differing),
+    })
+}
+
+fn count(leaves: impl Iterator<Item = Digest>) -> BTreeMap<Digest, usize> {
+    let mut counts = BTreeMap::new();
+    for leaf in leaves {
         *counts.entry(leaf).or_default() += 1;
     }
-    let only = |least: usize| {
-        let mut enough = counts.iter().filter(|(_, count)| **count >= least);
-        enough.next().filter(|_| enough.next().is_none())
-    };
-    if let Some((leaf, _)) = only(members.quorum).or_else(|| only(members.f + 1)) {
-        return Ok(*leaf);
-    }
-    let shown = promises.iter().flat_map(|it| &it.body.answers);
-    let shown = shown.filter(|it| usize::from(it.index) == index);
-    let answers = counts.values().sum();
-    Err(Disagreement {
-        answers,
-        lost: promises.len() - answers,
-        shown: shown.cloned().collect(),
-    })
+    counts
+}
+
+/// The leaf that was counted so often, unless there are several.
+fn only_with(counts: &BTreeMap<Digest, usize>, least: usize) -> Option<Digest> {
+    let mut enough = counts.iter().filter(|(_, count)| **count >= least);
+    let (leaf, _) = enough.next().filter(|_| enough.next().is_none())?;
+    Some(*leaf)
 }

@@ -6,7 +6,7 @@ use byzantine_proof::{Cosignature, MAX_MEMBERS, tree};
 
 use crate::limits::{BATCH_REQUESTS, PROMISE_BYTES, PROMISED_FIELDS, SEQUENCES};
 use crate::{
-    Answer, BatchId, CheckpointCertificate, Digest, Prepared, ReplicaId, Sequence, Signed,
+    Answer, BatchId, CheckpointCertificate, Digest, Members, Prepared, ReplicaId, Sequence, Signed,
     Statement, Suspicions, TreeHead, View, at_most, parse_leaf,
 };
 
@@ -46,10 +46,11 @@ pub struct ResultVote {
 pub struct Promise {
     /// The sequence that ran.
     pub sequence: Sequence,
-    /// As in the sender's RESULT.
+    /// As in the sender's RESULT, except where it [marks](crate::Finding::Marked) a leaf.
     #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]
     pub leaves: Vec<Option<Digest>>,
-    /// The answers that RESULTs left open, in order, as far as [`PROMISE_BYTES`] go.
+    /// The answers that RESULTs left open, in order, as far as [`PROMISE_BYTES`] go; and then its
+    /// [findings](Self::with_findings).
     #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]
     pub answers: Vec<PromisedAnswer>,
 }
@@ -66,12 +67,25 @@ pub struct PromisedAnswer {
 }
 
 impl Promise {
-    /// Whether its answers are short, in order, and those that its leaves name.
+    /// Whether its answers are short, in order, and those that its leaves name. Findings are not.
     pub fn is_sound(&self) -> bool {
+        self.may_show(&self.answers)
+    }
+
+    /// Whether it is sound in the behavior version of these members.
+    pub(crate) fn is_sound_among(&self, members: &Members) -> bool {
+        if members.has_marks() {
+            self.is_sound_with_findings()
+        } else {
+            self.is_sound()
+        }
+    }
+
+    pub(super) fn may_show(&self, answers: &[PromisedAnswer]) -> bool {
         let named = |it: &PromisedAnswer| it.is_behind(self.leaf(it.index.into()));
-        self.answers.iter().map(super::length).sum::<usize>() <= PROMISE_BYTES
-            && self.answers.is_sorted_by(|a, b| a.index < b.index)
-            && self.answers.iter().all(named)
+        answers.iter().map(super::length).sum::<usize>() <= PROMISE_BYTES
+            && answers.is_sorted_by(|a, b| a.index < b.index)
+            && answers.iter().all(named)
     }
 
     /// A list that is too short says *lost*.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_behavior::Feature;
 use byzantine_proof::{
     BatchLeaf, Chain, Checkpoint, Configuration, Cosignature, Origin, Schedule, Schedules,
     SecretKey, Signature, Tick, read_statement,
@@ -155,6 +156,11 @@ impl Members {
         self.earlier
             .last()
             .map_or(Sequence(0), |it| it.1.sequence())
+    }
+
+    /// Whether rules 87 and 88 apply.
+    pub(crate) fn has_marks(&self) -> bool {
+        Feature::QuorumResponses.is_in(self.behavior)
     }
 
     /// The agreed time of that sequence.

@@ -14,6 +14,7 @@ mod cost;
 mod expiry;
 mod following;
 mod group;
+mod marks;
 mod ordering;
 mod proofs;
 mod reads;

@@ -1,13 +1,16 @@
 //! Scenarios as readable text: `tests/scenarios/*.txt`.
 //!
 //! A line is a command, and the indented lines below it are what it must print. The first command
-//! is `group N F WINDOW`; `run` and `act` have all others. Times are milliseconds.
+//! is `group N F WINDOW`, in behavior version 2, or `marking N F WINDOW`, in version 8; `run` and
+//! `act` have all others. Times are milliseconds.
 
 use std::collections::BTreeMap;
 
-use byzantine_consensus::{Answer, Frame, Notice, Rejection, Sequence};
+use byzantine_consensus::limits::BATCH_REQUESTS;
+use byzantine_consensus::{Answer, Event, Finding, Frame, Notice, Rejection, Sequence};
 
-use crate::group::{Group, app, millis, post};
+use crate::group::forge::digest;
+use crate::group::{Group, app, millis, post, replica_id};
 use crate::recorded;
 
 #[test]
@@ -58,10 +61,27 @@ fn act(group: &mut Group, words: &[&str]) {
     let last = || words[words.len() - 1].parse().unwrap();
     match words[0] {
         "group" => *group = Group::new(ids[0], ids[1], last()),
+        "marking" => *group = Group::of_version(ids[0], ids[1], last(), 8),
+        "adopt" => group.reconfigure(&group.with_behavior(8)),
+        "batch" => {
+            let requests = words[2..].iter().map(|it| post(&it[1..], it));
+            group.handle(ids[0], Event::Submitted(requests.collect()));
+        }
+        "lie" => lie(group, words),
+        "lose" => ids
+            .iter()
+            .for_each(|id| group.nodes[*id].host.app.loses = Some("/")),
+        "slow" => group.nodes[ids[0]].host.app.call_time = millis(last()),
+        "idle" => {
+            for node in &mut group.nodes {
+                node.host.idle = ids.iter().copied().map(replica_id).collect();
+            }
+        }
         "request" => group.submit(ids[0], &post(words[2], words[3])),
         "serve" => group.serve(ids[0], last()),
         "stabilize" => group.stabilize(),
         "advance" => group.advance(last()),
+        "jump" => group.jump(last()),
         "latency" => group.network.latency = millis(last()),
         "isolate" => group.network.isolate(ids[0]),
         "cut" => group.network.cut(ids[0], ids[1]),
@@ -87,6 +107,27 @@ fn act(group: &mut Group, words: &[&str]) {
         "pause" | "resume" => group.pause(&ids, words[0] == "pause"),
         other => panic!("no command {other}"),
     }
+}
+
+/// `lie LIAR KIND SEQUENCE LIKE TO..`: a RESULT, a PROMISE, or a PROMISE that is `MARKED`
+/// throughout. It has the leaves of the member `LIKE`, or with `junk` leaves that no app gave.
+fn lie(group: &mut Group, words: &[&str]) {
+    let (liar, sequence) = (words[1].parse().unwrap(), words[3].parse().unwrap());
+    let to: Vec<usize> = words[5..].iter().map(|it| it.parse().unwrap()).collect();
+    let leaves = match words[4].parse() {
+        Ok(like) => group.leaves(like, sequence),
+        Err(_) => vec![Some(digest(1)); BATCH_REQUESTS],
+    };
+    let promise = group.promise(liar, sequence, &leaves);
+    let frame = match words[2] {
+        "RESULT" => Frame::Result(group.result(liar, sequence, &leaves)),
+        "PROMISE" => Frame::Promise(promise),
+        _ => {
+            let marks = leaves.iter().map(|_| Finding::Marked);
+            Frame::Promise(group.sign(liar, promise.body.with_findings(marks)))
+        }
+    };
+    group.forge(liar, &to, &frame);
 }
 
 fn recover(group: &mut Group, survivors: &[&str]) -> String {
@@ -175,7 +216,11 @@ fn label(frame: &Frame) -> String {
         Frame::Give(give) => format!("GIVE {}", variant(format!("{give:?}"))),
         Frame::Promise(it) => format!(
             "PROMISE that shows {} of {}",
-            it.body.answers.len(),
+            it.body
+                .answers
+                .iter()
+                .filter(|it| !it.leaf.is_empty())
+                .count(),
             it.body.leaves.len()
         ),
         Frame::ViewChange(it) => {

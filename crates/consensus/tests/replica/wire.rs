@@ -11,9 +11,10 @@ use byzantine_consensus::limits::{
 };
 use byzantine_consensus::{
     Abstention, Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate,
-    Content, Entries, Entry, Evidence, Frame, Give, NewView, Prepared, Promise, PromisedAnswer,
-    Read, ReadResult, Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results,
-    Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
+    Content, Entries, Entry, Evidence, Finding, Frame, Give, NewView, Prepared, Promise,
+    PromisedAnswer, Read, ReadResult, Record, ReplicaId, Request, RequestId, Resolution,
+    ResultVote, Results, Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis,
+    View, ViewChange, Vote,
 };
 use byzantine_proof::{
     Cosignature, Cron, MAX_CONFIGURATION_BYTES, MAX_MEMBERS, Reconfiguration, Schedule, Signature,
@@ -42,7 +43,8 @@ fn every_kind_has_its_recorded_bytes() {
         .chain(batches)
         .chain(requests())
         .chain(digests())
-        .chain(tick());
+        .chain(tick())
+        .chain([("PROMISE", SHORT.marking_promise().encode())]);
     recorded::compare(&recorded::path("golden/wire.txt"), |_| {
         all.map(line).collect()
     });
@@ -50,7 +52,11 @@ fn every_kind_has_its_recorded_bytes() {
 
 #[test]
 fn the_longest_form_of_each_frame_and_record_is_read_among_32_members() {
-    for frame in LONGEST.frames() {
+    for frame in LONGEST
+        .frames()
+        .into_iter()
+        .chain([LONGEST.marking_promise()])
+    {
         let (kind, bytes) = (frame.kind(), frame.encode());
         println!("{:9} {kind}", bytes.len());
         assert!(bytes.len() <= frame_bytes(MAX_MEMBERS, 0), "{kind}");
@@ -482,6 +488,11 @@ impl Form {
             leaves: self.result().body.leaves,
             answers: vec![answer],
         })
+    }
+
+    fn marking_promise(self) -> Frame {
+        let findings = self.list(Finding::Marked, BATCH_REQUESTS);
+        Frame::Promise(signed(self.promise().body.with_findings(findings)))
     }
 
     fn submitted(self, bytes: usize) -> Vec<Submitted> {

@@ -15,7 +15,10 @@ pub struct App {
     pub calls: Vec<RequestId>,
     /// Whether it answers like no other app, except under `/even`.
     pub odd: bool,
-    /// Whether it belongs to a second group of apps, which agree only with each other.
+    /// The requests whose target starts with this lose their answers.
+    pub loses: Option<&'static str>,
+    /// Whether it belongs to a second group of apps, which agree only with each other, except under
+    /// `/even`.
     pub split: bool,
     pub paused: bool,
     /// How many spaces follow each answer.
@@ -99,7 +102,8 @@ impl App {
     }
 
     fn outcome(&mut self, id: usize, place: Place, item: &ExecutionItem) -> Outcome {
-        let odd = self.odd && !item.request.target.starts_with("/even");
+        let target = &item.request.target;
+        let [odd, split] = [self.odd, self.split].map(|it| it && !target.starts_with("/even"));
         let (kind, status, content) = match item.judgement {
             Judgement::Late => (LeafKind::Late, 408, "late".to_owned()),
             Judgement::Reused(sequence, index) => {
@@ -108,10 +112,13 @@ impl App {
             Judgement::Call(ordinal) if !self.call(ordinal, item.request_id) => {
                 return None;
             }
+            Judgement::Call(_) if self.loses.is_some_and(|it| target.starts_with(it)) => {
+                return None;
+            }
             Judgement::Call(ordinal) if odd => {
                 (LeafKind::App, 200, format!("app {id} says {ordinal}"))
             }
-            Judgement::Call(ordinal) if self.split => (LeafKind::App, 500, ordinal.to_string()),
+            Judgement::Call(ordinal) if split => (LeafKind::App, 500, ordinal.to_string()),
             Judgement::Call(ordinal) => (LeafKind::App, 200, ordinal.to_string()),
         };
         let content = content + &" ".repeat(self.padding);
@@ -149,6 +156,17 @@ impl VerdictWriter for Verdicts {
             why.answers, why.lost
         );
         answer(place, request, LeafKind::Verdict, 502, text)
+    }
+
+    fn verdict_without_quorum(
+        &self,
+        place: Place,
+        request: &Request,
+        _: &Disagreement,
+        differs: bool,
+    ) -> Answer {
+        let text = if differs { "differs" } else { "too few" };
+        answer(place, request, LeafKind::Verdict, 502, text.to_owned())
     }
 }
 

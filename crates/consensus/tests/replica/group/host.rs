@@ -28,6 +28,8 @@ pub struct Host {
     pub harmless: Option<&'static str>,
     /// The call from which on a restart point is due, and the quiet time.
     pub due: Option<(u64, Duration)>,
+    /// The members that say that they do not vote.
+    pub idle: Vec<ReplicaId>,
     /// What it gives as the outcomes of any certified sequence.
     pub remembered: Option<Vec<Outcome>>,
     /// How its gateway's unordered reads have ended.
@@ -130,6 +132,10 @@ impl World for Host {
     fn quiet_time(&self, calls: u64) -> Option<Duration> {
         let due = self.due.filter(|(call, _)| *call <= calls);
         due.map(|(_, quiet_time)| quiet_time)
+    }
+
+    fn is_idle(&self, member: ReplicaId) -> bool {
+        self.idle.contains(&member)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {

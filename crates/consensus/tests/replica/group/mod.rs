@@ -24,6 +24,7 @@ use byzantine_consensus::{
     Body, Config, Event, Frame, Notice, Reason, Recipients, Replica, ReplicaId, Request, Standing,
     Time, UnixMillis,
 };
+use byzantine_proof::HttpSettings;
 
 use host::Host;
 use keys::Seal;
@@ -71,6 +72,11 @@ pub struct Group {
 impl Group {
     /// Members that have started and greeted each other.
     pub fn new(members: usize, faults: usize, window: u64) -> Self {
+        Self::of_version(members, faults, window, 2)
+    }
+
+    /// Like `new`, in a behavior version.
+    pub fn of_version(members: usize, faults: usize, window: u64, behavior: u32) -> Self {
         let mut group = Self {
             nodes: (0..members).map(Node::new).collect(),
             network: Network::default(),
@@ -83,6 +89,7 @@ impl Group {
             referee: Referee::default(),
             requests: 0,
         };
+        group.set_initial(|http| HttpSettings { behavior, ..http });
         (0..members).for_each(|id| group.start(id));
         group.stabilize();
         group

@@ -96,11 +96,16 @@ impl Group {
     /// Four members with other settings in configuration 0.
     pub fn starting_with(edit: impl FnOnce(HttpSettings) -> HttpSettings) -> Self {
         let mut group = Self::of_four();
-        let http = edit(group.configuration().http().clone());
-        let membership = group.configuration().membership().clone();
-        group.history.configurations[0] = Configuration::initial(membership, http);
+        group.set_initial(edit);
         group.reboot(super::ALL);
         group
+    }
+
+    /// Changes the settings of configuration 0 for the members that start from now on.
+    pub(super) fn set_initial(&mut self, edit: impl FnOnce(HttpSettings) -> HttpSettings) {
+        let http = edit(self.configuration().http().clone());
+        let membership = self.configuration().membership().clone();
+        self.history.configurations[0] = Configuration::initial(membership, http);
     }
 
     /// One with so many members, all with new keys.
