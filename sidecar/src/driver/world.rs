@@ -436,6 +436,10 @@ impl World for DriverIo {
         self.answer(certified).map_err(|error| self.stop(error))
     }
 
+    fn is_idle(&self, member: ReplicaId) -> bool {
+        self.conduct.is_idle(member)
+    }
+
     fn serves_read(&self, request: &Request) -> bool {
         self.reads.is_declared(request) && self.health.borrow().healthy
     }
