@@ -3,6 +3,7 @@
 
 mod anchor_search;
 mod copies;
+mod differences;
 mod download;
 mod horizon;
 mod points;
