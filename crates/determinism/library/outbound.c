@@ -3,9 +3,7 @@
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "outbound.h"
 
-#include <fcntl.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "machine.h"
@@ -24,19 +22,8 @@ static _Atomic uint64_t tracked[TRACKED];
 static _Atomic int has_tracked;
 
 void watch_outbound(struct page *of, const char *path) {
-    static const char suffix[] = ".outbound";
-    static char name[4096];
-    size_t length = strlen(path);
-    if (length + sizeof suffix > sizeof name) return;
-    memcpy(name, path, length);
-    memcpy(name + length, suffix, sizeof suffix);
-    long file = kernel(SYS_openat, AT_FDCWD, (long)name, O_RDWR | O_CLOEXEC, 0, 0, 0);
-    if (file < 0) return;
-    long at = kernel(SYS_mmap, 0, sizeof *table, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    kernel(SYS_close, file, 0, 0, 0, 0, 0);
-    if (at < 0 && at > -4096) return;
     page = of;
-    table = (struct outbound *)at;
+    table = map_beside(path, ".outbound", sizeof *table);
 }
 
 uint16_t host_of(const void *bytes, uint32_t length, struct host *host) {

@@ -27,6 +27,19 @@ struct page *map_page(const char *path) {
     return (struct page *)at;
 }
 
+void *map_beside(const char *path, const char *suffix, size_t size) {
+    static char name[4096];
+    size_t length = strlen(path), added = strlen(suffix) + 1;
+    if (length + added > sizeof name) return NULL;
+    memcpy(name, path, length);
+    memcpy(name + length, suffix, added);
+    long file = kernel(SYS_openat, AT_FDCWD, (long)name, O_RDWR | O_CLOEXEC, 0, 0, 0);
+    if (file < 0) return NULL;
+    long at = kernel(SYS_mmap, 0, size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    kernel(SYS_close, file, 0, 0, 0, 0, 0);
+    return at < 0 && at > -4096 ? NULL : (void *)at;
+}
+
 /// A program begins anew. One that keeps its data would make the same identifiers again, so it gets
 /// the real time and a key of the kernel's: the sidecar says so by no time.
 static void begin(struct page *new) {

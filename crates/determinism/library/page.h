@@ -85,6 +85,9 @@ enum { MEMBER = '0', FIRST = '1', OUTSIDER = '2' };
 /// Maps the page at `path`, or ends the process with a message.
 struct page *map_page(const char *path);
 
+/// Maps the file whose name is the page's `path` with a suffix, or returns NULL.
+void *map_beside(const char *path, const char *suffix, size_t size);
+
 /// Whether this process belongs to the app. `role` is the value of BYZANTINE_START, or NULL.
 int joins_app(struct page *page, const char *path, char *role);
 
