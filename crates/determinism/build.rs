@@ -42,6 +42,7 @@ const SOURCES: &[&str] = &[
     "symbols.c",
     "temporary.c",
     "timers.c",
+    "workers.c",
     "write_log.c",
     "writing.c",
 ];

@@ -45,6 +45,7 @@ enum drift {
     DRIFT_UNLOADED,
     DRIFT_JAIL,
     DRIFT_NAME,
+    DRIFT_WORKERS,
 };
 
 enum { DRIFT_BITS = 16, TEMPLATES = 64 };

@@ -10,6 +10,7 @@
 #include "page.h"
 #include "system.h"
 #include "timers.h"
+#include "workers.h"
 
 // ---- Requests ----
 
@@ -43,6 +44,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     page->running = page->sent;
     page->starting = 0;
     monotonic_request_read();
+    note_turn(page);
     cut_connections();
     return length;
 }

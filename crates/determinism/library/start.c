@@ -10,6 +10,7 @@
 #include "runtimes.h"
 #include "system.h"
 #include "timing.h"
+#include "workers.h"
 
 static struct page *page;
 static _Atomic int looked;
@@ -23,6 +24,7 @@ struct page *shared(void) {
     struct page *found = map_page(path);
     if (!joins_app(found, path, role)) return NULL;
     watch_outbound(found, path);
+    watch_workers(path);
     return page = found;
 }
 

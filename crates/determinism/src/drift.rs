@@ -19,6 +19,8 @@ const CAUSES: &[&str] = &[
      app's chroot",
     "the name of a temporary file was taken, or is in a directory that replicas share; keep \
      temporary files in TMPDIR",
+    "the app has several worker processes, and replicas give the same request to different \
+     workers; run one worker, and add readers to serve reads in parallel",
 ];
 
 /// The low bits of the page's field have one cause each. Those above have the request's number.

@@ -13,6 +13,8 @@ mod outbound;
 mod page;
 mod secret;
 mod timing;
+#[doc(hidden)]
+pub mod workers;
 
 pub use byzantine_behavior::LibraryVersion as Behavior;
 #[doc(hidden)]

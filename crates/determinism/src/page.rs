@@ -253,7 +253,7 @@ fn moment(time: u64, key: &Key, stands: Duration) -> [u8; MOMENT] {
 
 /// Declares that the next process with the page at `page` starts the app, even if the previous app
 /// is still shutting down. Otherwise it would count as a second process beside that one. The
-/// launcher's warning about the previous app is dropped, and so is the socket of its idle watcher.
+/// warnings about the previous app are dropped, and so is the socket of its idle watcher.
 ///
 /// # Errors
 /// What the system says.
@@ -264,6 +264,7 @@ pub fn expect_start(page: &Path) -> io::Result<()> {
     }
     let permissions = Permissions::from_mode(SHARED_MODE);
     replace(&warning_record(page), &[], permissions.clone())?;
+    crate::workers::forget(page)?;
     replace(&owner_record(page), &[], permissions)
 }
 

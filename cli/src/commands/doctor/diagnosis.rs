@@ -215,6 +215,8 @@ impl Diagnosis {
             Some("a file that the instances share")
         } else if pair.unreached.is_some() {
             Some("that the app has its own clock and random numbers")
+        } else if pair.has_workers {
+            Some("that the app has several worker processes")
         } else {
             (!first.late.is_disjoint(&second.late)).then_some("work after a response")
         };
@@ -373,6 +375,7 @@ fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> 
 fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
     let pair = examination.replicas(settings);
     let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
+    warnings.extend(pair.has_workers.then(Warning::workers));
     // A file that is created once is written by the first pair only.
     let shared = &examination.provided.shared | &examination.own.shared;
     warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));

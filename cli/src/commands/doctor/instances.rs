@@ -321,6 +321,12 @@ impl<'a> Subject<'a> {
         Unreached::of_listener(self.port(), &sidecar::page_in(self.copy.directory()))
     }
 
+    /// Whether the library has seen several worker processes in it.
+    pub(super) fn has_workers(&self) -> bool {
+        let page = sidecar::page_in(self.copy.directory());
+        self.solo.page().is_some() && byzantine_determinism::workers::are_several(&page)
+    }
+
     /// The files in its private directory that it has created, changed or removed.
     pub(super) fn written(&self) -> Vec<PathBuf> {
         listing(self.copy).changed_since(&self.at_start)

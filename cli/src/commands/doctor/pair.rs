@@ -50,6 +50,8 @@ pub(super) struct Pair {
     /// By index of the request.
     pub(super) rejections: BTreeMap<usize, Rejection>,
     pub(super) unreached: Option<Unreached>,
+    /// Whether one of them has shown several worker processes.
+    pub(super) has_workers: bool,
     /// Set if that outlasted the first one's series.
     pub(super) warm_up: Option<WarmUp>,
     /// What the first one's listening process has executed.
@@ -103,6 +105,7 @@ impl Pair {
             (Ok(ours), Ok(theirs)) => inspect(pace, &mut first, [ours, theirs]).await,
             (Err(error), _) | (_, Err(error)) => Err(error),
         };
+        let has_workers = first.has_workers() || second.as_ref().is_some_and(Subject::has_workers);
         let mut written = BTreeSet::from_iter(first.finish(ordinal).await);
         if let Some(second) = second {
             written.extend(second.finish(ordinal).await);
@@ -113,6 +116,7 @@ impl Pair {
         Ok(Self {
             shared,
             storage,
+            has_workers,
             has_differing_data: !differing.iter().all(|it| is_covered(&copies[0], it, &logs)),
             logs,
             differing,

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_determinism::workers;
 use serde::Serialize;
 
 use super::finding::{FINISH_FIRST, NO_TIMERS};
@@ -58,6 +59,14 @@ impl Warning {
         let message =
             format!("the app connects to {address}, so every replica would make each call");
         Self::new("outbound-call", message, IF_ALLOWED)
+    }
+
+    pub(super) fn workers() -> Self {
+        Self::new(
+            "worker-processes",
+            workers::PROBLEM.to_owned(),
+            workers::ADVICE,
+        )
     }
 
     pub(super) fn unclean_stop(how: &str) -> Self {

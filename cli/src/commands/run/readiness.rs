@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_determinism::workers;
 use byzantine_proof::Membership;
 use byzantine_sidecar::executor::RebuildBackoff;
 use byzantine_sidecar::telemetry::status::Status;
@@ -20,6 +21,7 @@ use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
 use crate::client::http_client::{HttpClient, document};
+use crate::files::paths::ReplicaDirectory;
 use crate::host::console::Console;
 pub(super) use crate::service::admin::serves;
 use crate::service::admin::{ask, faults_left, lost_body_advice, statuses_of};
@@ -150,6 +152,7 @@ impl Watcher {
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
         let mut replays = Replays::new(data_words(&self.data), variables);
         let mut outbound = OutboundWarnings::default();
+        let mut has_named_workers = false;
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
@@ -159,6 +162,7 @@ impl Watcher {
                     self.console.warn(warning).await;
                 }
             }
+            has_named_workers = has_named_workers || self.names_workers(&answers).await;
             let statuses = statuses_of(&answers);
             replays.report(&statuses, &self.console).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
@@ -183,6 +187,20 @@ impl Watcher {
                 .status(&self.status_line(&statuses, now.saturating_sub(executed)));
             executed = now;
         }
+    }
+
+    /// Warns if an app has shown several worker processes, and tells whether one has.
+    async fn names_workers(&self, answers: &[Option<WholeStatus>]) -> bool {
+        // Unless an app serves with the library, the record may be that of an earlier run.
+        let has_library = |it: &&WholeStatus| serves(&it.status) && it.outbound.is_some();
+        let mut current = answers.iter().flatten().filter(has_library);
+        let page = |replica: u8| ReplicaDirectory::of(&self.directory, replica.into()).page();
+        let are_several = current.any(|it| workers::are_several(&page(it.status.replica)));
+        if are_several {
+            let text = format!("{}\n  next: {}", workers::PROBLEM, workers::ADVICE);
+            self.console.warn(text).await;
+        }
+        are_several
     }
 
     fn ready_text(&self, members: &Membership) -> String {

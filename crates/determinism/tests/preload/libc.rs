@@ -29,6 +29,7 @@ impl Libc {
                 "threads.c",
                 "timing.c",
                 "waiting.c",
+                "workers.c",
             ];
             compile(self.compiler(), &sources, &format!("app-{self:?}"))
         })

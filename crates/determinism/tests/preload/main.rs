@@ -21,6 +21,7 @@ mod temporary;
 mod threads;
 mod timing;
 mod waiting;
+mod workers;
 
 /// Makes a test for each C library from each of the given functions.
 macro_rules! on_each_libc {
