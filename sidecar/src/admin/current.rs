@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_determinism::workers;
 use byzantine_proof::Chain;
 use byzantine_status::{Cause, LedgerStatus, WholeStatus};
 use http::StatusCode;
@@ -129,6 +130,10 @@ impl ConfiguredAdmin {
         whole.causes = [of_replica, of_app].concat().into();
         whole.schedules = admin.telemetry.schedules();
         whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
+        if page.is_some_and(workers::are_several) {
+            let text = format!("{}: {}", workers::PROBLEM, workers::ADVICE);
+            whole.warnings.push(text);
+        }
         json(&whole)
     }
 }
