@@ -67,3 +67,4 @@ mod tentative;
 mod third_party;
 mod timing;
 mod unmodified;
+mod workers;
