@@ -25,6 +25,9 @@ use crate::transfer::HorizonCommand;
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
 const LINGER: Duration = Duration::from_millis(10);
 
+/// The `app.timeout` of a driver that is started without settings.
+const PERMANENT_APP_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The configuration of a driver.
 pub(crate) struct ConfigurationParts {
     pub(crate) members: Members,
@@ -45,6 +48,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) conversion: Option<Conversion>,
     pub(crate) readers: Option<ReaderPort>,
     pub(crate) conduct: Arc<ConductBoard>,
+    pub(crate) app_timeout: Duration,
 }
 
 /// The way to the executor for batches that have not committed.
@@ -90,6 +94,7 @@ impl ConfigurationParts {
             conversion: None,
             readers: None,
             conduct: Arc::default(),
+            app_timeout: PERMANENT_APP_TIMEOUT,
         }
     }
 }

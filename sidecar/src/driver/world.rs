@@ -88,6 +88,7 @@ pub(super) struct DriverIo {
     readers: Option<ReaderPort>,
     conduct: Arc<ConductBoard>,
     due_point: watch::Receiver<Option<DuePoint>>,
+    app_timeout: Duration,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
     /// The ends of such sequences and of reads that went nowhere, for the next turn.
@@ -127,6 +128,7 @@ impl DriverIo {
             readers: configuration.readers.clone(),
             conduct: Arc::clone(&configuration.conduct),
             due_point: configuration.due_point.clone(),
+            app_timeout: configuration.app_timeout,
             passed: Vec::new(),
             health: configuration.health.clone(),
             data: configuration.data.take(),
@@ -416,6 +418,10 @@ impl World for DriverIo {
             offers.newest.send_replace(Some(execution));
         }
         Ok(())
+    }
+
+    fn app_timeout(&self) -> Duration {
+        self.app_timeout
     }
 
     fn quiet_time(&self, calls: u64) -> Option<Duration> {

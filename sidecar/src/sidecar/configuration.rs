@@ -187,6 +187,7 @@ impl Opened<'_> {
             conversion: seat.foundation.version.conversion(&seat.chain),
             readers: shared.readers.clone(),
             conduct: Arc::clone(seat.foundation.stores.snapshots.conduct()),
+            app_timeout: seat.foundation.config.app.timeout,
         };
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,
