@@ -219,12 +219,24 @@ impl Responder {
         kind: LeafKind,
         why: &Problem,
     ) -> Answer {
+        let document = (why.kind.status(), why.to_json());
+        self.problem_document(place, request, base, kind, document)
+    }
+
+    fn problem_document(
+        &self,
+        place: Place,
+        request: &Request,
+        base: &RequestBase,
+        kind: LeafKind,
+        (status, json): (StatusCode, Bytes),
+    ) -> Answer {
         let fixed = [
             (header::CACHE_CONTROL.as_str(), &b"no-store"[..]),
             (header::CONTENT_TYPE.as_str(), PROBLEM_MEDIA_TYPE.as_bytes()),
         ];
         // A 405 must name a method (RFC 9110 §15.5.6); a stream in response to POST has an end.
-        let allow = (why.kind == ProblemKind::EventStream).then_some(("allow", &b"POST"[..]));
+        let allow = (status == StatusCode::METHOD_NOT_ALLOWED).then_some(("allow", &b"POST"[..]));
         let build = |of_request: &RequestFields| {
             fields::block(
                 of_request,
@@ -236,9 +248,9 @@ impl Responder {
         let head = request.method == "HEAD";
         let draft = Draft {
             kind,
-            status: why.kind.status(),
+            status,
             fields: block.expect("two short fields and no request fields make a block"),
-            content: Body::Inline(if head { Bytes::new() } else { why.to_json() }),
+            content: Body::Inline(if head { Bytes::new() } else { json }),
             state: None,
         };
         self.seal(place, request, base, draft)
