@@ -286,6 +286,15 @@ impl LaterKind {
         next_step: "Try another gateway. If none has them, discard the saved checkpoint.",
     };
 
+    /// Certified: some replicas gave one response, and too many others gave none.
+    pub(crate) const TOO_FEW_RESPONSES: Self = Self {
+        status: StatusCode::BAD_GATEWAY,
+        name: "too-few-responses",
+        title: "Too few replicas gave a response",
+        next_step: "Check whether the request took effect before you repeat it with a new \
+                    Idempotency-Key. `byz status` shows which replicas need attention.",
+    };
+
     /// The document in JSON.
     pub(crate) fn to_json(&self, detail: &str) -> Bytes {
         let document = Document {

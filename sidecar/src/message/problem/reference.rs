@@ -68,10 +68,18 @@ fn page() -> String {
         )
         .unwrap();
     }
-    let later = LaterKind::CHECKPOINT_EXPIRED;
-    let (status, name, title) = (later.status.as_u16(), later.name, later.title);
-    let next = later.next_step;
-    writeln!(page, "| {status} | `{name}` | no | {title} | {next} |").unwrap();
+    for (later, certified) in [
+        (LaterKind::CHECKPOINT_EXPIRED, "no"),
+        (LaterKind::TOO_FEW_RESPONSES, "yes"),
+    ] {
+        let (status, name, title) = (later.status.as_u16(), later.name, later.title);
+        let next = later.next_step;
+        writeln!(
+            page,
+            "| {status} | `{name}` | {certified} | {title} | {next} |"
+        )
+        .unwrap();
+    }
     page
 }
 

@@ -1,5 +1,8 @@
 //! The certified 502 that settles a request on which the replicas' apps disagreed.
 
+#[cfg(test)]
+mod golden_v8;
+
 use std::collections::BTreeSet;
 
 use byzantine_behavior::Feature;
@@ -7,10 +10,14 @@ use byzantine_consensus::{Answer, Disagreement, Place, PromisedAnswer, Request, 
 use byzantine_proof::{FieldBlock, LeafKind, ResponseLeaf};
 
 use super::Responder;
-use crate::message::problem::{Problem, ProblemKind};
+use crate::message::problem::{LaterKind, Problem, ProblemKind};
 
 /// The most header fields that a certified 502 names.
 const NAMED_FIELDS: usize = 16;
+
+/// Each certified 502 of behavior version 8 ends with this. Even a replica without a response may
+/// have executed the request.
+const MAY_HAVE_RUN: &str = "The request may have been executed.";
 
 impl VerdictWriter for Responder {
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer {
@@ -21,13 +28,59 @@ impl VerdictWriter for Responder {
         };
         self.problem(place, request, LeafKind::Verdict, &problem)
     }
+
+    /// Rule 87. It never says why a replica has no response, which no PROMISE tells.
+    fn verdict_without_quorum(
+        &self,
+        place: Place,
+        request: &Request,
+        disagreement: &Disagreement,
+        differs: bool,
+    ) -> Answer {
+        let Disagreement { answers, lost, .. } = disagreement;
+        let problem = if differs {
+            difference(disagreement)
+        } else if *answers == 0 {
+            let detail = format!("No replica reported a response in time. {MAY_HAVE_RUN}");
+            Problem::new(ProblemKind::NoResponse, detail)
+        } else {
+            let detail = format!(
+                "No responses are known to differ, but too few replicas reported one in time: \
+                 {answers} did, and {lost} reported having none. {MAY_HAVE_RUN}"
+            );
+            let kind = LaterKind::TOO_FEW_RESPONSES;
+            let document = (kind.status, kind.to_json(&detail));
+            let base = self.base(request);
+            return self.problem_document(place, request, &base, LeafKind::Verdict, document);
+        };
+        self.problem(place, request, LeafKind::Verdict, &problem)
+    }
 }
 
-/// Blames non-determinism only where responses differ and are not all the same error.
-fn by_cause(disagreement: &Disagreement) -> Problem {
-    let Disagreement { answers, lost, .. } = disagreement;
-    let leaves = leaves(&disagreement.shown);
-    let mut parts = differing_parts(&disagreement.shown);
+/// Says that responses differed, and in what as far as PROMISEs show it. That comes last, since a
+/// long detail is cut.
+fn difference(disagreement: &Disagreement) -> Problem {
+    let (parts, statuses) = (
+        all_parts(&disagreement.shown),
+        statuses(&disagreement.shown),
+    );
+    let mut detail = format!(
+        "The replicas' responses differed, and no quorum reported the same one. {MAY_HAVE_RUN}"
+    );
+    if parts.is_empty() {
+        return Problem::new(ProblemKind::ReplicasDiffer, detail);
+    }
+    let (listed, what) = (listed(&statuses), parts.join(" and "));
+    detail = format!("{detail} The responses (status {listed}) differed in {what}.");
+    if is_one_error(&statuses) && disagreement.shown.len() == disagreement.answers {
+        Problem::new(ProblemKind::ApplicationError, detail)
+    } else {
+        Problem::new(ProblemKind::ReplicasDiffer, detail)
+    }
+}
+
+fn all_parts(shown: &[PromisedAnswer]) -> Vec<String> {
+    let (leaves, mut parts) = (leaves(shown), differing_parts(shown));
     // Long field blocks are not shown, so no field can be named.
     if parts.is_empty() && differ(leaves.iter().map(|it| it.fields)) {
         parts.push("the header fields".to_owned());
@@ -35,10 +88,31 @@ fn by_cause(disagreement: &Disagreement) -> Problem {
     if differ(leaves.iter().map(|it| it.state)) {
         parts.push("Byzantine-State".to_owned());
     }
-    let what = parts.join(" and ");
-    let statuses: BTreeSet<u16> = leaves.iter().map(|it| it.status).collect();
-    let listed: Vec<_> = statuses.iter().map(u16::to_string).collect();
-    let listed = listed.join(", ");
+    parts
+}
+
+fn statuses(shown: &[PromisedAnswer]) -> BTreeSet<u16> {
+    leaves(shown).iter().map(|it| it.status).collect()
+}
+
+fn listed(statuses: &BTreeSet<u16>) -> String {
+    let texts: Vec<_> = statuses.iter().map(u16::to_string).collect();
+    texts.join(", ")
+}
+
+fn is_one_error(statuses: &BTreeSet<u16>) -> bool {
+    statuses.len() == 1 && statuses.iter().all(|status| *status >= 400)
+}
+
+/// Behavior versions 2 to 7: blames non-determinism only where responses differ and are not all the
+/// same error.
+fn by_cause(disagreement: &Disagreement) -> Problem {
+    let Disagreement { answers, lost, .. } = disagreement;
+    let (parts, statuses) = (
+        all_parts(&disagreement.shown),
+        statuses(&disagreement.shown),
+    );
+    let (listed, what) = (listed(&statuses), parts.join(" and "));
     let (kind, detail) = if parts.is_empty() && *lost > 0 {
         let detail = format!(
             "The application exited or exceeded spec.app.timeout on {lost} replicas and responded \
@@ -47,7 +121,7 @@ fn by_cause(disagreement: &Disagreement) -> Problem {
         (ProblemKind::NoResponse, detail)
     } else if parts.is_empty() {
         (ProblemKind::ReplicasDiffer, detail(disagreement))
-    } else if statuses.len() == 1 && statuses.iter().all(|status| *status >= 400) {
+    } else if is_one_error(&statuses) {
         let detail = format!(
             "The application responded with status {listed} on {answers} replicas. Its error \
              responses differ in {what}, so none can be certified."
