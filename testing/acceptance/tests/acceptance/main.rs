@@ -57,6 +57,7 @@ mod sidecars;
 mod signatures;
 mod single;
 mod slow_link;
+mod slow_quorum;
 mod snapshots;
 mod stages;
 mod state;
