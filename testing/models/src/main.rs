@@ -8,6 +8,7 @@ mod beginning;
 mod disputes;
 mod ending;
 mod horizon;
+mod marks;
 mod points;
 mod reasons;
 mod restarts;
@@ -25,10 +26,11 @@ use search::{Model, search};
 /// The small and the large searches of a model.
 type Searches = [fn(); 2];
 
-const MODELS: [(&str, Searches); 12] = [
+const MODELS: [(&str, Searches); 13] = [
     ("restarts", [restarts::small, restarts::large]),
     ("reasons", [reasons::small, reasons::large]),
     ("disputes", [disputes::small, disputes::large]),
+    ("marks", [marks::small, marks::large]),
     ("ending", [ending::small, ending::large]),
     ("beginning", [beginning::small, beginning::large]),
     ("horizon", [horizon::small, horizon::large]),
