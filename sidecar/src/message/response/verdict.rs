@@ -38,9 +38,11 @@ impl VerdictWriter for Responder {
         differs: bool,
     ) -> Answer {
         let Disagreement { answers, lost, .. } = disagreement;
+        // An app that exits slowly looks to some replicas like one that dropped the connection.
+        let is_dropped = |it: &PromisedAnswer| it.leaf == self.dropped(place, request).leaf;
         let problem = if differs {
             difference(disagreement)
-        } else if *answers == 0 {
+        } else if *answers == 0 || disagreement.shown.iter().any(is_dropped) {
             let detail = format!("No replica reported a response in time. {MAY_HAVE_RUN}");
             Problem::new(ProblemKind::NoResponse, detail)
         } else {

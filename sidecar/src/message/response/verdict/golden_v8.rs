@@ -19,6 +19,7 @@ const PLACE: Place = Place {
 };
 
 /// The 502 for so many responses and lost answers, of which PROMISEs show these statuses and bodies.
+/// A 502 among them stands for a dropped connection.
 fn verdict(answers: usize, lost: usize, shown: &[(u16, &'static str)], differs: bool) -> String {
     let rules = RequestRules::new(FieldNames::default(), 1000);
     let rules = rules.version(Behavior::V8, Hosts::local(&[]).unwrap());
@@ -37,7 +38,10 @@ fn verdict(answers: usize, lost: usize, shown: &[(u16, &'static str)], differs: 
             headers: http::HeaderMap::new(),
             body: AppBody::Whole(body.into()),
         };
-        let Answer { leaf, fields, .. } = responder.answer(PLACE, &request, response);
+        let Answer { leaf, fields, .. } = match status {
+            502 => responder.dropped(PLACE, &request),
+            _ => responder.answer(PLACE, &request, response),
+        };
         PromisedAnswer {
             index: 1,
             leaf,
@@ -58,6 +62,7 @@ fn version_8_certifies_what_the_golden_file_has() {
     let equal = [(200, "a"); 2];
     let cases = [
         ("no-response", verdict(0, 3, &[], false)),
+        ("no-response", verdict(1, 2, &[(502, "")], false)),
         ("too-few-responses", verdict(2, 1, &equal, false)),
         ("replicas-differ", verdict(2, 1, &equal, true)),
         ("replicas-differ", verdict(2, 1, &[], true)),
