@@ -660,11 +660,11 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 7. On Kubernetes, a `sidecar.image` of an
+                      The behavior version of a new service. Defaults to 8. On Kubernetes, a `sidecar.image` of an
                       earlier release lowers that to the release's version, and one that the operator does not
                       recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
                       lowering the field does not undo that.
-                    maximum: 7.0
+                    maximum: 8.0
                     minimum: 2.0
                     type: integer
                   clientSignatures:

@@ -40,7 +40,7 @@ pub struct Http {
     /// 10m.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub client_signatures: bool,
-    /// The behavior version of a new service. Defaults to 7. On Kubernetes, a `sidecar.image` of an
+    /// The behavior version of a new service. Defaults to 8. On Kubernetes, a `sidecar.image` of an
     /// earlier release lowers that to the release's version, and one that the operator does not
     /// recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
     /// lowering the field does not undo that.

@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 830a60efef
+    byzantine.dev/applied: 406cdf0047
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    7
+    8
   restart-at-most: |
     50000
   start: |

@@ -117,7 +117,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 7a9294cdd2
+    byzantine.dev/applied: 4c72d8b8af
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    7
+    8
   start: |
     0
 type: Opaque

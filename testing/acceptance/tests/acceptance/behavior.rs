@@ -73,6 +73,11 @@ async fn a_service_of_version_6_adopts_version_7() {
     adopts(6, 7, "byzantine-data/12 behavior=6\n").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_of_version_7_adopts_version_8() {
+    adopts(7, 8, "byzantine-data/13 behavior=7\n").await;
+}
+
 /// The data format rises, and still names the version that decides the app's time and randomness.
 async fn adopts(created: u32, adopted: u32, raised_format: &str) {
     let (launch, _manifest) = of_version(journal(), created);
