@@ -10,6 +10,7 @@ mod drifts;
 pub mod logging;
 mod metrics;
 mod observations;
+mod pages;
 pub mod status;
 
 use std::sync::{Arc, Mutex};
@@ -18,15 +19,19 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use byzantine_determinism::Drift;
 use byzantine_evidence::Verdict;
 use byzantine_proof::Membership;
+use byzantine_status::Differences;
 
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
-use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation, ScheduleStatus};
+use crate::telemetry::status::{
+    Counters, Divergence, EvidenceStatus, Observation, ObservationKind, ScheduleStatus,
+};
 
 pub(crate) use drifts::Drifts;
 pub use metrics::Metrics;
 pub(crate) use metrics::{FORECAST_SECONDS, PHASES, integer};
 pub use observations::Sighting;
+pub(crate) use pages::Split;
 
 /// Everything one replica tells about itself and others.
 pub struct Telemetry {
@@ -38,6 +43,9 @@ pub struct Telemetry {
 struct Seen {
     observations: observations::Observations,
     divergences: divergences::Divergences,
+    pages: pages::Pages,
+    /// The most members that a configuration with differences has had.
+    members: usize,
     /// By sequence and index.
     drifts: Drifts<(u64, u32)>,
     convictions: convictions::Convictions,
@@ -76,6 +84,39 @@ impl Telemetry {
     pub fn outvoted(&self, replica: u8, own: u8, sequence: u64, index: u32) {
         let mut seen = lock(&self.seen);
         seen.divergences.outvoted(replica, own, sequence, index);
+    }
+
+    /// Notes who was opposed on a request, in a configuration with these n and f.
+    pub(crate) fn split(&self, split: &Split, members: usize, faults: usize) {
+        let seen = &mut *lock(&self.seen);
+        seen.members = seen.members.max(members);
+        seen.pages.add(split, faults, unix_milliseconds());
+        let found = self.judge(seen);
+        if split.is_new {
+            let is_of_app = split.opposed.iter().any(|it| found.excuses(*it));
+            self.metrics.count_difference(is_of_app);
+        }
+    }
+
+    /// The pages whose responses differed, and whose fault that is.
+    pub(crate) fn differences(&self) -> Differences {
+        let seen = &mut *lock(&self.seen);
+        let mut found = self.judge(seen);
+        found.pages = seen.pages.list();
+        found
+    }
+
+    /// Also withdraws the charge against each member whose wrong responses the app explains.
+    fn judge(&self, seen: &mut Seen) -> Differences {
+        let found = seen.pages.judge(unix_milliseconds());
+        for replica in (0..=u8::MAX).take(seen.members) {
+            self.metrics.set_excused(replica, found.excuses(replica));
+            if found.excuses(replica) {
+                seen.observations
+                    .forget(ObservationKind::WrongAnswer, replica);
+            }
+        }
+        found
     }
 
     /// Notes why the own app's answer to a request may depend on this machine.
@@ -119,7 +160,9 @@ impl Telemetry {
 
     /// What was noticed, oldest first.
     pub fn observations(&self) -> Vec<Observation> {
-        lock(&self.seen).observations.list()
+        let seen = &mut *lock(&self.seen);
+        self.judge(seen);
+        seen.observations.list()
     }
 
     /// Where answers differed, oldest first.
@@ -147,7 +190,8 @@ impl Telemetry {
         let is_kept =
             |id| before.member(id).map(|it| it.vote) == after.member(id).map(|it| it.vote);
         for replica in before.ids().filter(|id| !is_kept(*id)) {
-            lock(&self.seen).observations.forget_equivocation(replica.0);
+            let observations = &mut lock(&self.seen).observations;
+            observations.forget(ObservationKind::Equivocation, replica.0);
         }
     }
 
@@ -179,7 +223,6 @@ pub fn unix_milliseconds() -> u64 {
 mod tests {
     use byzantine_proof::{Configuration, Reconfiguration};
 
-    use super::status::ObservationKind;
     use super::*;
 
     #[test]
@@ -196,6 +239,33 @@ mod tests {
         assert!(text().contains("last_tick_timestamp_seconds{schedule=\"job\"} 60\n"));
         telemetry.set_schedules(Vec::new());
         assert!(!text().contains("schedule=\"job\""));
+    }
+
+    #[test]
+    fn a_wrong_response_is_withdrawn_once_the_app_explains_it() {
+        let members = Membership::parse(include_str!("../../crates/evidence/vectors/membership"));
+        let telemetry = Telemetry::new(&members.unwrap()).unwrap();
+        for (loser, is_named) in [(2, true), (2, true), (1, false), (2, false)] {
+            let split = Split {
+                request: "GET /coin".to_owned(),
+                is_new: true,
+                has_failed: false,
+                opposed: vec![loser],
+            };
+            telemetry.split(&split, 4, 1);
+            telemetry.observe(Sighting {
+                kind: ObservationKind::WrongAnswer,
+                replica: Some(loser),
+                sequence: None,
+                detail: String::new(),
+                next_step: "",
+            });
+            assert_eq!(telemetry.observations().len(), usize::from(is_named));
+        }
+        let text = String::from_utf8(telemetry.metrics().to_text().unwrap()).unwrap();
+        assert!(text.contains("differing_requests_total{cause=\"app\"} 2\n"));
+        assert!(text.contains("divergence_excused{replica=\"2\"} 1\n"));
+        assert!(!text.contains("coin"));
     }
 
     #[test]

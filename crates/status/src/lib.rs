@@ -7,6 +7,7 @@ mod backup;
 mod cause;
 mod cause_list;
 mod configuration;
+mod differences;
 mod directory;
 mod evidence;
 mod ledger;
@@ -29,6 +30,7 @@ pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
 pub use cause_list::Causes;
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
+pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
@@ -67,6 +69,9 @@ pub struct WholeStatus {
     /// Settings with which the service can break later, each with its next step.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The pages whose responses differed; absent on earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub differences: Option<Differences>,
     /// The facts behind `reasons` and `app.detail`, as sent. [`Self::causes`] reads them.
     #[serde(flatten)]
     pub causes: Causes,

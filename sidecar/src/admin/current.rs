@@ -128,6 +128,7 @@ impl ConfiguredAdmin {
             outbound::explain_mismatch(&mut whole.status, outbound);
         }
         whole.causes = [of_replica, of_app].concat().into();
+        whole.differences = Some(admin.telemetry.differences());
         whole.schedules = admin.telemetry.schedules();
         whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
         if page.is_some_and(workers::are_several) {

@@ -18,6 +18,7 @@ use byzantine_recovery::differences;
 
 use crate::config::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
 use crate::submission::readers::{ReaderPort, is_for_reader};
+use crate::telemetry::Split;
 use crate::telemetry::status::Divergence;
 use slot::Slot;
 
@@ -26,6 +27,8 @@ pub(super) struct Comparison {
     own: ReplicaId,
     certified: Sequence,
     slots: BTreeMap<Sequence, Slot>,
+    /// The sequences that have news for the list of pages that differ.
+    split: Vec<Sequence>,
     /// What the app has run in this turn.
     ran: Vec<Sequence>,
     effects: Vec<Effect>,
@@ -62,6 +65,7 @@ impl Comparison {
             own,
             certified,
             slots: BTreeMap::new(),
+            split: Vec::new(),
             ran: Vec::new(),
             effects: Vec::new(),
             findings: Vec::new(),
@@ -147,6 +151,12 @@ impl Comparison {
         std::mem::take(&mut self.findings)
     }
 
+    /// The news about requests whose responses differ, given f.
+    pub(super) fn take_splits(&mut self, faults: usize) -> Vec<Split> {
+        let of = |at| Some(self.slots.get_mut(&at)?.take_splits(faults));
+        self.split.drain(..).filter_map(of).flatten().collect()
+    }
+
     fn on_ran(&mut self, sequence: Sequence, outcomes: &[Outcome]) {
         if let Some(slot) = self.slots.get_mut(&sequence) {
             slot.ran(outcomes);
@@ -181,6 +191,7 @@ impl Comparison {
         let new = || Slot::new(self.own, sequence);
         let slot = self.slots.entry(sequence).or_insert_with(new);
         change(slot);
+        self.split.extend(slot.has_new_splits().then_some(sequence));
         slot.ask(&mut self.effects);
         slot.review(self.weak_quorum, &mut self.findings);
         slot.judge(&mut self.effects);

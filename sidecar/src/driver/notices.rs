@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use byzantine_consensus::{Notice, Rejection, Sequence, View};
-use byzantine_proof::ReplicaId;
+use byzantine_proof::{Membership, ReplicaId};
 
 use crate::telemetry::status::ObservationKind;
-use crate::telemetry::{Metrics, PHASES, Sighting, Telemetry};
+use crate::telemetry::{Metrics, PHASES, Sighting, Split, Telemetry};
 
 /// Sequences whose phases are timed; more than the core's window.
 const TIMED: usize = 1024;
@@ -19,16 +19,18 @@ pub(super) struct Notices {
     telemetry: Arc<Telemetry>,
     own: ReplicaId,
     members: usize,
+    faults: usize,
     proposed: BTreeMap<Sequence, Instant>,
     left_view: Option<Instant>,
 }
 
 impl Notices {
-    pub(super) fn new(telemetry: Arc<Telemetry>, own: ReplicaId, members: usize) -> Self {
+    pub(super) fn new(telemetry: Arc<Telemetry>, own: ReplicaId, membership: &Membership) -> Self {
         Self {
             telemetry,
             own,
-            members,
+            members: membership.n(),
+            faults: membership.f(),
             proposed: BTreeMap::new(),
             left_view: None,
         }
@@ -112,6 +114,13 @@ impl Notices {
             next_step: "its key is used by an attacker or by two processes: take it down and \
                         inspect its host",
         });
+    }
+
+    /// `take` gets f.
+    pub(super) fn splits(&self, take: impl FnOnce(usize) -> Vec<Split>) {
+        for split in take(self.faults) {
+            self.telemetry.split(&split, self.members, self.faults);
+        }
     }
 
     pub(super) fn outvoted(&self, replica: ReplicaId, sequence: Sequence, index: u32) {

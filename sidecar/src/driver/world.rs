@@ -110,7 +110,7 @@ impl DriverIo {
         Self {
             clients: Clients::default(),
             reads: Reads::new(configuration.reads.take()),
-            notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
+            notices: Notices::new(Arc::clone(&parts.telemetry), own, membership),
             stages: Stages::default(),
             comparison: Comparison::new(own, parts.ledger.sequence())
                 .with_readers(configuration.readers.as_ref())
@@ -192,6 +192,7 @@ impl DriverIo {
                 }
             }
         }
+        self.notices.splits(|f| self.comparison.take_splits(f));
         for effect in self.comparison.take_effects() {
             match effect {
                 Effect::Send(to, frame) => self.queue(Recipients::One(to), &frame),

@@ -47,6 +47,9 @@ const OBSTACLES: [PruningObstacle; 6] = [
     PruningObstacle::AwaitingSnapshot,
 ];
 
+/// The cause of a difference, by whether the app is known to be it.
+const DIFFERENCE_CAUSES: [&str; 2] = ["unknown", "app"];
+
 /// All metrics of a replica.
 pub struct Metrics {
     registry: Registry,
@@ -59,6 +62,8 @@ pub struct Metrics {
     pub(crate) executed_sequence: IntGauge,
     pub(crate) certified_sequence: IntGauge,
     pub(crate) divergences: IntCounterVec,
+    divergence_excused: IntGaugeVec,
+    differing_requests: IntCounterVec,
     pub(crate) verdicts: IntCounter,
     pub(crate) equivocations: IntCounterVec,
     convicted: IntGaugeVec,
@@ -143,6 +148,18 @@ impl Metrics {
                 "Sequences in which a replica's response differed from the certified one, by \
                  replica.",
                 "replica",
+            )?,
+            divergence_excused: make.gauges(
+                "divergence_excused",
+                "1 while an app that is not deterministic explains a replica's divergences, by \
+                 replica.",
+                "replica",
+            )?,
+            differing_requests: make.counters(
+                "differing_requests_total",
+                "Requests to which the replicas gave different responses, by whether the app is \
+                 known to be the cause.",
+                "cause",
             )?,
             verdicts: make.counter(
                 "verdicts_total",
@@ -254,8 +271,12 @@ impl Metrics {
         for replica in membership.ids() {
             let replica = replica.to_string();
             self.divergences.with_label_values(&[&replica]);
+            self.divergence_excused.with_label_values(&[&replica]);
             self.equivocations.with_label_values(&[&replica]);
             self.convicted.with_label_values(&[&replica]);
+        }
+        for cause in DIFFERENCE_CAUSES {
+            self.differing_requests.with_label_values(&[cause]);
         }
         for rejection in Rejection::VARIANTS {
             self.rejections
@@ -382,6 +403,17 @@ impl Metrics {
             let series = self.convicted.with_label_values(&[&replica.to_string()]);
             series.set(convicted.into());
         }
+    }
+
+    pub(super) fn count_difference(&self, is_of_app: bool) {
+        let cause = DIFFERENCE_CAUSES[usize::from(is_of_app)];
+        self.differing_requests.with_label_values(&[cause]).inc();
+    }
+
+    pub(super) fn set_excused(&self, replica: u8, is_excused: bool) {
+        let labels = [replica.to_string()];
+        let series = self.divergence_excused.with_label_values(&labels);
+        series.set(is_excused.into());
     }
 
     /// Where the journal's syncs are timed.

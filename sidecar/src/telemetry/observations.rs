@@ -47,8 +47,8 @@ impl Observations {
         }
     }
 
-    pub(super) fn forget_equivocation(&mut self, replica: u8) {
-        let forgotten = (ObservationKind::Equivocation, Some(replica));
+    pub(super) fn forget(&mut self, kind: ObservationKind, replica: u8) {
+        let forgotten = (kind, Some(replica));
         self.0.retain(|seen| (seen.kind, seen.replica) != forgotten);
     }
 

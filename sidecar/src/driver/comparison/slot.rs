@@ -1,6 +1,8 @@
 //! The answers of one sequence. Each member's claim is held once against the own answers, and once
 //! against the certified ones.
 
+mod splits;
+
 use std::collections::BTreeMap;
 
 use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Judgement, Outcome, Sequence};
@@ -21,6 +23,7 @@ type Leaves = Vec<Option<Digest>>;
 pub(super) struct Slot {
     own: ReplicaId,
     sequence: Sequence,
+    reported: splits::Reported,
     /// Place, method and target of each request that the own app was given.
     requests: Vec<(u32, String)>,
     /// Those that are calls.
@@ -52,10 +55,11 @@ struct Claim {
 }
 
 impl Slot {
-    pub(super) const fn new(own: ReplicaId, sequence: Sequence) -> Self {
+    pub(super) fn new(own: ReplicaId, sequence: Sequence) -> Self {
         Self {
             own,
             sequence,
+            reported: splits::Reported::default(),
             requests: Vec::new(),
             calls: Vec::new(),
             dissenters: (0, 0),
