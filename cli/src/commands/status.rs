@@ -3,12 +3,14 @@
 mod advice;
 mod configuration;
 mod convictions;
+mod differences;
 mod findings;
 mod kubernetes;
 mod ledgers;
 mod operator;
 mod outbound;
 mod page;
+mod repairs;
 mod replicas;
 mod reports;
 mod schedules;
@@ -225,6 +227,7 @@ fn as_json(page: &Page<'_>) -> Value {
         "state": Verdict::of(page.answers), "faultsLeft": faults_left(statuses, tolerated),
         "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(statuses),
+        "differences": differences::Agreed::of(page.answers, statuses),
     })
 }
 

@@ -64,6 +64,7 @@ mod shared_port;
 mod stand_in;
 #[cfg(target_os = "linux")]
 mod status;
+mod status_differences;
 mod verify_vectors;
 
 #[allow(dead_code, reason = "the proof crate's tests use the rest")]

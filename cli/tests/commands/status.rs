@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::stand_in::{Cluster, resource};
 
 /// Serves one replica's status once. Returns the admin address.
-fn admin(status: &Value) -> String {
+pub(crate) fn admin(status: &Value) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (address, body) = (listener.local_addr().unwrap(), status.to_string());
     std::thread::spawn(move || {
@@ -40,7 +40,11 @@ fn whole_status(code: i32, report: impl Fn(&mut Status) -> Value) -> String {
     status_with("", code, report)
 }
 
-fn status_with(options: &str, code: i32, report: impl Fn(&mut Status) -> Value) -> String {
+pub(crate) fn status_with(
+    options: &str,
+    code: i32,
+    report: impl Fn(&mut Status) -> Value,
+) -> String {
     let admins = [0, 1, 2, 3].map(|replica| {
         let mut status = Status {
             replica,
@@ -135,7 +139,7 @@ fn a_replay_difference_is_listed_once_even_if_replicas_are_not_ready() {
     );
 }
 
-fn steps(text: &str) -> Vec<&str> {
+pub(crate) fn steps(text: &str) -> Vec<&str> {
     text.lines().filter(|it| it.contains("ext: ")).collect()
 }
 

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use byzantine_status::{Status, WholeStatus};
 
 use super::convictions::{self, Conviction};
+use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
 use super::{
-    advice, configuration, ledgers, operator, outbound, replicas, reports, schedules, table,
-    warnings,
+    advice, configuration, ledgers, operator, outbound, repairs, replicas, reports, schedules,
+    table, warnings,
 };
 use crate::output;
 use crate::service::admin::faults_left;
@@ -55,6 +56,7 @@ impl Page<'_> {
     /// In the order of urgency, which also decides whose advice can become the next step.
     fn sections(&self) -> Vec<Section> {
         let (answers, statuses) = (self.answers, self.statuses);
+        let agreed = &Agreed::of(answers, statuses);
         vec![
             Section::new("danger", replicas::last_copies(statuses)),
             Section::new("evidence", convictions::findings(self.convictions)),
@@ -67,8 +69,19 @@ impl Page<'_> {
                 replicas::details(self.addresses, answers, self.operator),
             ),
             Section::new("reconfiguration", replicas::reconfiguration(statuses)),
-            Section::new("observations", reports::observations(statuses, self.now_ms)),
-            Section::new("responses that differed", reports::divergences(statuses)),
+            Section::new(
+                "repair",
+                repairs::findings(answers, statuses, agreed, self.service),
+            ),
+            Section::new(
+                "observations",
+                reports::observations(statuses, agreed, self.now_ms),
+            ),
+            Section::new("pages that differ", agreed.findings()),
+            Section::new(
+                "responses that differed",
+                reports::divergences(statuses, agreed),
+            ),
             Section::new("the apps' directories", replicas::directories(statuses)),
             Section::new("ledgers", ledgers::findings(answers)),
             outbound::section(answers),

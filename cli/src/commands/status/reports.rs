@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Status};
 
+use super::differences::Agreed;
 use super::findings::{Advice, Finding, grouped, named};
 use crate::output;
 use crate::output::instant::rfc3339;
@@ -19,7 +20,11 @@ fn reported<T>(statuses: &[Option<Status>], of: fn(&Status) -> &[T]) -> Vec<(u8,
     reports.collect()
 }
 
-pub(super) fn observations(statuses: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
+pub(super) fn observations(
+    statuses: &[Option<Status>],
+    agreed: &Agreed,
+    now_ms: u64,
+) -> Vec<Finding> {
     let mut all = reported(statuses, |it| &it.observations);
     // All replicas report a view change, so one report is enough. Every restart of the service
     // causes a single one, which the table's `view` column already shows.
@@ -33,23 +38,30 @@ pub(super) fn observations(statuses: &[Option<Status>], now_ms: u64) -> Vec<Find
         |(_, seen): &(u8, &Observation)| (kind(seen.kind), seen.replica, seen.next_step.clone());
     let finding = |(_, group): (_, Vec<(u8, &Observation)>)| {
         let seen = group[0].1;
-        let mut finding = observation(&group).minor_if(is_minor(seen, statuses, now_ms));
-        // A silent replica that is shown has responded here, so it does run.
-        finding
-            .advice
-            .take_if(|_| seen.kind == ObservationKind::Silent);
+        let mut finding = observation(&group).minor_if(is_minor(seen, statuses, agreed, now_ms));
+        finding.advice.take_if(|_| match seen.kind {
+            // A silent replica that is shown has responded here, so it does run.
+            ObservationKind::Silent => true,
+            // The pages have better advice.
+            ObservationKind::NoQuorumAnswer => agreed.nondeterministic,
+            _ => false,
+        });
         finding
     };
     grouped(all, claim).into_iter().map(finding).collect()
 }
 
-/// Whether a delay is over, or the table shows already that its replica is unreachable.
-fn is_minor(seen: &Observation, statuses: &[Option<Status>], now_ms: u64) -> bool {
+/// Whether a delay is over, the table shows already that its replica is unreachable, or a charge
+/// of wrong responses is not established.
+fn is_minor(seen: &Observation, statuses: &[Option<Status>], agreed: &Agreed, now_ms: u64) -> bool {
     let is_over = now_ms.saturating_sub(seen.last_unix_ms) > CURRENT_MS;
     let row = seen.replica.and_then(|it| statuses.get(usize::from(it)));
     match seen.kind {
         ObservationKind::Silent => is_over || row.is_some_and(Option::is_none),
         ObservationKind::Slow | ObservationKind::ViewChange => is_over,
+        ObservationKind::WrongAnswer => {
+            !seen.replica.is_some_and(|it| agreed.suspects.contains(&it))
+        }
         _ => false,
     }
 }
@@ -114,7 +126,7 @@ fn kind(kind: ObservationKind) -> &'static str {
     }
 }
 
-pub(super) fn divergences(statuses: &[Option<Status>]) -> Vec<Finding> {
+pub(super) fn divergences(statuses: &[Option<Status>], agreed: &Agreed) -> Vec<Finding> {
     let mut all = reported(statuses, |it| &it.divergences);
     all.sort_by_key(|(_, one)| Reverse((one.sequence, one.index)));
     let subject = |(_, one): &(u8, &Divergence)| {
@@ -154,10 +166,12 @@ pub(super) fn divergences(statuses: &[Option<Status>]) -> Vec<Finding> {
         }
     };
     let groups = grouped(lines, |(sameness, _)| sameness.clone());
-    let lines = groups.into_iter().map(latest);
+    // Where only the app is at fault, one example is enough.
+    let is_of_app = agreed.nondeterministic && agreed.suspects.is_empty();
+    let finding = |(at, line)| Finding::new(line).minor_if(is_of_app && at > 0);
+    let lines = groups.into_iter().map(latest).enumerate().map(finding);
     lines
-        .chain(where_to_look(statuses))
-        .map(Finding::new)
+        .chain(where_to_look(statuses).map(Finding::new))
         .collect()
 }
 

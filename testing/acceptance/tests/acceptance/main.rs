@@ -7,6 +7,7 @@ mod audited_points;
 mod bad_input;
 mod banks;
 mod behavior;
+mod blame;
 mod clock;
 mod commands;
 mod connections;

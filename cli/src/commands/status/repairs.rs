@@ -1,0 +1,102 @@
+//! What an administrator can do once the replicas' responses have differed.
+
+use std::collections::BTreeSet;
+
+use byzantine_behavior::{Feature, LATEST};
+use byzantine_status::{Cause, DirectoryDifference, Status, WholeStatus};
+
+use super::differences::Agreed;
+use super::findings::{Finding, named};
+use crate::output;
+use crate::service::admin::{points, witnesses};
+
+/// The most files that are named.
+const NAMED_FILES: usize = 8;
+
+/// `service` has the arguments with which an advised command finds the same service.
+pub(super) fn findings(
+    answers: &[Option<WholeStatus>],
+    statuses: &[Option<Status>],
+    agreed: &Agreed,
+    service: &str,
+) -> Vec<Finding> {
+    let enough = |says: &dyn Fn(&Status) -> bool| {
+        let saying = statuses.iter().flatten().filter(|it| says(it));
+        saying.count() >= witnesses(statuses).max(1)
+    };
+    let found = if enough(&|it| Feature::QuorumResponses.is_in(it.behavior)) {
+        let has_split = agreed.has_pages() && enough(&|it| unresolved(it).is_some());
+        let choice = has_split.then(|| choice(statuses, service));
+        choice.or_else(|| snapshot(answers, service))
+    } else {
+        let have_differed = agreed.has_pages() || enough(&|it| !it.divergences.is_empty());
+        have_differed.then(|| adoption(answers, service))
+    };
+    found.into_iter().collect()
+}
+
+/// How a replica's files differ, while no snapshot has a quorum.
+fn unresolved(status: &Status) -> Option<&DirectoryDifference> {
+    let difference = status.directory.as_ref()?.difference.as_ref();
+    difference.filter(|it| !it.from_certified)
+}
+
+fn choice(statuses: &[Option<Status>], service: &str) -> Finding {
+    let reports = statuses.iter().flatten().filter_map(unresolved);
+    let files = reports.flat_map(|it| it.files.iter().take(NAMED_FILES));
+    let files: BTreeSet<String> = files.map(|it| output::quoted(it)).collect();
+    let files: Vec<String> = files.into_iter().take(NAMED_FILES).collect();
+    let gap = if files.is_empty() { "" } else { ": " };
+    let text = format!(
+        "the stored data differs, and no quorum has the same files{gap}{}",
+        files.join(", ")
+    );
+    let step = format!(
+        "unless the files below are only logs, choose the replica N whose data to keep, and run\n  \
+         `byz recover{service} --from-files --replica N`"
+    );
+    Finding::new(text).advising("", step)
+}
+
+/// An app that is not crash-safe gets no restart point for its repair unless somebody asks.
+fn snapshot(answers: &[Option<WholeStatus>], service: &str) -> Option<Finding> {
+    let waiting = answers.iter().flatten().filter(|it| {
+        it.causes().contains(&Cause::Opposed) && points(&it.status).is_some_and(|it| !it.crash_safe)
+    });
+    let waiting: BTreeSet<u8> = waiting.map(|it| it.status.replica).collect();
+    let who = named(&waiting);
+    let text = format!("{who}: the app is not crash-safe, so it waits for the next restart point");
+    let step =
+        format!("run `byz snapshot{service}` to compare the apps' files and repair them now");
+    (!waiting.is_empty()).then(|| Finding::new(text).advising("", step))
+}
+
+fn adoption(answers: &[Option<WholeStatus>], service: &str) -> Finding {
+    let text = format!(
+        "under this service's behavior version, a page that differs can stop the service; from \
+         version {} on, it costs only that request",
+        Feature::QuorumResponses.since()
+    );
+    let how = if service.starts_with(" --config") {
+        format!(
+            "run `byz reconfigure propose{service} --behavior {LATEST}`, and have a quorum approve it"
+        )
+    } else if service.is_empty() || service.starts_with(" -") {
+        format!("run `byz reconfigure apply --behavior {LATEST}{service}`")
+    } else {
+        format!(
+            "set spec.http.behavior in the manifest, or run\n  `kubectl patch \
+             byzantineservice{service} --type=merge -p \
+             '{{\"spec\":{{\"http\":{{\"behavior\":{LATEST}}}}}}}'`"
+        )
+    };
+    // Earlier releases list no pages.
+    let is_earlier = answers.iter().flatten().any(|it| it.differences.is_none());
+    let first = if is_earlier {
+        "upgrade every sidecar to this release, then "
+    } else {
+        ""
+    };
+    let step = format!("{first}adopt behavior version {LATEST}: {how}");
+    Finding::new(text).advising("", step)
+}
