@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
+use byzantine_behavior::Feature;
+
 use crate::report::{Divergence, PeerReport, Report};
 
 /// What the reports of the sidecars amount to.
@@ -104,14 +106,32 @@ impl<'a> Facts<'a> {
 
     /// Replicas whose apps answered differently from what was settled, within the last checkpoint
     /// interval: whoever has answered like the others since then is one of them again.
+    ///
+    /// Where an outvoted app keeps voting, it counts only while the reporter charges it with a wrong
+    /// response. A sidecar withdraws that charge if an app that is not deterministic explains it.
     pub fn diverged(&self) -> BTreeSet<u32> {
         self.named(|report| {
-            let lately = |found: &&Divergence| {
-                found.settled && found.sequence.saturating_add(self.lag) >= report.executed_sequence
+            let is_charged = |replica: &u32| {
+                let mut seen = report.observations.iter();
+                seen.any(|it| it.kind == "wrong-answer" && it.replica == Some(*replica))
             };
-            let settled = report.divergences.iter().filter(lately);
-            settled.map(|found| found.replica).collect()
+            let is_stopped = !Feature::QuorumResponses.is_in(report.behavior);
+            let outvoted = self.lately_outvoted(report);
+            outvoted.filter(|it| is_stopped || is_charged(it)).collect()
         })
+    }
+
+    /// Whether a replica was outvoted within the last checkpoint interval, whoever is at fault.
+    pub(crate) fn has_outvoted(&self) -> bool {
+        let outvoted = self.named(|report| self.lately_outvoted(report).collect());
+        !outvoted.is_empty()
+    }
+
+    fn lately_outvoted(&self, report: &Report) -> impl Iterator<Item = u32> {
+        let first = report.executed_sequence.saturating_sub(self.lag);
+        let all = report.divergences.iter();
+        let settled = all.filter(move |it| it.settled && it.sequence >= first);
+        settled.map(|it| it.replica)
     }
 
     /// A request on which no quorum gave the same answer. What f+1 say was settled is not one:

@@ -5,6 +5,7 @@ use byzantine_status::Cause;
 use super::{Assessment, Reason, Verdict, execution, readiness, replay, wording};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
+use crate::report::quoted;
 use crate::situation::ClaimTrouble;
 
 /// Whether a replica is not as it should be.
@@ -132,7 +133,7 @@ fn full_app_volume(assessment: &Assessment<'_>) -> Option<String> {
 /// Whether the apps give the same answers.
 pub(super) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
     let facts = assessment.situation.observed.facts();
-    if let Some(request) = facts.unsettled() {
+    if let Some(request) = facts.unsettled().map(quoted) {
         let message = format!(
             "no quorum agreed on the response to {request}. Next: run byz doctor on the app to \
              find the nondeterminism"
@@ -143,6 +144,12 @@ pub(super) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
         return execution::naming_stopped_write(assessment, mismatch);
     }
     let diverged = facts.diverged();
+    if diverged.is_empty() && facts.has_outvoted() {
+        let message = "the app is not deterministic: correct replicas returned different \
+             responses, and clients received those of a quorum. Next: run byz status -n NAMESPACE \
+             NAME to see the pages";
+        return Verdict::no(Reason::Diverged, message);
+    }
     if diverged.is_empty() {
         let agree = "no response differed from the certified one";
         let differences = replay::differences(assessment);

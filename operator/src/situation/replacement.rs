@@ -177,7 +177,8 @@ impl Situation<'_> {
     }
 
     /// A diverged replica that runs the version of the app that others are still to get. One more like
-    /// it could leave responses without a quorum.
+    /// it could leave responses without a quorum. A page that differs on all replicas makes none
+    /// diverged, and so holds up no rollout.
     pub(crate) fn outvoted(&self) -> Option<u32> {
         let has_wanted_app = |ordinal: u32| {
             let (_, desired) = self.desired.revision(ordinal)?;

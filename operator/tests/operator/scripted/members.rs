@@ -10,7 +10,8 @@ use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_operator::report::{
-    ConfigurationReport, DirectoryReport, Divergence, PeerReport, Report, SuccessorReport,
+    ConfigurationReport, DirectoryReport, Divergence, Observation, PeerReport, Report,
+    SuccessorReport,
 };
 use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
@@ -29,6 +30,9 @@ pub(crate) const RELEASED: &str = "sidecar:released";
 /// An image of the app that responds differently from all others.
 pub(crate) const OUTVOTED: &str = "v:outvoted";
 
+/// An image of the app with a page that differs between any two replicas.
+pub(crate) const TOSSING: &str = "v:tossing";
+
 pub(crate) struct World {
     pub(crate) observed: Observed,
     /// All configurations so far.
@@ -41,6 +45,8 @@ pub(crate) struct World {
     stranded: BTreeSet<String>,
     /// Whether the members admit a replica that has enrolled.
     pub(crate) admits: bool,
+    /// Whether the sidecars report the behavior version in the spec.
+    pub(crate) reports_behavior: bool,
     random: Random,
     made: u64,
 }
@@ -115,6 +121,7 @@ impl World {
             deleted_pods: Vec::new(),
             stranded: BTreeSet::new(),
             admits: true,
+            reports_behavior: false,
             random: Random::new(7),
             made: 0,
         }
@@ -405,8 +412,14 @@ impl World {
             connected: true,
             executed_sequence: 100,
         };
-        let outvoted = running.iter();
-        let outvoted = outvoted.filter(|it| self.pod(**it)["containers"][0]["image"] == OUTVOTED);
+        let runs = |image: &'static str| {
+            let all = running.iter();
+            all.filter(move |it| self.pod(**it)["containers"][0]["image"] == image)
+        };
+        let charge = |replica: &u32| Observation {
+            kind: "wrong-answer".to_owned(),
+            replica: Some(*replica),
+        };
         let divergence = |replica: &u32| Divergence {
             replica: *replica,
             sequence: 100,
@@ -417,7 +430,19 @@ impl World {
             replica,
             executed_sequence: 100,
             peers: peers.map(peer).collect(),
-            divergences: outvoted.map(divergence).collect(),
+            behavior: self
+                .observed
+                .service
+                .spec
+                .http
+                .behavior
+                .filter(|_| self.reports_behavior)
+                .unwrap_or(0),
+            divergences: runs(OUTVOTED)
+                .chain(runs(TOSSING))
+                .map(divergence)
+                .collect(),
+            observations: runs(OUTVOTED).map(charge).collect(),
             configuration: (!is_old).then(|| ConfigurationReport {
                 number: self.current().number(),
                 start: 90,

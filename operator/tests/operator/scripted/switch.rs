@@ -188,3 +188,31 @@ fn a_rolling_version_that_is_outvoted_reaches_only_one_replica() {
     assert_eq!(count(&world, "v:2"), 4);
     assert_eq!(world.status().condition("Stalled"), None);
 }
+
+#[test]
+fn only_a_version_that_the_sidecars_blame_stops_a_rollout_where_outvoted_apps_vote() {
+    use super::members::{OUTVOTED, TOSSING};
+
+    for (behavior, new, reached) in [(8, TOSSING, 4), (8, OUTVOTED, 1), (7, TOSSING, 1)] {
+        let mut world = World::new(|spec| {
+            spec.rollout.app = byzantine_resource::AppRollout::Rolling;
+            spec.http.behavior = Some(behavior);
+        });
+        world.reports_behavior = true;
+        new.clone_into(&mut world.spec().app.image);
+        world.settle();
+        let updated = (0..4).filter(|it| image(&world, *it) == new);
+        assert_eq!(updated.count(), reached, "{behavior} {new}");
+        if reached == 4 {
+            let status = world.status();
+            let condition = |kind| status.condition(kind).unwrap();
+            assert_eq!(condition("Ready").reason, "Serving");
+            assert_eq!(condition("Degraded").reason, "AllHealthy");
+            let message = &condition("RepliesAgree").message;
+            assert!(
+                message.starts_with("the app is not deterministic"),
+                "{message}"
+            );
+        }
+    }
+}
