@@ -166,6 +166,49 @@ tests:
                 Invalid messages in the last ten minutes: 2. The pod's /status names the sender.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineinvalidmessages
 
+  - name: a page differs on all replicas, and replica 3 also lies and excuses itself
+    interval: 15s
+    input_series:
+      - {series: 'byzantine_differing_requests_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", cause="app"}', values: 0x8 5x32}
+      - {series: 'byzantine_differing_requests_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", cause="app"}', values: 0x8 5x32}
+      - {series: 'byzantine_differing_requests_total{namespace="n", byzantine_dev_service="w", pod="w-2-0", cause="app"}', values: 0x8 5x32}
+      - {series: 'byzantine_differing_requests_total{namespace="n", byzantine_dev_service="w", pod="w-3-0", cause="app"}', values: 0x8 5x32}
+      - {series: 'byzantine_divergences_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", replica="1"}', values: 0x8 5x32}
+      - {series: 'byzantine_divergences_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", replica="1"}', values: 0x8 5x32}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-0-0", replica="1"}', values: 0x12 1x28}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-1-0", replica="1"}', values: 0x12 1x28}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-2-0", replica="1"}', values: 0x12 1x28}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-3-0", replica="1"}', values: 0x40}
+      - {series: 'byzantine_divergences_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", replica="3"}', values: 0x8 5x32}
+      - {series: 'byzantine_divergences_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", replica="3"}', values: 0x8 5x32}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-0-0", replica="3"}', values: 0x40}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-1-0", replica="3"}', values: 0x40}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-2-0", replica="3"}', values: 0x40}
+      - {series: 'byzantine_divergence_excused{namespace="n", byzantine_dev_service="w", pod="w-3-0", replica="3"}', values: 0x12 1x28}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ByzantineResponsesDiffer, exp_alerts: []}
+      - {eval_time: 3m, alertname: ByzantineReplicaDiverged, exp_alerts: []}
+      - eval_time: 5m
+        alertname: ByzantineResponsesDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'The app of n/w is not deterministic'
+              description: >-
+                Correct replicas gave different responses, and some of those requests get a 502. byz status lists
+                the pages.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineresponsesdiffer
+      - eval_time: 5m
+        alertname: ByzantineReplicaDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w, replica: "3"}
+            exp_annotations:
+              summary: 'Replica 3 of n/w diverged'
+              description: >-
+                Responses of replica 3 differed from the quorum's. Clients did not receive them. Replicas that
+                report this: 2. A lone reporter may itself be faulty.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicadiverged
+
   - name: a primary that is too slow is replaced again and again
     interval: 1m
     input_series:

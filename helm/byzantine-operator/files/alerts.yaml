@@ -134,12 +134,26 @@ groups:
           description: >-
             {{ $value | humanizePercentage }} of requests fail with 503 or 504.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsrefused
+      - alert: ByzantineResponsesDiffer
+        expr: |
+          quantile by (namespace, byzantine_dev_service) (0.5,
+            increase(byzantine_differing_requests_total{cause="app"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The app of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} is not deterministic'
+          description: >-
+            Correct replicas gave different responses, and some of those requests get a 502. byz status lists
+            the pages.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantineresponsesdiffer
   - name: byzantine-replica
     rules:
       - alert: ByzantineReplicaDiverged
+        # The wait gives a page that differs on all replicas the time to show that it does.
         expr: |
           count by (namespace, byzantine_dev_service, replica) (
             increase(byzantine_divergences_total[10m]) > 0) > 0
+          unless quantile by (namespace, byzantine_dev_service, replica) (0.5, byzantine_divergence_excused) == 1
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'Replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} diverged'

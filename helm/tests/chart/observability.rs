@@ -146,6 +146,7 @@ fn the_dashboard_covers_what_an_operator_asks() {
         "byzantine_view_changes_total",
         "byzantine_peers_connected",
         "byzantine_divergences_total",
+        "byzantine_differing_requests_total",
         "byzantine_journal_fsync_duration_seconds",
         "byzantine_operator_service_epoch",
         "byzantine_operator_service_reconfiguring",
