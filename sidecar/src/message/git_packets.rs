@@ -1,30 +1,39 @@
-//! Gives the response to a git fetch one framing, as undoing `chunked` does for every response.
+//! Gives the response to a git fetch or push one framing, as undoing `chunked` does for every response.
 //!
 //! A server cuts the pack into packets as the bytes arrive from another process, and adds progress
 //! messages and keep-alives by a timer. None of that is content, and all of it differs between replicas.
+//! The response to a push has a report in place of the pack, and keeps the messages of hooks.
+
+mod messages;
 
 use byzantine_behavior::Feature;
 use http::{HeaderMap, header};
 
 use crate::config::Behavior;
+use messages::Messages;
 
-const MEDIA_TYPE: &str = "application/x-git-upload-pack-result";
+const FETCH: &[u8] = b"application/x-git-upload-pack-result";
+const PUSH: &[u8] = b"application/x-git-receive-pack-result";
 
 /// A packet begins with its whole length in so many hexadecimal digits.
 const DIGITS: usize = 4;
 /// The first byte after those names the band.
 const DATA: u8 = 1;
-const PROGRESS: u8 = 2;
+const MESSAGES: u8 = 2;
 /// The most data in a packet that every client accepts.
 const DATA_BYTES: usize = 995;
+/// The most bytes of a report that wait for the messages: those of some 10,000 references.
+const HELD_BYTES: usize = 512 * DATA_BYTES;
 
-/// Rewrites a body piece by piece, and holds at most one packet between pieces. The result does not
-/// depend on the pieces, and rewriting it changes nothing. From a malformed packet on, bytes pass as they are.
+/// Rewrites a body piece by piece. The result does not depend on the pieces, and rewriting it changes
+/// nothing. From a malformed packet on, bytes pass as they are. The default is for a fetch.
 #[derive(Debug, Default)]
 pub struct GitPackets {
     unread: Vec<u8>,
-    /// The part of the pack that does not fill a packet yet.
+    /// The part of the pack that does not fill a packet yet, or the report of a push.
     data: Vec<u8>,
+    /// Present for a push.
+    messages: Option<Messages>,
     /// With the capability `sideband-all`, the lines before the pack are in its band too.
     has_pack: bool,
     is_malformed: bool,
@@ -33,10 +42,21 @@ pub struct GitPackets {
 impl GitPackets {
     /// Present if a response with these fields is to be rewritten.
     pub(crate) fn of(headers: &HeaderMap, behavior: Behavior) -> Option<Self> {
-        let is_fetch = behavior.has(Feature::GitFetchFraming)
-            && headers.get(header::CONTENT_TYPE)? == MEDIA_TYPE
-            && !headers.contains_key(header::CONTENT_ENCODING);
-        is_fetch.then(Self::default)
+        let packets = match headers.get(header::CONTENT_TYPE)?.as_bytes() {
+            FETCH if behavior.has(Feature::GitFetchFraming) => Self::default(),
+            PUSH if behavior.has(Feature::GitPushFraming) => Self::for_push(),
+            _ => return None,
+        };
+        (!headers.contains_key(header::CONTENT_ENCODING)).then_some(packets)
+    }
+
+    /// For the response to a push. Its messages come first, however the bands were interleaved.
+    #[must_use]
+    pub fn for_push() -> Self {
+        Self {
+            messages: Some(Messages::default()),
+            ..Self::default()
+        }
     }
 
     /// Takes the next piece, and returns the output that is complete.
@@ -49,7 +69,7 @@ impl GitPackets {
         {
             let Some(length) = length(digits) else {
                 self.is_malformed = true;
-                self.end_packet(&mut output);
+                self.end_bands(&mut output);
                 break;
             };
             let Some((packet, after)) = rest.split_at_checked(length) else {
@@ -69,38 +89,59 @@ impl GitPackets {
     /// Takes the last piece, and returns the rest of the output.
     pub fn finish(mut self, piece: &[u8]) -> Vec<u8> {
         let mut output = self.push(piece);
-        self.end_packet(&mut output);
+        self.end_bands(&mut output);
         output.append(&mut self.unread);
         output
     }
 
     fn rewrite(&mut self, packet: &[u8], output: &mut Vec<u8>) {
-        match &packet[DIGITS..] {
-            [DATA] | [PROGRESS, ..] => {}
-            [DATA, data @ ..] if self.has_pack || data.starts_with(b"P") => {
+        match (&packet[DIGITS..], &mut self.messages) {
+            ([MESSAGES, text @ ..], Some(messages)) => messages.add(text, output),
+            ([DATA] | [MESSAGES, ..], _) => {}
+            ([DATA, data @ ..], Some(_)) => self.add_data(data, HELD_BYTES, output),
+            ([DATA, data @ ..], None) if self.has_pack || data.starts_with(b"P") => {
                 self.has_pack = true;
-                let mut rest = data;
-                while let Some((part, after)) = rest.split_at_checked(DATA_BYTES - self.data.len())
-                {
-                    self.data.extend_from_slice(part);
-                    self.end_packet(output);
-                    rest = after;
-                }
-                self.data.extend_from_slice(rest);
+                self.add_data(data, DATA_BYTES, output);
             }
             _ => {
-                self.end_packet(output);
+                self.end_bands(output);
                 output.extend_from_slice(packet);
             }
         }
     }
 
-    fn end_packet(&mut self, output: &mut Vec<u8>) {
-        if !self.data.is_empty() {
-            output.extend(format!("{:04x}", DIGITS + 1 + self.data.len()).bytes());
-            output.push(DATA);
-            output.append(&mut self.data);
+    /// Writes the data whenever `limit` bytes are held.
+    fn add_data(&mut self, mut rest: &[u8], limit: usize, output: &mut Vec<u8>) {
+        while let Some((part, after)) = rest.split_at_checked(limit - self.data.len()) {
+            self.data.extend_from_slice(part);
+            self.write_held(output);
+            rest = after;
         }
+        self.data.extend_from_slice(rest);
+    }
+
+    fn end_bands(&mut self, output: &mut Vec<u8>) {
+        if let Some(messages) = &mut self.messages {
+            messages.end_line();
+        }
+        self.write_held(output);
+    }
+
+    fn write_held(&mut self, output: &mut Vec<u8>) {
+        if let Some(messages) = &mut self.messages {
+            messages.write_lines(output);
+        }
+        write_band(DATA, &self.data, output);
+        self.data.clear();
+    }
+}
+
+/// Cuts bytes into packets, of which only the last is not full.
+fn write_band(band: u8, bytes: &[u8], output: &mut Vec<u8>) {
+    for data in bytes.chunks(DATA_BYTES) {
+        output.extend(format!("{:04x}", DIGITS + 1 + data.len()).bytes());
+        output.push(band);
+        output.extend_from_slice(data);
     }
 }
 
@@ -129,7 +170,7 @@ mod tests {
             while !rest.is_empty() {
                 let (data, after) = rest.split_at(random.usize(..=rest.len()));
                 uneven.extend(packet(DATA, data));
-                uneven.extend(packet(PROGRESS, b"5%\r").repeat(random.usize(..2)));
+                uneven.extend(packet(MESSAGES, b"5%\r").repeat(random.usize(..2)));
                 rest = after;
             }
             let (mut packets, mut body) = (GitPackets::default(), Vec::new());
@@ -139,6 +180,92 @@ mod tests {
             body.extend(packets.finish(&[]));
             assert_eq!(body, whole(&even.concat()), "seed {seed}");
         }
+    }
+
+    fn in_pieces(body: &[u8], size: usize) -> Vec<u8> {
+        let mut packets = GitPackets::for_push();
+        let mut output: Vec<_> = body.chunks(size).flat_map(|it| packets.push(it)).collect();
+        output.extend(packets.finish(&[]));
+        output
+    }
+
+    fn band(band: u8, bytes: &[u8]) -> Vec<u8> {
+        bytes
+            .chunks(DATA_BYTES)
+            .flat_map(|it| packet(band, it))
+            .collect()
+    }
+
+    /// Meters as a machine of some speed shows them.
+    fn meters(random: &mut fastrand::Rng) -> String {
+        let rate = random.u8(..);
+        [
+            "Resolving deltas:  50% (1/2)\r".repeat(random.usize(..3)),
+            "Resolving deltas: 100% (2/2), done.\n".to_owned(),
+            "Checking connectivity: 7\rChecking connectivity: 9, done.\n".repeat(random.usize(..2)),
+            format!("Receiving objects: 100% (5/5), 1.20 KiB | {rate}.00 MiB/s, done.\n"),
+        ]
+        .concat()
+    }
+
+    #[test]
+    fn every_framing_of_a_push_gives_the_same_body() {
+        for seed in 0..300 {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let refused = "0029ng refs/heads/a pre-receive declined\n".repeat(random.usize(..60));
+            let report = format!("000eunpack ok\n{refused}0000");
+            let long = "x".repeat(random.usize(..9000));
+            let hook = format!("\nCoverage: 75% (3/4)\nStep: 1 of 2, done.\n{long}\nno end");
+            let said = meters(&mut random) + &hook;
+            let (mut bands, mut body) = ([report.as_bytes(), said.as_bytes()], Vec::new());
+            while bands.iter().any(|it| !it.is_empty()) {
+                let number = random.u8(DATA..=MESSAGES);
+                let rest = &mut bands[usize::from(number - DATA)];
+                let part = rest.split_off(..random.usize(..=rest.len())).unwrap();
+                body.extend(packet(number, part));
+                body.extend(packet(DATA, b"").repeat(random.usize(..2)));
+            }
+            let end =
+                [&b"0000"[..], b"000a\x03fatal", b"junk", b"0009\x02c", b""][random.usize(..5)];
+            body.extend(end);
+            let even = [
+                &band(MESSAGES, hook.as_bytes())[..],
+                &band(DATA, report.as_bytes()),
+                end,
+            ]
+            .concat();
+            assert_eq!(in_pieces(&body, random.usize(1..3000)), even, "seed {seed}");
+            assert_eq!(in_pieces(&even, even.len()), even, "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn a_long_push_is_streamed_and_rewriting_it_changes_nothing() {
+        let lines = band(MESSAGES, &b"a line\n".repeat(1000));
+        let report = band(DATA, &vec![b'r'; HELD_BYTES + 1]);
+        let body = [
+            &lines[..],
+            b"0007\x02un",
+            &report,
+            b"000b\x02ended\n",
+            &lines,
+            b"0000",
+        ]
+        .concat();
+        let once = in_pieces(&body, 70_000);
+        assert_eq!(in_pieces(&once, 999), once);
+        assert!(once.windows(8).any(|it| it == b"unended\n"));
+        let early = GitPackets::for_push().push(&body[..body.len() - DIGITS]);
+        assert!(once.len() - early.len() < 2 * DATA_BYTES);
+    }
+
+    #[test]
+    fn a_push_without_bands_passes_and_only_version_8_rewrites_a_push() {
+        let report = b"000eunpack ok\n0014ok refs/heads/a\n0000";
+        assert_eq!(in_pieces(report, 3), report);
+        let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, PUSH.try_into().unwrap())]);
+        assert!(GitPackets::of(&headers, Behavior::V7).is_none());
+        assert!(GitPackets::of(&headers, Behavior::V8).is_some());
     }
 
     #[test]
@@ -159,7 +286,7 @@ mod tests {
     fn only_an_uncompressed_fetch_is_rewritten_and_only_from_version_6() {
         let mut headers = HeaderMap::new();
         assert!(GitPackets::of(&headers, Behavior::V6).is_none());
-        headers.insert(header::CONTENT_TYPE, MEDIA_TYPE.parse().unwrap());
+        headers.insert(header::CONTENT_TYPE, FETCH.try_into().unwrap());
         assert!(GitPackets::of(&headers, Behavior::V6).is_some());
         assert!(GitPackets::of(&headers, Behavior::V5).is_none());
         headers.insert(header::CONTENT_ENCODING, "gzip".parse().unwrap());

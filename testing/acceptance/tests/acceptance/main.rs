@@ -23,6 +23,7 @@ mod evidence;
 mod failover;
 mod faults;
 mod flips;
+mod git_pushes;
 mod history;
 mod ingress;
 mod interruptions;
