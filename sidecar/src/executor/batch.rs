@@ -266,7 +266,7 @@ impl Executor {
             }
             Err(failure) => {
                 tracing::warn!(target: LOG_TARGET, ordinal, %failure, "a call to the app failed");
-                if matches!(failure, CallFailure::Unstored(_)) {
+                if failure.is_lost_answer() || matches!(failure, CallFailure::Unstored(_)) {
                     self.recovery.set_applied(instance, ordinal);
                     return Some(None);
                 }

@@ -228,7 +228,7 @@ impl SoloApp {
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();
         match failure {
             _ if self.caller.client().protocol().trouble().is_some() => SoloFailure::OnlyHttp2,
-            CallFailure::EventStream => SoloFailure::EventStream,
+            CallFailure::EventStream | CallFailure::SlowStream => SoloFailure::EventStream,
             CallFailure::Broken(_) => SoloFailure::Exited,
             CallFailure::Late | CallFailure::TimedOut | CallFailure::Hung => SoloFailure::TimedOut,
             CallFailure::Unreachable { .. } => SoloFailure::Unreachable(cause),

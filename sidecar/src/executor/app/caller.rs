@@ -410,7 +410,7 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let result = progress.within(self.app.timeout, &mut exchange).await;
-        if matches!(result, Ok(Ok(_))) {
+        if matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_)))) {
             self.serving.finish(ordinal);
         }
         self.inputs.leave();
@@ -504,7 +504,10 @@ impl Caller {
         let rules = self.rules(item.place);
         let (place, request, responder) = (item.place, &item.request, &rules.responder);
         let dropped = matches!(result, Err(CallFailure::Dropped));
-        if let Err(failure @ (CallFailure::Unreadable(_) | CallFailure::Dropped)) = &result {
+        if let Err(
+            failure @ (CallFailure::Unreadable(_) | CallFailure::Dropped | CallFailure::Cut(_)),
+        ) = &result
+        {
             let (request, call) = (position(item), summary(item));
             tracing::warn!(target: LOG_TARGET, %request, call, %failure, "the app gave no usable response");
         }
@@ -513,6 +516,11 @@ impl Caller {
             Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),
             Err(CallFailure::Dropped) => responder.dropped(place, request),
             Err(CallFailure::EventStream) => responder.event_stream(place, request),
+            Err(failure) if failure.is_lost_answer() => {
+                self.dropped = None;
+                self.unanswered.clear();
+                return Err(failure);
+            }
             Err(failure) => return Err(failure),
         };
         self.dropped = dropped.then_some(ordinal);

@@ -19,6 +19,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use super::buffer::Buffer;
 use super::closing::Closing;
 use super::failure::CallFailure;
 use super::instance::{Callee, Instance, Instances};
@@ -33,7 +34,6 @@ use crate::config::Behavior;
 use crate::message::legacy::migrated::MigratedCall;
 use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::{HttpRules, RulesHistory};
-use crate::runtime::resolver::connect;
 use crate::runtime::tasks::lock;
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::client";
@@ -269,6 +269,18 @@ impl AppClient {
         callee: Callee<'_>,
         was_reused: bool,
     ) -> CallFailure {
+        let failure = match failure {
+            CallFailure::Cut(error) => {
+                let survives = self.survives(callee.instances, callee.instance, EXIT_GRACE);
+                let is_running = survives.await;
+                return if is_running {
+                    CallFailure::Cut(error)
+                } else {
+                    CallFailure::Broken(error)
+                };
+            }
+            other => other,
+        };
         let certifies_drops = self.behavior().has(Feature::CertifiedDrops);
         let is_dropped = matches!(failure, CallFailure::Broken(_))
             && (certifies_drops || was_reused)
@@ -303,7 +315,8 @@ impl AppClient {
         callee: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
-        let (connection, _) = self.connection(callee).await.ok()?;
+        let buffer = Buffer::for_body(request.body());
+        let (connection, _) = self.connection(callee, buffer).await.ok()?;
         let (mut sender, _) = self.with_library(connection).await.ok()?;
         let is_head = request.method() == Method::HEAD;
         let response = sender.send_request(request).await.ok();
@@ -336,7 +349,7 @@ impl AppClient {
 
     /// Checks that a connection can be made, and sends nothing on it.
     pub(in crate::executor) async fn accepts(&self) -> Result<(), CallFailure> {
-        self.stream().await.map(drop)
+        self.stream(Buffer::Usual).await.map(drop)
     }
 
     /// Whether the app closes a connection that ends without a request. Unlike a probe, that runs
@@ -355,7 +368,7 @@ impl AppClient {
     }
 
     async fn closes_within(&self, limit: Duration) -> Result<bool, CallFailure> {
-        let mut stream = self.stream().await?;
+        let mut stream = self.stream(Buffer::Usual).await?;
         let closed = async {
             // An error means that the app has closed it too.
             let _ = stream.shutdown().await;
@@ -407,7 +420,8 @@ impl AppClient {
             None if self.isolates_calls() => true,
             _ => self.is_last(request.body(), callee.instance),
         };
-        let (mut connection, kept) = self.connection(callee).await?;
+        let buffer = Buffer::for_body(request.body());
+        let (mut connection, kept) = self.connection(callee, buffer).await?;
         *was_reused = kept;
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
             && (kept || direct.stream().is_quiet())
@@ -464,13 +478,8 @@ impl AppClient {
             let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
             match sender.try_send_request(request).await {
                 Ok(response) => {
-                    let is_stream =
-                        self.behavior().has(Feature::RefusedStreams) && is_event_stream(&response);
-                    let response = if is_stream {
-                        self.read_stream(response, is_get, call).await?
-                    } else {
-                        receive(response, &self.rules().responder, call).await?
-                    };
+                    let is_stream = self.is_stream(&response);
+                    let response = self.read_response(response, is_get, call).await?;
                     if let Some(ended) = shared
                         && response.response.body != AppBody::TooLarge
                     {
@@ -488,7 +497,8 @@ impl AppClient {
                     None => return Err(CallFailure::of(error.into_error())),
                 },
             }
-            (connection, *kept) = self.connection(callee).await?;
+            let buffer = Buffer::for_body(request.body());
+            (connection, *kept) = self.connection(callee, buffer).await?;
         }
     }
 
@@ -502,25 +512,39 @@ impl AppClient {
         }
     }
 
+    fn is_stream(&self, response: &hyper::Response<Incoming>) -> bool {
+        self.behavior().has(Feature::RefusedStreams) && is_event_stream(response)
+    }
+
     /// An event stream on GET is closed at once. One on another method usually ends with its result;
     /// if it does not, it is closed after `app.timeout`, since the app has evidently taken the call.
-    async fn read_stream(
+    async fn read_response(
         &self,
         response: hyper::Response<Incoming>,
         is_get: bool,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
+        let (rules, is_stream) = (self.rules(), self.is_stream(&response));
+        let read = receive(response, &rules.responder, call);
+        if !is_stream {
+            return read.await;
+        }
         if is_get {
             return Err(CallFailure::EventStream);
         }
-        let rules = self.rules();
-        let read =
-            tokio::time::timeout(self.stream_limit, receive(response, &rules.responder, call));
-        read.await.map_err(|_| CallFailure::EventStream)?
+        match tokio::time::timeout(self.stream_limit, read).await {
+            Ok(read) => read,
+            Err(_) if self.behavior().has(Feature::CutResponses) => Err(CallFailure::SlowStream),
+            Err(_) => Err(CallFailure::EventStream),
+        }
     }
 
     /// A connection to this instance of the app, and whether it was used before.
-    async fn connection(&self, callee: Callee<'_>) -> Result<(Connection, bool), CallFailure> {
+    async fn connection(
+        &self,
+        callee: Callee<'_>,
+        buffer: Buffer,
+    ) -> Result<(Connection, bool), CallFailure> {
         while let Some(mut idle) = self.take_idle() {
             let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == callee.instance;
             let is_usable = fresh
@@ -533,7 +557,7 @@ impl AppClient {
                 return Ok((idle.connection, true));
             }
         }
-        let stream = Box::pin(self.app_stream()).await?;
+        let stream = Box::pin(self.app_stream(buffer)).await?;
         let connection = Connection::Plain(PlainConnection::new(stream));
         // The number is written before a process starts, so the one that accepted is this instance.
         if callee.is_current() {
@@ -549,25 +573,30 @@ impl AppClient {
         B: Body<Data = Bytes> + Send + 'static,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
-        let sender = handshake(self.app_stream().await?, self.behavior()).await;
+        let sender = handshake(self.app_stream(Buffer::Usual).await?, self.behavior()).await;
         sender.map_err(CallFailure::NotSent)
     }
 
-    async fn app_stream(&self) -> Result<AppStream, CallFailure> {
-        let stream = self.stream().await?;
+    async fn app_stream(&self, buffer: Buffer) -> Result<AppStream, CallFailure> {
+        let stream = self.stream(buffer).await?;
         // Requests are small and waited for.
         let _ = stream.set_nodelay(true);
-        Ok(AppStream::new(stream, self.protocol()))
+        let stream = AppStream::new(stream, self.protocol());
+        Ok(if self.behavior().has(Feature::CutResponses) {
+            stream.reporting_cuts()
+        } else {
+            stream
+        })
     }
 
-    async fn stream(&self) -> Result<TcpStream, CallFailure> {
+    async fn stream(&self, buffer: Buffer) -> Result<TcpStream, CallFailure> {
         let unreachable = |source| CallFailure::Unreachable {
             address: self.address.clone(),
             source: self.with_advice(source),
         };
         let began = Instant::now();
         loop {
-            let connecting = tokio::time::timeout(CONNECT_TIMEOUT, connect(&self.address));
+            let connecting = tokio::time::timeout(CONNECT_TIMEOUT, buffer.connect(&self.address));
             match connecting.await {
                 Ok(Err(error))
                     if error.kind() == io::ErrorKind::AddrNotAvailable
@@ -644,7 +673,12 @@ where
     B: Body<Data = Bytes> + Send + 'static,
     B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
-    let (sender, connection) = http1::Builder::new()
+    let mut builder = http1::Builder::new();
+    if behavior.has(Feature::CutResponses) {
+        // The buffer's limit alone lets a longer head pass if it arrives in few pieces.
+        builder.max_header_size(MAX_BUFFER_BYTES);
+    }
+    let (sender, connection) = builder
         .max_buf_size(MAX_BUFFER_BYTES)
         // RFC 9112 §5.1 and §5.2 let a proxy repair both.
         .allow_spaces_after_header_name_in_responses(behavior.has(Feature::RepairedResponses))

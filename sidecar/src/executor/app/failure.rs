@@ -1,4 +1,7 @@
 //! How a call to the app can fail, and what that says about whether it ran.
+//!
+//! A failure is the call's response only if the bytes that the app wrote decide it. If timing has a
+//! part in it, the answer is lost.
 
 use std::error::Error;
 use std::io;
@@ -6,6 +9,7 @@ use std::io;
 use byzantine_consensus::Sequence;
 use byzantine_status::Cause;
 
+use super::stream::CutOff;
 use crate::storage::ledger::LedgerError;
 use crate::telemetry::detail::Detail;
 
@@ -30,9 +34,16 @@ pub(in crate::executor) enum CallFailure {
     /// The connection ended without a complete response, and the app still runs: it was executed.
     #[error("the app closed the connection without a complete response")]
     Dropped,
+    /// The app began a response, reset the connection and still runs: it was executed. A reset discards
+    /// what has not arrived yet, so another replica may have got the whole response.
+    #[error("{CutOff}")]
+    Cut(#[source] hyper::Error),
     /// The response is an event stream without an end, which was closed: it was executed.
     #[error("the app responded with an event stream")]
     EventStream,
+    /// The response is an event stream that had not ended in time, and was closed: it was executed.
+    #[error("the app's event stream did not end within app.timeout")]
+    SlowStream,
     /// The response is large and this replica's disk did not take it: it was executed.
     #[error("cannot store the app's large response; free disk space: {0}")]
     Unstored(#[source] io::Error),
@@ -57,6 +68,8 @@ impl CallFailure {
             Self::Unreadable(error)
         } else if error.is_user() && error.source().is_some_and(<dyn Error>::is::<io::Error>) {
             Self::BodyUnreadable(error)
+        } else if CutOff::has_caused(&error) {
+            Self::Cut(error)
         } else {
             Self::Broken(error)
         }
@@ -73,10 +86,17 @@ impl CallFailure {
 
     /// Whether the app is done with the call, so that the failure is its result.
     pub(in crate::executor) fn is_final(&self) -> bool {
-        matches!(
-            self,
-            Self::Unreadable(_) | Self::Dropped | Self::EventStream | Self::Unstored(_)
-        )
+        self.is_lost_answer()
+            || matches!(
+                self,
+                Self::Unreadable(_) | Self::Dropped | Self::EventStream | Self::Unstored(_)
+            )
+    }
+
+    /// Whether the app has responded, and only timing has kept the whole response from this replica.
+    /// The app goes on, and nothing is concluded about its state.
+    pub(in crate::executor) const fn is_lost_answer(&self) -> bool {
+        matches!(self, Self::Cut(_) | Self::SlowStream)
     }
 
     /// Whether the app may have executed the call.

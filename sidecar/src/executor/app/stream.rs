@@ -3,19 +3,47 @@
 //! The answer is there then, but a writer that goes on is told that the connection is broken, and
 //! would not read it. So what the app does not take any more counts as written.
 //!
+//! If it hangs up with bytes unread, its system resets the connection and discards what it has not
+//! sent yet. Ours reports that only once, to a read or a write, and then looks as if the answer had ended.
+//!
 //! An app may also write its answer in pieces, each of which its system holds back until the one
 //! before is acknowledged (RFC 896). Ours waits 40 ms with that, unless it is told not to.
 
+use std::error::Error;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::Shutdown;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::protocol::Protocol;
+
+/// The error of reading an answer that a reset has ended.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the app reset the connection during its response; make it read a request's body before it responds"
+)]
+pub(in crate::executor) struct CutOff;
+
+impl CutOff {
+    pub(in crate::executor) fn has_caused(error: &(dyn Error + 'static)) -> bool {
+        std::iter::successors(Some(error), |&it| it.source())
+            .filter_map(|it| it.downcast_ref::<io::Error>()?.get_ref())
+            .any(<dyn Error + Send + Sync>::is::<Self>)
+    }
+}
+
+/// Whether the app has reset the connection before the orderly end of its answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reset {
+    /// As before behavior version 8.
+    Ignored,
+    Unseen,
+    Seen,
+}
 
 /// The stream. That it is broken is told by reading.
 pub(in crate::executor) struct AppStream {
@@ -28,6 +56,7 @@ pub(in crate::executor) struct AppStream {
     protocol: Option<Protocol>,
     /// Whether another handle keeps the connection open after this one.
     is_shared: bool,
+    reset: Reset,
 }
 
 impl AppStream {
@@ -38,7 +67,14 @@ impl AppStream {
             in_pieces: false,
             protocol: Some(protocol),
             is_shared: false,
+            reset: Reset::Ignored,
         }
+    }
+
+    /// Ends an answer with [`CutOff`] if a reset has ended it. The connection must carry only one.
+    pub(in crate::executor) const fn reporting_cuts(mut self) -> Self {
+        self.reset = Reset::Unseen;
+        self
     }
 
     /// Tells the app that no further request follows.
@@ -72,6 +108,28 @@ impl AppStream {
         }
     }
 
+    /// A reset that follows the orderly end is a broken pipe instead.
+    fn note(&mut self, error: &io::Error) {
+        if self.reset == Reset::Unseen && error.kind() == ErrorKind::ConnectionReset {
+            self.reset = Reset::Seen;
+        }
+    }
+
+    /// The first bytes of an answer are sent at once. So without any, the app has written none.
+    fn is_cut_off(&self) -> bool {
+        self.reset == Reset::Seen && self.protocol.is_none()
+    }
+
+    fn or_hung_up(&mut self, written: io::Result<usize>, length: usize) -> io::Result<usize> {
+        written.or_else(|error| {
+            self.note(&error);
+            match error.kind() {
+                ErrorKind::BrokenPipe | ErrorKind::ConnectionReset => Ok(length),
+                _ => Err(error),
+            }
+        })
+    }
+
     fn inner(self: Pin<&mut Self>) -> Pin<&mut TcpStream> {
         Pin::new(&mut self.get_mut().stream)
     }
@@ -91,11 +149,18 @@ impl AsyncRead for AppStream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let read = self.as_mut().inner().poll_read(context, buffer);
+        let room = buffer.remaining();
+        let read = ready!(self.as_mut().inner().poll_read(context, buffer));
         if let Some(protocol) = self.protocol.take_if(|_| !buffer.filled().is_empty()) {
             protocol.observe(buffer.filled());
         }
-        read.map_ok(|()| self.acknowledge())
+        if let Err(error) = &read {
+            self.note(error);
+        }
+        if self.is_cut_off() && room > 0 && buffer.remaining() == room {
+            return Poll::Ready(Err(io::Error::new(ErrorKind::ConnectionReset, CutOff)));
+        }
+        Poll::Ready(read.map(|()| self.acknowledge()))
     }
 }
 
@@ -106,8 +171,8 @@ impl AsyncWrite for AppStream {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         self.answering = false;
-        let written = self.inner().poll_write(context, bytes);
-        written.map(|written| or_hung_up(written, bytes.len()))
+        let written = self.as_mut().inner().poll_write(context, bytes);
+        written.map(|written| self.or_hung_up(written, bytes.len()))
     }
 
     fn poll_write_vectored(
@@ -117,8 +182,8 @@ impl AsyncWrite for AppStream {
     ) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
         self.answering = false;
-        let written = self.inner().poll_write_vectored(context, parts);
-        written.map(|written| or_hung_up(written, length))
+        let written = self.as_mut().inner().poll_write_vectored(context, parts);
+        written.map(|written| self.or_hung_up(written, length))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -134,26 +199,47 @@ impl AsyncWrite for AppStream {
     }
 }
 
-fn or_hung_up(written: io::Result<usize>, length: usize) -> io::Result<usize> {
-    match written {
-        Err(error)
-            if matches!(
-                error.kind(),
-                ErrorKind::BrokenPipe | ErrorKind::ConnectionReset
-            ) =>
-        {
-            Ok(length)
-        }
-        written => written,
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, Interest};
     use tokio::net::TcpListener;
 
     use super::*;
+
+    /// Whether reading fails with [`CutOff`], after the app has sent `answer` and closed with a byte unread.
+    async fn is_cut(answer: &[u8], ends_in_order: bool, writes_first: bool) -> bool {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
+        let mut stream = AppStream::new(stream.unwrap(), Protocol::default()).reporting_cuts();
+        let (mut app, _) = listener.accept().await.unwrap();
+        stream.write_u8(0).await.unwrap();
+        app.peek(&mut [0]).await.unwrap();
+        app.write_all(answer).await.unwrap();
+        if ends_in_order {
+            app.shutdown().await.unwrap();
+        }
+        drop(app);
+        stream.stream.ready(Interest::ERROR).await.unwrap();
+        if writes_first {
+            stream.write_u8(0).await.unwrap();
+        }
+        let mut got = Vec::new();
+        let first = stream.read_to_end(&mut got).await;
+        assert_eq!(got, answer);
+        let again = stream.read(&mut [0]).await;
+        let [first, again] = [first, again].map(|it| it.is_err_and(|it| CutOff::has_caused(&it)));
+        assert_eq!(first, again);
+        first
+    }
+
+    #[tokio::test]
+    async fn a_reset_cuts_off_only_an_answer_that_has_begun_and_not_ended() {
+        for writes_first in [false, true] {
+            assert!(is_cut(b"part", false, writes_first).await);
+            assert!(!is_cut(b"part", true, writes_first).await);
+            assert!(!is_cut(b"", false, writes_first).await);
+        }
+    }
 
     #[tokio::test]
     async fn an_answer_in_pieces_does_not_wait_for_a_delayed_acknowledgement() {

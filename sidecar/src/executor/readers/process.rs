@@ -188,10 +188,10 @@ impl Process {
         let is_doubtful = (result.as_ref()).is_err_and(|it| is_doubtful(it, was_used));
         let has_ended = match &result {
             Ok(received) => received.response.body != AppBody::TooLarge,
-            Err(failure) => matches!(failure, CallFailure::Dropped),
+            Err(failure) => matches!(failure, CallFailure::Dropped | CallFailure::Cut(_)),
         };
         let answer = self.app.answer(item, &base, number, result);
-        if let Err(failure) = &answer {
+        if let Some(failure) = answer.as_ref().err().filter(|_| !has_ended) {
             tracing::warn!(call = summary(item), %failure, "a reader failed, and is replaced");
         }
         if has_ended {
