@@ -450,10 +450,29 @@ impl Replayer {
                 self.watch_for_exit(replay, ordinal).await
             }
             Err(CallFailure::Late) => Ok(()),
+            // The app has closed a connection that cut its response off, but we have closed that of
+            // a slow stream, which may have stopped the handler.
+            Err(failure @ CallFailure::SlowStream) if self.planner.requires(&call.planned) => {
+                self.observe(Event::Failed(ordinal));
+                Err(failure.into())
+            }
+            Err(failure) if failure.is_lost_answer() => {
+                self.pass_unchecked(replay.instance, call);
+                Ok(())
+            }
             Err(failure) => {
                 self.note_failure(ordinal, &failure);
                 Err(failure.into())
             }
+        }
+    }
+
+    /// The app has executed a call whose answer is lost. That is no difference, and confirms nothing.
+    fn pass_unchecked(&mut self, instance: &Instance, call: Replayed<'_>) {
+        let now = Some(self.began.elapsed());
+        self.planner.responded(instance, call.ordered.ordinal, now);
+        if call.expected.is_some() {
+            self.plan(|it| it.judge(&call.planned, Difference::Excused));
         }
     }
 
