@@ -24,6 +24,7 @@ use super::app::health::Health;
 use super::app::instance::{Instance, Instances};
 use super::app::stamp::ordinal;
 use super::determinism::{Inputs, Occasion};
+use super::replay::check::{Expected, recorded};
 use crate::config::{Behavior, Config};
 use crate::error::SidecarError;
 use crate::message::point_request::read_point_request;
@@ -228,7 +229,14 @@ impl Rerun {
         let result = app.call(request, &instance, ordinal).await;
         let answer = app.answer(item, &base, ordinal, result);
         app.wait_until_idle().await;
-        answer.map_err(|failure| failure.to_string())
+        answer.or_else(|failure| {
+            // The app has executed the call and goes on. A certified 502 is compared with nothing.
+            let position = batch.items.iter().position(|it| it.place == item.place);
+            let unchecked = position
+                .filter(|it| failure.is_lost_answer() && Expected::of(batch, *it).is_none());
+            let certified = unchecked.and_then(|it| recorded(batch, it)).cloned();
+            certified.ok_or_else(|| failure.to_string())
+        })
     }
 
     /// The last answer with its content, unless that is too large to compare in memory.
