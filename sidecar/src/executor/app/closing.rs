@@ -27,15 +27,12 @@ impl Closing {
     }
 
     /// Discards what else the app sends on a connection on which nothing more is sent to it.
-    pub(in crate::executor) fn add(&self, stream: impl AsyncRead + Unpin + Send + 'static) {
-        self.add_until(drain(stream));
-    }
-
-    /// Adds a connection that is closed when `closed` ends.
-    pub(in crate::executor) fn add_until(&self, closed: impl Future<Output = ()> + Send + 'static) {
+    pub(in crate::executor) fn add(&self, mut stream: impl AsyncRead + Unpin + Send + 'static) {
         let limit = self.limit;
         lock(&self.connections).spawn(async move {
-            if tokio::time::timeout(limit, closed).await.is_err() {
+            let mut sink = tokio::io::sink();
+            let drained = tokio::io::copy(&mut stream, &mut sink);
+            if tokio::time::timeout(limit, drained).await.is_err() {
                 tracing::warn!(
                     target: LOG_TARGET,
                     "the app did not close a connection within `app.timeout` of its response, so \
@@ -57,12 +54,6 @@ impl Closing {
         };
         while connections.join_next().await.is_some() {}
     }
-}
-
-/// Reads until the app closes the connection.
-pub(in crate::executor) async fn drain(mut stream: impl AsyncRead + Unpin) {
-    // An error means that it has.
-    let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
 }
 
 #[cfg(test)]

@@ -8,10 +8,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::{Buf as _, Bytes};
-use tokio::io::{
-    AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Join, ReadBuf, ReadHalf, Sink,
-    WriteHalf,
-};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 
 use super::plain::{self, NotPlain, Plain, RESPONSE_BYTES};
 use super::stream::AppStream;
@@ -80,21 +77,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PlainConnection<S> {
     /// Whether the app may have got a part of the current request.
     pub(in crate::executor) const fn has_written(&self) -> bool {
         self.written > 0
-    }
-
-    /// Like [`Self::hand_over`], but what the library writes is dropped. Also returns the sending side,
-    /// and how many bytes of the request are written.
-    pub(in crate::executor) fn split(
-        self,
-    ) -> (HandedOver<Join<ReadHalf<S>, Sink>>, WriteHalf<S>, usize) {
-        let (reading, writing) = tokio::io::split(self.stream);
-        let for_library = HandedOver {
-            stream: tokio::io::join(reading, tokio::io::sink()),
-            written: usize::MAX,
-            awaits_request: true,
-            received: self.received.into(),
-        };
-        (for_library, writing, self.written)
     }
 
     pub(in crate::executor) fn hand_over(self) -> HandedOver<S> {

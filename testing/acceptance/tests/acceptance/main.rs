@@ -71,3 +71,4 @@ mod third_party;
 mod timing;
 mod unmodified;
 mod workers;
+mod unread_bodies;
