@@ -12,6 +12,8 @@ pub(crate) struct Run {
     pub(crate) whole: Arc<WholeBatch>,
     /// The requests that make a leaf.
     pub(crate) items: Vec<(Place, RequestId)>,
+    /// The indices of those that get a 408 or a 422.
+    pub(crate) refused: Vec<u32>,
     pub(crate) leaf: BatchLeaf,
 }
 

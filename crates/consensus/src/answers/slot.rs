@@ -114,9 +114,16 @@ impl Slot {
         let Some(run) = self.run.as_ref().filter(|_| self.resolved.is_none()) else {
             return false;
         };
-        let Ok(decisions) = resolution.decide(run.items.len(), &cx.members) else {
+        let Ok(mut decisions) = resolution.decide(run.items.len(), &cx.members) else {
             return false;
         };
+        // Rule 87: a 408 or 422 depends on no app, and the log would count its 502 as a call.
+        for ((place, _), decision) in run.items.iter().zip(&mut decisions) {
+            let genuine = decision.as_ref().err().and_then(|it| it.genuine);
+            if let Some(leaf) = genuine.filter(|_| run.refused.contains(&place.index)) {
+                *decision = Ok(leaf);
+            }
+        }
         let verdicts = decisions.iter().filter(|it| it.is_err()).count();
         let leaves = self.resolved.insert(Vec::new());
         for ((place, id), decision) in run.items.iter().zip(decisions) {

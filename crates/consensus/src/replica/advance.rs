@@ -12,9 +12,10 @@ use crate::limits::{
 use crate::repair::Lack;
 use crate::timeouts::Owed;
 use crate::{
-    Abstention, Ask, Batch, BatchId, Certified, Content, Demands, Execution, Follower, Frame, Give,
-    Judgement, NewView, Notice, Reason, Record, Rejection, ReplicaId, Result, Run, Sequence,
-    Signed, Stopped, Suspicions, UnixMillis, ViewChange, Vote, WholeBatch, World, ensure,
+    Abstention, Ask, Batch, BatchId, Certified, Content, Demands, Execution, ExecutionItem,
+    Follower, Frame, Give, Judgement, NewView, Notice, Reason, Record, Rejection, ReplicaId,
+    Result, Run, Sequence, Signed, Stopped, Suspicions, UnixMillis, ViewChange, Vote, WholeBatch,
+    World, ensure,
 };
 
 impl Replica {
@@ -259,8 +260,17 @@ impl Replica {
             let leaf = self.state.batch_leaf(&self.cx, &whole, items.len());
             let with_leaf = items.iter().map(|(_, id)| *id).collect();
             self.requests.committed(&self.cx, &whole.batch, with_leaf);
+            let is_refused = |it: &&ExecutionItem| !matches!(it.judgement, Judgement::Call(_));
+            let refused = execution.items.iter().filter(is_refused);
+            let refused = refused.map(|it| it.place.index).collect();
             self.run(execution);
-            self.answers.start(&self.cx, Run { whole, items, leaf });
+            let run = Run {
+                whole,
+                items,
+                refused,
+                leaf,
+            };
+            self.answers.start(&self.cx, run);
             self.start_reads();
         }
         Ok(())

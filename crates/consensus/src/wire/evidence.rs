@@ -44,6 +44,8 @@ pub(crate) struct Undecided {
     pub(crate) disagreement: Disagreement,
     /// Whether two replicas are known to have given different answers.
     pub(crate) differs: bool,
+    /// The only leaf that f+1 name, which a correct replica gave.
+    pub(crate) genuine: Option<Digest>,
 }
 
 /// What the PROMISEs say of an answer that too few of them share.
@@ -148,6 +150,7 @@ fn decide(promises: &[Signed<Promise>], index: usize, members: &Members) -> Deci
             lost: promises.len() - answers,
             shown: shown.cloned().collect(),
         },
+        genuine: only_with(&named, members.f + 1),
         differs: named.len() > 1 || all().any(|it| it.finding(index) == Finding::Differing),
     })
 }
