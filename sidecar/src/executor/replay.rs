@@ -473,6 +473,8 @@ impl Replayer {
         self.planner.responded(instance, call.ordered.ordinal, now);
         if call.expected.is_some() {
             self.plan(|it| it.judge(&call.planned, Difference::Excused));
+            let missed = differences::Event::Missed(call.ordered.ordinal);
+            self.snapshots.conduct().tell(missed);
         }
     }
 

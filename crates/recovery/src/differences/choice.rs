@@ -50,7 +50,8 @@ impl Conduct {
         let turn = |replica: u8| (u64::from(replica) + place.ordinal) % members;
         let is_early = waited < QUIET_WAIT_MS + STAGGER_MS * turn(seat.replica).min(8);
         let is_awaited =
-            |(id, it): &(u8, Claim)| it.votes && !holdings.has_reached(*id, place.ordinal);
+            |(id, it): &&(u8, Claim)| it.votes && !holdings.has_reached(*id, place.ordinal);
+        let awaited = peers.iter().filter(is_awaited).count();
         let rank = |snapshot: &Digest| {
             let holders = || holdings.holders(*snapshot);
             (
@@ -58,10 +59,14 @@ impl Conduct {
                 holders().map(|it| turn(it.replica)).max(),
             )
         };
+        let can_have_quorum = holdings
+            .at(place)
+            .any(|it| rank(&it).0 + awaited >= seat.quorum);
+        let is_open = awaited > 0 && (can_have_quorum || self.opposed().is_some());
         let better = match holdings.certified_at(place) {
             Some(_) if holdings.is_certified(own) => None,
             Some(certified) => Some(certified),
-            None if is_early && (peers.iter().any(is_awaited) || rank(&own).0 == 0) => {
+            None if is_early && (is_open || rank(&own).0 == 0) => {
                 return Choice::Wait(false);
             }
             None => (holdings.at(place))

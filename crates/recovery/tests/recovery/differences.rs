@@ -125,9 +125,11 @@ fn an_even_split_moves_one_way() {
 #[test]
 fn a_member_waits_long_only_while_a_quorum_votes_without_it() {
     let opposed = &[Event::Opposed(5)];
-    assert_eq!(choice("ab-c", 0, &[], (0, &[])), Choice::Wait(false));
-    assert_eq!(choice("ab-c", 0, &[], (0, &[2])), Choice::Keep);
-    assert_eq!(choice("ab-c", 0, &[], (9_000, &[])), Choice::Keep);
+    assert_eq!(choice("ab-c", 0, &[], (0, &[])), Choice::Keep);
+    assert_eq!(choice("ab-c", 0, opposed, (0, &[])), Choice::Wait(false));
+    assert_eq!(choice("ab-b", 0, &[], (0, &[])), Choice::Wait(false));
+    assert_eq!(choice("ab-b", 0, &[], (0, &[2])), Choice::Keep);
+    assert_eq!(choice("ab-b", 0, &[], (9_000, &[])), Choice::Keep);
     let take = Choice::Take(files('b'), true);
     assert_eq!(choice("AABB", 0, opposed, (9_000, &[])), take);
     assert_eq!(choice("AABB", 0, opposed, (9_000, &[1])), Choice::Keep);

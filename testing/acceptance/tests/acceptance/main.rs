@@ -70,5 +70,5 @@ mod tentative;
 mod third_party;
 mod timing;
 mod unmodified;
-mod workers;
 mod unread_bodies;
+mod workers;
