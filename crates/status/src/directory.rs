@@ -40,6 +40,9 @@ pub struct DirectoryDifference {
     pub peer: u8,
     /// Whether that snapshot is certified, so that only this replica differs.
     pub from_certified: bool,
+    /// Whether a restart point replaces the files by the certified ones, as from behavior version 8 on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repaired_at_point: bool,
     /// How many paths differ; 0 if they could not be compared.
     pub count: usize,
     /// The first of them, each as `root/path (kind of difference)`, without control characters.
@@ -64,7 +67,10 @@ impl fmt::Display for DirectoryDifference {
         if self.count > self.files.len() {
             write!(formatter, " and {} more", self.count - self.files.len())?;
         }
-        formatter.write_str(if self.from_certified {
+        formatter.write_str(if self.repaired_at_point {
+            ". It gets the certified files at a restart point, which `byz snapshot` requests; if \
+             they differ again, "
+        } else if self.from_certified {
             ". Restart this replica's app to restore the certified files; if they differ again, "
         } else {
             ". History is not pruned while no snapshot is certified; "

@@ -57,7 +57,7 @@ impl Notices {
             }
             Notice::Phase(phase, sequence) => self.phase(phase, sequence),
             Notice::Promised(sequence) => {
-                tracing::warn!(%sequence, "the replicas' responses differ; waiting for a RESOLVE");
+                tracing::debug!(%sequence, "no quorum gave equal responses; waiting for a RESOLVE");
             }
             Notice::Resolved(sequence, verdicts) => self.resolved(sequence, verdicts),
             Notice::VotesAgain(sequence) => {

@@ -114,7 +114,8 @@ impl Exchange {
         }
         outbox.extend(self.continue_download(now));
         if self.fetch.is_none() && !wanted {
-            outbox.extend(self.comparisons.tick(&self.store, &self.reports, now));
+            let reports = (&self.reports, self.snapshots.conduct().is_active());
+            outbox.extend(self.comparisons.tick(&self.store, reports, now));
             if self.store.has_garbage()
                 && !is_urgent
                 && let Err(error) = self.store.collect_garbage()

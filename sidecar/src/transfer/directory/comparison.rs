@@ -41,7 +41,7 @@ impl Comparisons {
     pub(super) fn tick(
         &mut self,
         store: &DirectorySnapshots,
-        reports: &Reports,
+        (reports, has_choices): (&Reports, bool),
         now: Instant,
     ) -> Option<(ReplicaId, DirectoryMessage)> {
         if self.started.is_some_and(|started| now < started + INTERVAL) {
@@ -61,6 +61,7 @@ impl Comparisons {
         let mut difference = DirectoryDifference::default();
         (difference.ordinal, difference.peer) = (own.point.ordinal, peer.0);
         difference.from_certified = reports.holdings.is_certified(other.digest());
+        difference.repaired_at_point = difference.from_certified && has_choices;
         if other.listing.bytes > own.listing.bytes + EXTRA_LISTING_BYTES {
             store.note_difference(difference);
             return None;
