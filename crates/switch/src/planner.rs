@@ -23,6 +23,8 @@ use crate::terms::Terms;
 /// timeout. It gets at least this much longer to do so.
 const TRIAL_MARGIN: Duration = Duration::from_secs(30);
 
+const UNEQUAL_STATE: &str = "the old version's state differs between replicas";
+
 /// One observation of a service, from which the next step of a switch follows.
 #[derive(Clone, Copy, Debug)]
 pub struct Planner<'a> {
@@ -102,7 +104,13 @@ impl<'a> Planner<'a> {
             return attempt;
         }
         let has_paused = self.current.number() > attempt.configuration;
-        if has_paused && let Some(failure) = self.failure_in_pause(&attempt) {
+        // The timeouts that follow are only its effect.
+        let is_explained =
+            attempt.stage == Stage::Pausing && attempt.detail.starts_with(UNEQUAL_STATE);
+        if has_paused
+            && !is_explained
+            && let Some(failure) = self.failure_in_pause(&attempt)
+        {
             attempt.detail = failure;
         }
         let next = match self.current.switch() {
@@ -240,10 +248,27 @@ impl<'a> Planner<'a> {
             });
         // The trial's replica may still report the snapshot of its trial.
         let loaded = self.snapshots(&attempt.version, VersionPhase::Passed, Some(attempt.trial));
-        let groups = loaded.iter().map(|(it, on)| format!("{it:.16} on {on:?}"));
-        let groups = groups.collect::<Vec<_>>().join(", ");
+        let groups = listed(&loaded);
         let differ = format!("the new version's snapshots differ between replicas: {groups}");
+        let first = first.or_else(|| self.unequal_state(attempt));
         first.or((loaded.len() > 1).then_some(differ))
+    }
+
+    /// Why no quorum can hand over the same snapshot, as if an app that was outvoted still serves.
+    /// The trial's replica hands over nothing.
+    fn unequal_state(&self, attempt: &Attempt) -> Option<String> {
+        let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
+        let most = given.values().map(Vec::len).max()?;
+        let dissent = given.values().map(Vec::len).sum::<usize>() - most;
+        let gives = |it: &(u32, _)| self.is_shared() || it.0 != attempt.trial;
+        let givers = self.members().filter(gives).count();
+        (dissent > 0 && givers < self.quorum() + dissent).then(|| {
+            format!(
+                "{UNEQUAL_STATE}: {}. A quorum must hand over the same; `byz status` says how to \
+                 repair the replicas",
+                listed(&given)
+            )
+        })
     }
 
     /// Why a pause was aborted if no sidecar has said so. One that has crashed says nothing.
@@ -287,6 +312,13 @@ impl<'a> Planner<'a> {
 /// What a replica reports, if it runs the version with this label.
 fn about<'a>(replica: &'a Replica, label: &str) -> Option<&'a AppVersionStatus> {
     replica.app.as_ref().filter(|it| it.label == label)
+}
+
+fn listed(snapshots: &BTreeMap<&str, Vec<u32>>) -> String {
+    let groups = snapshots
+        .iter()
+        .map(|(it, on)| format!("{it:.16} on {on:?}"));
+    groups.collect::<Vec<_>>().join(", ")
 }
 
 fn failed_because(report: &AppVersionStatus) -> Option<&str> {
