@@ -112,6 +112,18 @@ pub fn choose_copy(copies: &[KeptCopy], weak_quorum: usize) -> Option<ChosenCopy
     })
 }
 
+/// Rule 89: clears [`KeptCopy::is_outvoted`] on complete copies that `quorum` distinct members have.
+///
+/// It is only for a service in which a quorum gives each certified response, so that one of the
+/// correct members with these files has given it.
+pub fn excuse_outvoted(copies: &mut [KeptCopy], quorum: usize) {
+    let complete = copies.iter().filter(|it| it.is_complete);
+    let complete: Vec<Digest> = complete.map(|it| it.digest).collect();
+    for copy in copies.iter_mut().filter(|it| it.is_complete) {
+        copy.is_outvoted &= complete.iter().filter(|it| **it == copy.digest).count() < quorum;
+    }
+}
+
 /// Whether the apps that still serve must be stopped for their files before a copy is approved: they
 /// may have a better one, or too few members have halted to sign.
 pub fn needs_serving_files(best: Option<&ChosenCopy>, halted: usize, quorum: usize) -> bool {

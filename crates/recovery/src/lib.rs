@@ -33,7 +33,7 @@ mod wishes;
 
 pub use anchors::AnchorSearch;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
-pub use copies::{ChosenCopy, KeptCopy, choose_copy, needs_serving_files};
+pub use copies::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_serving_files};
 pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};

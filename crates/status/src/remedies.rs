@@ -38,7 +38,7 @@ impl Remedy {
             ),
             Self::TrustSnapshot => format!(
                 "run `byz recover{service} --from-files` to trust one replica's snapshot, since \
-                 too few have the same"
+                 too few agree on one"
             ),
             Self::KeptFiles => format!(
                 "run `byz recover{service} --from-files` to continue from the files that the apps had"

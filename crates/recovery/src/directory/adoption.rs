@@ -63,6 +63,8 @@ pub(super) struct Adoption {
     /// Whether the present request for the app's files has been seen.
     has_request: bool,
     offer: Option<Offer>,
+    /// The administrator's [`View::pause`], until a certified snapshot has that call.
+    pause: Option<u64>,
 }
 
 /// How far the stop of a serving app for its files has come.
@@ -70,6 +72,8 @@ pub(super) struct Adoption {
 enum Offer {
     Due,
     Made,
+    /// It was stopped for a pause.
+    Paused,
 }
 
 impl Adoption {
@@ -100,13 +104,15 @@ impl Member {
     pub fn duty(&mut self, view: &View) -> Option<Duty> {
         let (app, is_needed) = (self.condition(view), self.are_files_needed(view));
         let this = &mut self.adoption;
+        this.pause = view.pause.filter(|it| view.certified < Some(*it));
         if !std::mem::replace(&mut this.has_request, view.is_asked_for_files) && this.has_request {
             this.offer = this.offer.or(is_needed.then_some(Offer::Due));
             return Some(Duty::WithdrawRequest);
         }
         this.withdrawn.take_if(|it| Some(*it) != view.approval);
         let given = view.approval.filter(|_| this.withdrawn.is_none());
-        if given.is_some() && (app == Condition::Serving || view.is_approval_used) {
+        let is_over = app == Condition::Serving && this.pause.is_none();
+        if given.is_some() && (is_over || view.is_approval_used) {
             this.withdrawn = given;
             return Some(Duty::WithdrawApproval);
         }
@@ -210,9 +216,29 @@ impl Member {
         is_due
     }
 
+    /// Like [`Self::take_offer`], for a pause. The app has executed the call `applied`, and `snapshot`
+    /// is the last call in the member's newest snapshot.
+    ///
+    /// It is true only while that snapshot has all calls of the app. So the members stop after the
+    /// same call, and each can resume from its own files without a replay, which might differ.
+    pub fn take_pause(&mut self, applied: u64, snapshot: u64) -> bool {
+        let is_due = self.adoption.pause.is_some_and(|it| it <= snapshot)
+            && (applied.min(self.last_call)..=applied).contains(&snapshot);
+        if is_due {
+            self.adoption.offer = Some(Offer::Paused);
+            self.custody.demand_copy();
+        }
+        is_due
+    }
+
     /// Whether an app that was halted for its files must be rebuilt, since nobody needs them any more.
+    /// No report of a peer makes a pause last longer.
     pub fn may_resume(&self, view: &View) -> bool {
-        self.adoption.offer == Some(Offer::Made) && !view.has_lost_quorum()
+        match self.adoption.offer {
+            Some(Offer::Made) => !view.has_lost_quorum(),
+            Some(Offer::Paused) => self.adoption.pause.is_none(),
+            Some(Offer::Due) | None => false,
+        }
     }
 }
 

@@ -23,7 +23,12 @@ impl Member {
             && (serving < seat.weak_quorum || is_stalled);
         let mut copies = view.reports().filter_map(|it| it.kept).chain(view.kept);
         let has_copy = copies.any(|it| self.adoption.is_usable(it.digest));
-        Some(if later.iter().any(|it| holders(it) >= seat.weak_quorum) {
+        let is_agreed = if view.needs_vouchers {
+            view.agreed >= Some(call)
+        } else {
+            later.iter().any(|it| holders(it) >= seat.weak_quorum)
+        };
+        Some(if is_agreed {
             Remedy::Fetch
         } else if needs_files && (has_copy || serving > 0) {
             Remedy::KeptFiles

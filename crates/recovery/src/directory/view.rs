@@ -3,7 +3,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
-use crate::copies::KeptCopy;
+use crate::copies::{KeptCopy, excuse_outvoted};
 use crate::restarts::RestartPlace;
 use crate::skips::SkipStance;
 use crate::wishes::Wish;
@@ -129,6 +129,8 @@ pub struct View {
     pub is_approval_used: bool,
     /// Whether its administrator asks for the files of its serving app.
     pub is_asked_for_files: bool,
+    /// While its administrator asks for a pause: the call that the app must have before it is stopped.
+    pub pause: Option<u64>,
     /// The end of its certified ledger.
     pub tip: Option<RestartPlace>,
     /// Its estimate of the agreed time, in milliseconds.
@@ -193,8 +195,13 @@ impl View {
     /// acknowledged write, and no part of a later one.
     pub(super) fn equal_copies(&self) -> impl Iterator<Item = KeptCopy> {
         let is_sound = |it: &KeptCopy| it.is_exact && it.is_complete && !it.is_outvoted;
-        let own = self.kept.filter(is_sound);
-        let all = self.reports().filter_map(|it| it.kept).chain(own);
+        let theirs = self.reports().filter_map(|it| it.kept);
+        let mut all: Vec<KeptCopy> = self.kept.into_iter().chain(theirs).collect();
+        if let Some(seat) = self.seat.filter(|_| self.needs_vouchers) {
+            excuse_outvoted(&mut all, seat.quorum);
+        }
+        let own = self.kept.and(all.first().copied()).filter(is_sound);
+        let all = all.into_iter();
         all.filter(move |it| is_sound(it) && own.is_some_and(|own| own.digest == it.digest))
     }
 }

@@ -161,3 +161,60 @@ fn the_remedy_is_the_first_one_that_can_work() {
         assert_eq!(remedy(true, 0, view), expected);
     }
 }
+
+#[test]
+fn only_its_administrator_begins_and_prolongs_a_pause() {
+    let (mut member, mut view) = (Member::new(false, true), view("abc"));
+    view.app = Condition::Serving;
+    member.observe(Event::Ordered(LastPoint::new(8, 0), 9));
+    member.duty(&view);
+    assert!(!member.take_pause(8, 8));
+
+    view.pause = Some(7);
+    member.duty(&view);
+    // The snapshot lacks the requested call, lacks an executed one, or is ahead of the app.
+    for (applied, snapshot) in [(6, 6), (9, 8), (7, 8)] {
+        assert!(!member.take_pause(applied, snapshot));
+    }
+    assert!(member.take_pause(8, 8) && !member.may_resume(&view));
+
+    for (pause, certified) in [(None, None), (Some(7), Some(8))] {
+        let mut member = member.clone();
+        (view.pause, view.certified) = (pause, certified);
+        member.duty(&view);
+        assert!(member.may_resume(&view) && !member.take_pause(8, 8));
+    }
+}
+
+#[test]
+fn equal_snapshots_are_awaited_only_if_they_are_agreed() {
+    let (mut member, mut view) = (Member::new(true, true), view("+++"));
+    member.observe(Event::Halted(3));
+    (view.app, view.needs_vouchers) = (Condition::Differs, true);
+    for (_, report) in &mut view.peers[..2] {
+        report.newest = Some((4, Digest::of(b"outvoted")));
+    }
+    for (agreed, expected) in [(2, Remedy::TrustSnapshot), (4, Remedy::Fetch)] {
+        view.agreed = Some(agreed);
+        assert_eq!(member.remedy(&view), Some(expected));
+    }
+}
+
+#[test]
+fn outvoted_apps_return_to_files_that_a_quorum_has_handed_over() {
+    for (peers, needs_vouchers, is_approved) in [
+        ("aab", true, true),
+        ("abb", true, false),
+        ("aaa", false, false),
+    ] {
+        let (mut member, mut view) = (Member::new(true, true), view(peers));
+        member.observe(Event::Halted(3));
+        (view.app, view.needs_vouchers) = (Condition::Differs, needs_vouchers);
+        let theirs = view.peers.iter_mut().map(|it| &mut it.1.kept);
+        for copy in theirs.chain([&mut view.kept]).flatten() {
+            (copy.is_outvoted, copy.is_handed_over) = (true, true);
+        }
+        member.duty(&view);
+        assert_eq!(member.approved().is_some(), is_approved, "{peers}");
+    }
+}

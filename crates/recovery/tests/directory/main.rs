@@ -15,6 +15,7 @@ const CRASH_SAFE: Scenario = Scenario {
     replay: Replay::Differs,
     is_disk_full: false,
     writes: 1,
+    has_pause: false,
 };
 
 fn explore(scenario: Scenario) -> search::Found {
@@ -65,4 +66,13 @@ fn an_app_whose_replays_are_faithful_needs_no_administrator() {
         ..CRASH_SAFE
     });
     assert_eq!((found.adoptions, found.stopped_apps), (0, 0));
+}
+
+#[test]
+fn a_pause_that_ends_at_any_step_loses_nothing() {
+    let found = explore(Scenario {
+        has_pause: true,
+        ..CRASH_SAFE
+    });
+    assert!(found.choices > 0, "{found:?}");
 }

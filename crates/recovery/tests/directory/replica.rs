@@ -5,7 +5,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::directory::{
     Approval, CheckStep, Condition, CopyStep, Duty, Event, Held, Member, Report, Seat, View,
 };
-use byzantine_recovery::{KeptCopy, RestartPlace};
+use byzantine_recovery::{KeptCopy, LastPoint, RestartPlace};
 
 /// Longer than any wait.
 const LONG_MS: u64 = 1_000_000;
@@ -34,6 +34,8 @@ pub(crate) struct Scenario {
     /// No copy can be made until the administrator frees space.
     pub(crate) is_disk_full: bool,
     pub(crate) writes: u8,
+    /// The administrator may pause the service once, and choose any member's files.
+    pub(crate) has_pause: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -65,6 +67,7 @@ pub(crate) struct Replica {
     snapshot: Option<(Files, u64)>,
     pub(crate) is_disk_full: bool,
     pub(crate) approval: Option<Approval>,
+    pub(crate) pause: Option<u64>,
 }
 
 pub(crate) fn digest(files: Files) -> Digest {
@@ -102,6 +105,7 @@ impl Replica {
             snapshot: None,
             is_disk_full: scenario.is_disk_full,
             approval: None,
+            pause: None,
         };
         while !replica.serves() {
             replica = replica.step(scenario, &[], &[]);
@@ -174,6 +178,10 @@ impl Replica {
         view.skips.restarted = self.snapshot.map_or(0, |it| it.1);
         let holders = peers.iter().filter(|it| it.newest == view.offered).count();
         view.certified = self.snapshot.map(|it| it.1).filter(|_| holders >= 2);
+        let is_adopted = |at: &u64| matches!(log.last(), Some(Call::Adoption(_))) && *at == end;
+        let adopted = self.snapshot.map(|it| it.1).filter(is_adopted);
+        view.certified = view.certified.or(adopted.filter(|_| scenario.has_pause));
+        view.pause = self.pause;
         (view.staged, view.approval) = (self.staged.map(digest), self.approval);
         view.is_approval_used = matches!(log.last(), Some(Call::Adoption(_)));
         view.tip = Some(RestartPlace::new(end, Sequence(0), UnixMillis(0)));
@@ -270,6 +278,14 @@ impl Replica {
             return self.check(view, applied);
         }
         let next = applied + 1;
+        if self.takes_pause(log, applied) {
+            assert_eq!(
+                self.snapshot.map(|it| it.0),
+                Some(memory),
+                "it needs a replay to resume"
+            );
+            return self.offer(scenario, view, memory, next);
+        }
         match (log.get(usize::try_from(applied).unwrap()), scenario.replay) {
             (Some(Call::Write), Replay::Differs) => self.halt(next),
             (Some(Call::Write), replay) => {
@@ -289,11 +305,7 @@ impl Replica {
                 self.stop();
             }
             (None, _) if self.serves() && self.member.take_offer() => {
-                (self.files, self.served.1) = (memory, !scenario.is_crash_safe);
-                self.member.observe(Event::Stopped);
-                self.is_disk_full = false;
-                while !self.secure(view) {}
-                self.halt(next);
+                self.offer(scenario, view, memory, next);
             }
             (None, _) => {
                 if self.held == Held::Unfinished {
@@ -308,6 +320,29 @@ impl Replica {
                 }
             }
         }
+    }
+
+    /// The member knows the last call only for this decision, which keeps the states few.
+    fn takes_pause(&mut self, log: &[Call], applied: u64) -> bool {
+        let Some((_, snapshot)) = self.snapshot.filter(|_| self.serves()) else {
+            return false;
+        };
+        let last = log.iter().rposition(|it| *it == Call::Write);
+        let ordered = |call| Event::Ordered(LastPoint::default(), call);
+        self.member
+            .observe(ordered(last.map_or(0, |it| it as u64 + 1)));
+        let is_due = self.member.take_pause(applied, snapshot);
+        self.member.observe(ordered(0));
+        is_due
+    }
+
+    /// Stops the app in order, and keeps its files.
+    fn offer(&mut self, scenario: Scenario, view: &View, memory: Files, next: u64) {
+        (self.files, self.served.1) = (memory, !scenario.is_crash_safe);
+        self.member.observe(Event::Stopped);
+        self.is_disk_full = false;
+        while !self.secure(view) {}
+        self.halt(next);
     }
 
     fn check(&mut self, view: &View, applied: u64) {

@@ -49,6 +49,7 @@ pub(crate) struct Found {
     steps: usize,
     pub(crate) adoptions: usize,
     pub(crate) stopped_apps: usize,
+    pub(crate) choices: usize,
 }
 
 /// The members are interchangeable, so they are sorted.
@@ -316,9 +317,10 @@ impl Search {
             let next = self.with_all(state, |it| it.is_disk_full = false);
             self.reach(state, next, ANY, false);
         }
+        self.pause(state, &reports);
         // Nothing is adopted twice, since no write follows an adoption here.
         if matches!(self.log(state).last(), Some(Call::Adoption(_))) {
-            return;
+            return self.orders.clear();
         }
         let statements = reports.each_ref().map(|it| it.statement);
         for one in statements {
@@ -346,6 +348,37 @@ impl Search {
         while let Some((order, lies)) = self.orders.pop() {
             let next = self.obey(state, order);
             self.reach(state, next, lies, false);
+        }
+    }
+
+    /// The steps of `--replica`. None counts as progress but the end of a request, since the command
+    /// may die after any of them.
+    fn pause(&mut self, state: State, reports: &[Report; 3]) {
+        let paused = self.members(state).map(|it| it.pause.is_some());
+        let is_first = self.log(state) == [Call::Write] && paused == [false; 3];
+        if self.scenario.has_pause && is_first && self.members(state).iter().all(|it| it.serves()) {
+            let next = self.with_all(state, |it| it.pause = Some(1));
+            self.reach(state, next, 0, false);
+        }
+        if paused == [true; 3] && self.log(state).last() == Some(&Call::Write) {
+            self.order(Order::Snapshot, 0);
+        }
+        let halted = reports.iter().filter(|it| it.app == Condition::Differs);
+        let copies = halted
+            .filter_map(|it| it.kept)
+            .filter(|it| it.is_complete && it.is_saved);
+        for copy in copies.filter(|_| paused == [true; 3]) {
+            self.found.choices += 1;
+            let approval = Approval::new(copy.digest, copy.finished, false);
+            self.order(Order::Approve(approval, false), 0);
+        }
+        for place in (0..3).filter(|it| paused[*it]) {
+            let (mut replica, mut next) = (self.members(state)[place].clone(), state);
+            replica.pause = None;
+            let log = self.log(state);
+            replica.do_duties(log, &replica.view(self.scenario, log, &[]));
+            next.replicas[place] = self.replicas.number(replica);
+            self.reach(state, next, ANY, false);
         }
     }
 

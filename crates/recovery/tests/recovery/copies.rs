@@ -1,7 +1,7 @@
 //! Which kept files a service continues from.
 
 use byzantine_proof::Digest;
-use byzantine_recovery::{KeptCopy, choose_copy};
+use byzantine_recovery::{KeptCopy, choose_copy, excuse_outvoted};
 
 const FAULTY: u8 = 3;
 
@@ -110,4 +110,20 @@ fn no_claim_of_one_member_outranks_equal_copies_with_every_write() {
         chosen(&[rebooted(0), rebooted(1), boasting]),
         (vec![0, 1], true, true)
     );
+}
+
+#[test]
+fn a_quorum_of_equal_complete_copies_is_credible_although_each_app_was_outvoted() {
+    let judged = |files: [u8; 4], lacking: Option<u8>| {
+        let mut copies = [0, 1, 2, 3].map(|replica| {
+            with(copy(replica, files[usize::from(replica)], 5), |it| {
+                (it.is_outvoted, it.is_complete) = (true, lacking != Some(replica));
+            })
+        });
+        excuse_outvoted(&mut copies, 3);
+        chosen(&copies)
+    };
+    assert_eq!(judged([2, 1, 1, 1], None), (vec![1, 2, 3], true, false));
+    assert_eq!(judged([1, 1, 2, 2], None), (vec![0, 1], true, true));
+    assert_eq!(judged([1, 1, 1, 2], Some(2)), (vec![0, 1], true, true));
 }
