@@ -13,7 +13,7 @@ use super::snapshots::{Mark, Snapshot};
 #[derive(Debug, Clone)]
 pub(super) struct Confirmation {
     reported: Vec<(ReplicaId, Snapshot)>,
-    /// f+1.
+    /// How many holders confirm a snapshot that has no mark.
     enough: usize,
     /// The snapshot that the configuration names.
     floor: Option<Digest>,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Membership, ReplicaId};
-use byzantine_recovery::{KeptCopy, choose_copy};
+use byzantine_recovery::{KeptCopy, choose_copy, excuse_outvoted};
 
 use super::app_files::{AppFiles, FileCopy};
 use crate::storage::serving_record::Extent;
@@ -28,6 +28,8 @@ pub(super) struct Setting<'a> {
     pub(super) start: u64,
     /// Whether the plan needs the consent to a loss anyway, and so may trust one survivor.
     pub(super) may_trust: bool,
+    /// Whether a quorum has given each certified response.
+    pub(super) has_quorum_responses: bool,
 }
 
 /// The members' copies.
@@ -83,9 +85,12 @@ impl Copies {
     /// From here on, members with that copy count as so many witnesses of it. So it is shared only if
     /// f+1 survivors have it, or if the plan says whom it trusts.
     fn share(&mut self, setting: &Setting<'_>) {
-        let is_known = |it: &&FileCopy| it.extent.finished > 0 && !it.extent.is_outvoted;
-        let judged = self.own.iter().filter(|(_, it)| is_known(it));
-        let judged: Vec<_> = judged.map(|(id, it)| judge(*id, it)).collect();
+        let judged = self.own.iter().filter(|(_, it)| it.extent.finished > 0);
+        let mut judged: Vec<_> = judged.map(|(id, it)| judge(*id, it)).collect();
+        if setting.has_quorum_responses {
+            excuse_outvoted(&mut judged, setting.members.order_quorum());
+        }
+        judged.retain(|it| !it.is_outvoted);
         let chosen = choose_copy(&judged, setting.members.f() + 1);
         let Some(chosen) = chosen.filter(|it| it.is_agreed || setting.may_trust) else {
             return;
@@ -155,6 +160,7 @@ fn judge(replica: ReplicaId, copy: &FileCopy) -> KeptCopy {
     let mut judged = KeptCopy::new(replica.0, copy.data, copy.extent.finished);
     judged.is_saved = copy.is_crash_safe && copy.extent.begun.is_some();
     judged.is_terminated = copy.extent.is_terminated && !copy.is_crash_safe;
+    judged.is_outvoted = copy.extent.is_outvoted;
     judged
 }
 
@@ -214,6 +220,7 @@ mod tests {
             label: "v",
             start: 2,
             may_trust,
+            has_quorum_responses: true,
         };
         Copies::choose(&(0..).zip(all).map(offered).collect::<Vec<_>>(), &setting)
     }
@@ -272,6 +279,19 @@ mod tests {
             let copies = of(&[second, second], false);
             assert_eq!(range(&copies, 3), expected, "{second:?}");
             assert!(!copies.is_checked);
+        }
+    }
+
+    #[test]
+    fn the_files_of_outvoted_apps_are_shared_only_if_a_quorum_has_them() {
+        for (survivors, expected) in [(2, None), (3, Some(0))] {
+            let outvoted = |replica| {
+                let mut files = reported(replica, ("a", 5, Some(5)));
+                files.copies[0].extent.is_outvoted = true;
+                files
+            };
+            let all: Vec<_> = (0..survivors).map(outvoted).collect();
+            assert_eq!(donors(&chosen(&all, false))[3], expected);
         }
     }
 

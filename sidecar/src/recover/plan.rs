@@ -77,7 +77,7 @@ impl Plan {
         let records: Vec<Record> = records.cloned().collect();
         let members = Members::of(&chain, verifier);
         let carried = Carried::above(end.sequence, &members, WINDOW, &records);
-        let mut confirmation = confirmation(&chain, &proved);
+        let mut confirmation = confirmation(&chain, service.state, &proved);
         let goal = Goal {
             chain: &chain,
             end: &end,
@@ -387,12 +387,18 @@ fn voters(old: &Membership, proved: &[Proved<'_>], is_newest: bool) -> Result<us
     Ok(voters)
 }
 
-fn confirmation(chain: &Chain, proved: &[Proved<'_>]) -> Confirmation {
+fn confirmation(chain: &Chain, state: StateKind, proved: &[Proved<'_>]) -> Confirmation {
     let reported = proved.iter().flat_map(|it| {
         let snapshots = it.remains.holdings.snapshots.iter();
         snapshots.map(|one| (it.report.replica, one.clone()))
     });
-    let enough = chain.current().membership().f() + 1;
+    let members = chain.current().membership();
+    // Rule 90: outvoted apps take snapshots too, and a report does not say who vouches for one.
+    let enough = if state == StateKind::Directory && directory::has_quorum_responses(chain) {
+        members.order_quorum()
+    } else {
+        members.f() + 1
+    };
     let floor = Floor::of(chain).map(|it| it.digest);
     Confirmation::new(reported.collect(), enough, floor)
 }

@@ -1,5 +1,6 @@
 //! What a plan makes of the files of `Directory` apps.
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Carried, LedgerState, Record, Request};
 use byzantine_proof::{Chain, ReplicaId};
 
@@ -51,8 +52,13 @@ pub(super) fn copies(
         label: current.app(),
         start,
         may_trust: may_lose,
+        has_quorum_responses: has_quorum_responses(chain),
     };
     Copies::choose(&offers.collect::<Vec<_>>(), &setting)
+}
+
+pub(super) fn has_quorum_responses(chain: &Chain) -> bool {
+    chain.current().http().has(Feature::QuorumResponses)
 }
 
 /// Adds the survivor whose copy the members get to those whose data they need.
