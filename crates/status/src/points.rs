@@ -21,6 +21,9 @@ pub struct PointStatus {
     /// agreed snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vouches: Option<bool>,
+    /// This replica's newest snapshot that may be certified. Absent on earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub newest: Option<PeerSnapshot>,
     /// The last restart point that was skipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped_ordinal: Option<u64>,
@@ -115,7 +118,7 @@ pub struct FileGroup {
     pub digest: String,
 }
 
-/// A snapshot that another replica reports.
+/// A snapshot that a replica reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
