@@ -10,7 +10,7 @@ use byzantine_recovery::Position;
 use clap::{Args, Parser};
 
 use super::tool::exit_code;
-use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
+use crate::storage::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
 use crate::storage::void_approval::VoidApproval;
 
 #[derive(Debug, Parser)]
@@ -33,6 +33,13 @@ enum Order {
     },
     /// Stop the app in order and keep its files, if too many other replicas' replays differ.
     RequestFiles {
+        #[command(flatten)]
+        replica: Replica,
+    },
+    /// Stop the app at a restart point and keep its files. It resumes unless this is repeated.
+    RequestPause {
+        /// The call that the files must contain; without it, the pause ends.
+        covering: Option<u64>,
         #[command(flatten)]
         replica: Replica,
     },
@@ -61,8 +68,8 @@ struct Replica {
     replica: Option<u8>,
 }
 
-/// Runs the subcommand `void`, `request-snapshot`, `request-files` or `approve-files`, if the process
-/// was started with it.
+/// Runs the subcommand `void`, `request-snapshot`, `request-files`, `request-pause` or `approve-files`,
+/// if the process was started with it.
 pub fn run_order_tool() -> Option<ExitCode> {
     let first = std::env::args_os().nth(1)?;
     if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
@@ -76,6 +83,7 @@ impl Order {
         let (Self::Void { replica, .. }
         | Self::RequestSnapshot { replica, .. }
         | Self::RequestFiles { replica }
+        | Self::RequestPause { replica, .. }
         | Self::ApproveFiles { replica, .. }) = self;
         let config = Config::load_for(&replica.config, replica.replica);
         let data = config.map_err(|error| error.to_string())?.data;
@@ -83,6 +91,7 @@ impl Order {
             Self::Void { request, .. } => VoidApproval::of(&data).give(request),
             Self::RequestSnapshot { covering, .. } => SnapshotRequest::of(&data).make(covering),
             Self::RequestFiles { .. } => FilesRequest::of(&data).make(),
+            Self::RequestPause { covering, .. } => PauseRequest::of(&data).set(covering),
             Self::ApproveFiles {
                 digest,
                 finished,

@@ -22,7 +22,7 @@ use crate::runtime::tasks::run_blocking;
 use crate::storage::conduct::ConductBoard;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, Stance};
 use crate::storage::ledger::Ledger;
-use crate::storage::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
+use crate::storage::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
 use crate::submission::{AppHealth, Driver};
 use report::Reporter;
 
@@ -121,6 +121,7 @@ impl PointMember {
         view.staged = self.store.staged().map(|it| it.digest());
         view.demanded = SnapshotRequest::of(&self.data).covering();
         view.is_asked_for_files = FilesRequest::of(&self.data).is_made();
+        view.pause = PauseRequest::of(&self.data).covering();
         view.approval = FilesApproval::of(&self.data).read();
         view.is_approval_used = view.approval.is_some_and(|approved| {
             self.store.offers().iter().any(|offer| {

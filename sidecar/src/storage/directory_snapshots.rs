@@ -38,6 +38,7 @@ mod summary;
 pub(crate) mod tests;
 mod times;
 mod transactions;
+mod unchosen;
 mod warnings;
 
 use std::collections::HashSet;

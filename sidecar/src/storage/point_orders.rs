@@ -1,10 +1,11 @@
-//! What a replica's administrator asks of it: a snapshot, its app's files, or to continue from files.
+//! What a replica's administrator asks of it: a snapshot, its app's files, a pause, or to continue
+//! from files.
 //!
 //! All are files in the data directory, because the admin port is open to everyone.
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use byzantine_proof::Digest;
 use byzantine_recovery::directory::Approval;
@@ -17,6 +18,9 @@ pub(crate) const FILES_APPROVED: &str = "files-approved";
 
 const ACCEPT_LOSS: &str = "accept-loss";
 
+/// How long a [`PauseRequest`] stands unless it is made again.
+const PAUSE_LIFETIME: Duration = Duration::from_secs(30);
+
 /// The request for a snapshot at one replica.
 #[derive(Debug, Clone)]
 pub struct SnapshotRequest(PathBuf);
@@ -28,6 +32,42 @@ pub struct FilesApproval(PathBuf);
 /// The request for the files of one replica's serving app.
 #[derive(Debug, Clone)]
 pub struct FilesRequest(PathBuf);
+
+/// The request to stop one replica's app at a restart point, so that its files can be chosen.
+#[derive(Debug, Clone)]
+pub struct PauseRequest(PathBuf);
+
+impl PauseRequest {
+    /// The request at the sidecar with this data directory.
+    pub fn of(data: &Path) -> Self {
+        Self(data.join("pause-requested"))
+    }
+
+    /// Asks for the stop at a restart point at or after this call, or with `None`, ends the pause. It
+    /// also ends after 30 s without another request, so that no app waits for a command that has died.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn set(&self, covering: Option<u64>) -> io::Result<()> {
+        match covering {
+            Some(call) => {
+                byzantine_files::write_atomically(&self.0, format!("{call}\n").as_bytes())
+            }
+            None => byzantine_files::remove_all(&self.0),
+        }
+    }
+
+    pub(crate) fn covering(&self) -> Option<u64> {
+        let made = self.0.metadata().and_then(|it| it.modified()).ok()?;
+        // A clock that is set back must not prolong it.
+        if made.elapsed().unwrap_or_else(|it| it.duration()) >= PAUSE_LIFETIME {
+            // A file that stays has no effect.
+            let _ = self.set(None);
+            return None;
+        }
+        std::fs::read_to_string(&self.0).ok()?.trim().parse().ok()
+    }
+}
 
 impl FilesRequest {
     /// The request at the sidecar with this data directory.
@@ -108,5 +148,25 @@ impl FilesApproval {
 
     pub(crate) fn withdraw(&self) -> io::Result<()> {
         byzantine_files::remove_all(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    #[test]
+    fn a_pause_ends_unless_its_request_is_recent() {
+        let data = tempfile::tempdir().unwrap();
+        let (request, now) = (PauseRequest::of(data.path()), SystemTime::now());
+        for made in [now - PAUSE_LIFETIME, now + 1000 * PAUSE_LIFETIME] {
+            request.set(Some(7)).unwrap();
+            assert_eq!(request.covering(), Some(7));
+            let file = std::fs::File::open(&request.0).unwrap();
+            file.set_modified(made).unwrap();
+            assert_eq!(request.covering(), None);
+        }
     }
 }

@@ -424,6 +424,7 @@ fn directories() -> String {
          | snapshots kept | {CERTIFIED_SNAPSHOTS} certified, {UNCERTIFIED_SNAPSHOTS} uncertified, 1 that awaits repair, and 1 for each peer that is fetching |\n\
          | bodies that are not pruned while the disk has room | those after the older certified snapshot, and at least {SEQUENCES} sequences below the newer one |\n\
          | kept files | 1 copy of the app's own; while a replay differs, also the copies that an administrator has approved |\n\
+         | files in `displaced/not-chosen` | 1 copy each time that the service continues from another replica's files; only you delete them |\n\
          | restart points for repairs | 1 in {} minutes; the others need an administrator or a stop of the whole service |\n\
          | replaced files that a restore copies to another file system | {} GiB; the rest is deleted |\n\
          | database files in `displaced/excluded` | {EXCLUDED_POINTS} restart points and {} GiB, but always the first and the latest point; the log and `/status` name what is deleted |\n",

@@ -238,6 +238,8 @@ impl Directory {
         match passed {
             Ok(instance) if self.points.keeps_files(point, &tracker.health).await => {
                 tracker.state.set_applied(instance, applied);
+                // A pause begins before the next call.
+                self.offer_files(tracker, app).await;
             }
             _ => tracker.forget_state(),
         }
@@ -367,7 +369,7 @@ impl Directory {
     /// Halts the serving app if the administrator has asked for its files.
     pub(super) async fn offer_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         if let AppState::Current { instance, applied } = &tracker.state
-            && self.points.board().member().take_offer()
+            && self.points.take_offer(app, *applied)
         {
             let (instance, ordinal) = (instance.clone(), *applied);
             let at = RestartPoint {

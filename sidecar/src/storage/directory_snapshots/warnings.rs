@@ -14,6 +14,7 @@ pub(crate) enum Topic {
     ReaderStart,
     ReaderMemory,
     ReaderVotes,
+    Unchosen,
 }
 
 #[derive(Default)]

@@ -199,6 +199,13 @@ impl RestartPoints {
         true
     }
 
+    /// Whether the app, which has executed this call, must now be stopped for the administrator.
+    pub(in crate::executor) fn take_offer(&self, app: &mut Caller, applied: u64) -> bool {
+        let snapshot = self.newest().filter(|_| app.serving().has_served());
+        let mut member = self.store.board().member();
+        member.take_offer() || snapshot.is_some_and(|it| member.take_pause(applied, it))
+    }
+
     /// Stops the app in order after this call, and keeps its files for the administrator.
     pub(in crate::executor) async fn offer_files(
         &mut self,
@@ -319,6 +326,7 @@ impl RestartPoints {
 
     /// The members have adopted these files at this point. Without them here, they are fetched.
     pub(in crate::executor) fn adopt(&self, digest: Digest, point: RestartPoint) {
+        self.store.save_unchosen(point.ordinal, digest);
         match self.store.adopt(point, digest) {
             Ok(()) => self.report.note_added(),
             Err(error) => self.report.note_trouble(&error.to_string()),
