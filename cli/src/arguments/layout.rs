@@ -222,14 +222,14 @@ const RECOVER: Layout = Layout {
         ("policy", "The trusted policy that verifies the backup"),
         (
             "from-files",
-            "Continue from the apps' files, if replays differ",
+            "Continue from the apps' files, if they or replays differ",
         ),
         ("yes", ""),
         ("accept-loss", ""),
     ],
     sections: &[
         ("Survivors", "without"),
-        ("With --from-files", "digest timeout config replica"),
+        ("With --from-files", "replica digest timeout config"),
         ("Kubernetes", "context kubeconfig image scratch-on-nodes"),
     ],
 };

@@ -44,6 +44,10 @@ With --from-files it continues a Directory service whose replays differ, from th
 had. Keys, policy and epoch stay. The service may run, or be a stopped `byz run`. The administrators
 of a quorum must approve the same files.
 
+If the replicas serve but have stored different data, --from-files lists what is known of each, and
+--replica I continues from the files of one. The service pauses, and resumes by itself if the command
+fails or is interrupted. The other replicas' files are saved in displaced/not-chosen.
+
 With NAME and without -n, it names the namespace of the kubectl context and asks, even with --yes;
 a script must give -n.
 
@@ -53,6 +57,7 @@ Examples:
   byz recover wallet -n shop --backup wallet.age --identity identity --policy policy
   byz recover --data wallet --backup wallet.age --identity identity --policy policy
   byz recover wallet -n shop --from-files
+  byz recover --data .byzantine/wallet --from-files --replica 2
   byz recover --config sidecar.json --from-files --digest DIGEST
   byz recover inspect --config sidecar.json report-0
   byz recover plan --config sidecar.json report-0 report-1 report-2 report-3

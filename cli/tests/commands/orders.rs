@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::stand_in::Cluster;
 
 /// Each sidecar reports `before` as its directory until its pod has had a `kubectl exec`, and then
-/// `after`. One with a remedy is not ready.
+/// `after`. One with a remedy is not ready. `OWN` stands for its number.
 fn cluster(before: &Value, after: &Value) -> Cluster {
     let cluster = Cluster::new();
     for replica in 0..4 {
@@ -44,7 +44,9 @@ fn page(replica: u8, directory: &Value) -> String {
         directory: serde_json::from_value(directory.clone()).unwrap(),
         ..Status::default()
     };
-    let body = json!(status).to_string();
+    let body = json!(status)
+        .to_string()
+        .replace("OWN", &replica.to_string());
     let length = body.len();
     format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{body}")
 }
@@ -96,6 +98,28 @@ fn a_refusal_ends_the_wait_and_cannot_steer_the_terminal() {
 }
 
 #[test]
+fn every_pod_is_paused_for_a_choice_and_resumes_if_that_is_refused() {
+    let newest = json!({"digest": "OWN", "ordinal": 6});
+    let serving = json!({"points": {"canRequest": true, "lastCall": 7, "newest": newest}});
+    let (mut refusing, digest) = (stuck(), "a".repeat(64));
+    refusing["points"]["approval"] = json!({"digest": digest, "refused": true});
+    let cluster = cluster(&serving, &refusing);
+    let command = "recover wallet -n shop --from-files";
+    cluster.check(command, 1, &format!("`byz {command} --replica I`"));
+    cluster.check(&format!("{command} --replica 2 --yes"), 1, "--accept-loss");
+    assert!(!cluster.runs().contains("exec"));
+    let command = format!("{command} --replica 2 --accept-loss");
+    cluster.check(&command, 1, "the apps that were stopped resume");
+    for order in [
+        "request-pause 7",
+        &format!("approve-files {digest} 7"),
+        "request-pause",
+    ] {
+        all_ran(&cluster, order);
+    }
+}
+
+#[test]
 fn the_options_for_files_and_for_a_lost_quorum_are_not_mixed() {
     let cluster = Cluster::new();
     let digest = format!("--data d --digest {}", "a".repeat(64));
@@ -105,7 +129,7 @@ fn the_options_for_files_and_for_a_lost_quorum_are_not_mixed() {
         "--data d --timeout 1s",
         &digest,
         "--data d --from-files --config sidecar.json",
-        "--data d --from-files --replica 1",
+        "--data d --replica 1",
         "--data d --from-files --backup b --identity i --policy p",
         "wallet -n shop --from-files --image i",
     ] {

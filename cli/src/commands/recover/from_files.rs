@@ -1,9 +1,11 @@
-//! `byz recover --from-files`: a `Directory` service whose replays differ continues from files.
+//! `byz recover --from-files`: a `Directory` service whose replays or files differ continues from files.
 //!
 //! The command only chooses and approves. The sidecars fetch, try and adopt the files.
 
 mod adoption;
+mod choices;
 mod gathering;
+mod pause;
 mod plan;
 
 use std::path::{Path, PathBuf};
@@ -26,7 +28,8 @@ use crate::service::activity;
 use crate::service::data::ServiceRecord;
 use crate::service::target::{Replicas, ServiceArguments, TargetArguments};
 use adoption::{Adoption, Progress};
-use plan::{Choice, Plan};
+use choices::Choices;
+use plan::{Choice, Plan, excused};
 
 const PERIOD: Duration = Duration::from_millis(500);
 
@@ -36,57 +39,97 @@ const NOTICING: Duration = Duration::from_secs(3);
 /// How long the others are awaited once a quorum is ready.
 const STRAGGLERS: Duration = Duration::from_secs(10);
 
+/// The default of `--timeout`, unless the command has paused the service.
+const TIMEOUT: Duration = Duration::from_mins(10);
+
+const RECOVERED: &str = "recovered: the service continues from these files";
+
 /// The options of `--from-files`.
 #[derive(Debug, Args)]
 pub(super) struct FromFilesArguments {
-    /// Continue from the files that the apps had, if the replays of a Directory app differ
+    /// Continue from the files that the apps had, if the replays or the files of a Directory app differ
     #[arg(long, conflicts_with_all = ["backup", "image", "scratch_on_nodes"])]
     pub(super) from_files: bool,
     /// With --from-files: the configuration file of your own sidecar, on its machine
     #[arg(long, value_name = "FILE", requires = "from_files", conflicts_with_all = ["name", "data"])]
     config: Option<PathBuf>,
-    /// The replica's number, if that file does not set it
-    #[arg(long, value_name = "I", requires = "config", conflicts_with_all = ["name", "data"])]
+    /// With --from-files: continue from this replica's files. With --config: your own replica's
+    /// number, if that file does not set it
+    #[arg(long, value_name = "I", requires = "from_files")]
     replica: Option<u8>,
     /// With --from-files: approve only the files with this digest, as other administrators have
     #[arg(long, value_parser = parse_digest, requires = "from_files")]
     digest: Option<Digest>,
-    /// With --from-files: how long to wait until the replicas are ready
-    #[arg(
-        long,
-        value_name = "DURATION",
-        default_value = "10m",
-        requires = "from_files"
-    )]
-    timeout: humantime::Duration,
+    /// With --from-files: how long to wait until the replicas are ready [default: 10m, or 2m if the
+    /// command pauses the service]
+    #[arg(long, value_name = "DURATION", requires = "from_files")]
+    timeout: Option<humantime::Duration>,
+}
+
+impl FromFilesArguments {
+    fn timeout_or(&self, default: Duration) -> Duration {
+        self.timeout.map_or(default, Into::into)
+    }
 }
 
 pub(super) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, CliError> {
-    let replicas = Replicas::find(&service(arguments)).await?;
+    let (replicas, files) = (Replicas::find(&service(arguments)).await?, &arguments.files);
     let choice = Choice {
         without: &arguments.without,
-        digest: arguments.files.digest,
+        digest: files.digest,
+        replica: files.replica.filter(|_| files.config.is_none()),
         service: &replicas.words,
     };
+    choice.check(&replicas.numbers().collect::<Vec<_>>())?;
     let stopped = replicas.directory.as_deref();
     if let Some(directory) = stopped.filter(|it| !activity::is_running(it)) {
-        let faults = ServiceRecord::read(directory)?.identity.fault_tolerance;
-        let copies = replicas.numbers().filter_map(|it| read_kept(directory, it));
-        let members = replicas.numbers().count();
-        let plan = choice.of_stopped(copies.collect(), members, faults + 1)?;
-        approve(&replicas, &plan, arguments.consent).await?;
+        approve(
+            &replicas,
+            &of_stopped(directory, &replicas, &choice)?,
+            arguments.consent,
+        )
+        .await?;
         output::print(
             "approved\n  next: start the service with `byz run`. It continues from these files \
              once its replay has differed again",
         );
         return Ok(ExitCode::SUCCESS);
     }
-    let statuses = gathering::gather(&replicas, &choice, arguments).await?;
+    let statuses = gathering::ask(&replicas).await?;
+    let choices = Choices::new(&statuses, &replicas.words);
+    match choice.replica {
+        Some(chosen) if choices.needs_pause()? => {
+            pause::choose(&replicas, &choice, (chosen, &statuses), arguments).await?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        None if choices.are_open() => return Err(choices.ask_for_one()),
+        _ => {}
+    }
+    let statuses = gathering::gather(&replicas, statuses, &choice, arguments).await?;
     let plan = choice.of_running(&statuses)?;
     let approvers = approve(&replicas, &plan, arguments.consent).await?;
     let adoption = Adoption::new(&plan, approvers, &statuses);
-    wait(&replicas, &adoption, arguments.files.timeout).await?;
+    wait(&replicas, &adoption, files.timeout_or(TIMEOUT)).await?;
+    output::print(RECOVERED);
     Ok(ExitCode::SUCCESS)
+}
+
+fn of_stopped(
+    directory: &Path,
+    replicas: &Replicas,
+    choice: &Choice<'_>,
+) -> Result<Plan, CliError> {
+    let faults = ServiceRecord::read(directory)?.identity.fault_tolerance;
+    let copies = replicas.numbers().filter_map(|it| read_kept(directory, it));
+    let members = replicas.numbers().count();
+    #[cfg(target_os = "linux")]
+    let behavior = byzantine_sidecar::Behavior::read(directory)?
+        .map_or(0, byzantine_sidecar::Behavior::number);
+    #[cfg(not(target_os = "linux"))]
+    let behavior = 0;
+    let quorum = (members + faults) / 2 + 1;
+    let copies = excused(copies.collect(), behavior, quorum);
+    choice.of_stopped(copies, members, faults + 1)
 }
 
 fn service(arguments: &RecoverArguments) -> ServiceArguments {
@@ -95,7 +138,7 @@ fn service(arguments: &RecoverArguments) -> ServiceArguments {
         kubectl: arguments.kubectl.clone(),
         local: TargetArguments {
             config: arguments.files.config.clone(),
-            replica: arguments.files.replica,
+            replica: (arguments.files.replica).filter(|_| arguments.files.config.is_some()),
             data: arguments.data.clone(),
         },
     }
@@ -142,11 +185,7 @@ async fn approve(
     replicas.give(plan.order(), |it| plan.is_for(it)).await
 }
 
-async fn wait(
-    replicas: &Replicas,
-    adoption: &Adoption,
-    timeout: humantime::Duration,
-) -> Result<(), CliError> {
+async fn wait(replicas: &Replicas, adoption: &Adoption, timeout: Duration) -> Result<(), CliError> {
     let (began, mut shown, mut enough) = (Instant::now(), Vec::new(), None);
     loop {
         // A sidecar may be restarting.
@@ -157,12 +196,11 @@ async fn wait(
             output::print(line);
         }
         shown = lines;
-        let is_late = began.elapsed() >= *timeout;
+        let is_late = began.elapsed() >= timeout;
         match adoption.progress(&reports) {
             Progress::Ready { missing } => {
                 let waited = enough.get_or_insert_with(Instant::now).elapsed();
                 if missing == 0 || waited >= STRAGGLERS || is_late {
-                    output::print("recovered: the service continues from these files");
                     return Ok(());
                 }
             }
@@ -174,6 +212,7 @@ async fn wait(
                 ));
             }
             _ if is_late => {
+                let timeout = humantime::format_duration(timeout);
                 return Err(failure(
                     format!("too few replicas are ready after {timeout}"),
                     "adoption needs a moment without new requests, so stop the clients of any \

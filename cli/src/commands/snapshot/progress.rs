@@ -120,11 +120,12 @@ impl<'a> Goal<'a> {
         files.dedup();
         let next = match remedy(statuses) {
             Some((remedy @ Remedy::TrustSnapshot, _)) => remedy.next_step(self.service),
-            _ => {
+            _ => format!(
                 "each replica restarts from its own snapshot; `byz status` says how to leave logs \
-                  and disposable files out"
-                    .to_owned()
-            }
+                 and disposable files out. If the files hold data, `byz recover{} --from-files` \
+                 lists the replicas to continue from",
+                self.service
+            ),
         };
         let why = "the replicas took a snapshot, but it cannot be certified: their files differ";
         match quoted(&summary(&files)) {

@@ -47,6 +47,8 @@ pub(crate) enum Order {
     Snapshot(u64),
     /// Asks to stop a serving app in order, and to keep its files.
     Stop,
+    /// Asks to do that at a restart point that has this call, for a limited time; `None` ends it.
+    Pause(Option<u64>),
     Files {
         digest: Digest,
         finished: u64,
@@ -146,7 +148,7 @@ impl Replicas {
 impl Replica {
     async fn give(&self, order: Order) -> Result<usize, CliError> {
         let what = match order {
-            Order::Snapshot(_) | Order::Stop => "request",
+            Order::Snapshot(_) | Order::Stop | Order::Pause(_) => "request",
             Order::Void(_) | Order::Files { .. } => "approval",
         };
         let failed = |why, next| failure(format!("cannot record the {what} in {why}"), next);
@@ -195,6 +197,8 @@ impl Order {
             Self::Void(request) => format!("void {request}"),
             Self::Snapshot(covering) => format!("request-snapshot {covering}"),
             Self::Stop => "request-files".to_owned(),
+            Self::Pause(Some(covering)) => format!("request-pause {covering}"),
+            Self::Pause(None) => "request-pause".to_owned(),
             Self::Files {
                 digest,
                 finished,
@@ -209,13 +213,14 @@ impl Order {
     #[cfg(target_os = "linux")]
     fn write(self, data: &Path) -> std::io::Result<()> {
         use byzantine_sidecar::storage::point_orders::{
-            FilesApproval, FilesRequest, SnapshotRequest,
+            FilesApproval, FilesRequest, PauseRequest, SnapshotRequest,
         };
         use byzantine_sidecar::storage::void_approval::VoidApproval;
         match self {
             Self::Void(request) => VoidApproval::of(data).give(request),
             Self::Snapshot(covering) => SnapshotRequest::of(data).make(covering),
             Self::Stop => FilesRequest::of(data).make(),
+            Self::Pause(covering) => PauseRequest::of(data).set(covering),
             Self::Files {
                 digest,
                 finished,

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use byzantine_status::Status;
 
-use super::PERIOD;
 use super::plan::{Choice, has_shown_files, named};
+use super::{PERIOD, TIMEOUT};
 use crate::commands::recover::RecoverArguments;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
@@ -14,15 +14,15 @@ use crate::output::prompt;
 use crate::service::target::{Order, Replicas};
 
 /// How long a replica may take to name its files, or to begin the stop of its app. It may be faulty.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The replicas' reports, once no better files are to be expected.
 pub(super) async fn gather(
     replicas: &Replicas,
+    mut statuses: Vec<Option<Status>>,
     choice: &Choice<'_>,
     arguments: &RecoverArguments,
 ) -> Result<Vec<Option<Status>>, CliError> {
-    let mut statuses = ask(replicas).await?;
     let serving = choice.apps_to_stop(&statuses);
     if !serving.is_empty() {
         output::print(format_args!(
@@ -45,7 +45,7 @@ pub(super) async fn gather(
         let is_awaited = |it: &&Status| {
             let (is_asked, is_up) = (serving.contains(&it.replica), it.app.healthy);
             let limit = if is_asked && !is_up {
-                *arguments.files.timeout
+                arguments.files.timeout_or(TIMEOUT)
             } else {
                 PATIENCE
             };
@@ -66,7 +66,7 @@ pub(super) async fn gather(
     }
 }
 
-async fn ask(replicas: &Replicas) -> Result<Vec<Option<Status>>, CliError> {
+pub(super) async fn ask(replicas: &Replicas) -> Result<Vec<Option<Status>>, CliError> {
     let statuses = replicas.ask::<Status>("/status").await;
     let mut statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
     // A faulty replica must not speak in another's name.

@@ -6,13 +6,14 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use byzantine_behavior::Feature;
 use byzantine_proof::Digest;
-use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, needs_serving_files};
+use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_serving_files};
 use byzantine_status::{FileGroup, KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output::quoted;
+use crate::output::{quoted, summary};
 use crate::service::admin::{median, points, remedy, witnesses};
 use crate::service::target::Order;
 
@@ -23,9 +24,12 @@ const SHORT_DIGEST: usize = 12;
 const NAMED_FILES: usize = 3;
 
 /// What the administrator has asked for.
+#[derive(Clone, Copy)]
 pub(super) struct Choice<'a> {
     pub(super) without: &'a [usize],
     pub(super) digest: Option<Digest>,
+    /// The replica whose files it must be.
+    pub(super) replica: Option<u8>,
     /// The arguments that name the service.
     pub(super) service: &'a str,
 }
@@ -40,7 +44,7 @@ pub(super) struct Plan {
     pub(super) loses: bool,
     finished: u64,
     /// Whether an acknowledged write is known to follow `finished`.
-    lacks_write: bool,
+    pub(super) lacks_write: bool,
     /// The replicas that get the approval, unless all do.
     only: Option<Vec<u8>>,
 }
@@ -62,6 +66,28 @@ impl Plan {
 }
 
 impl Choice<'_> {
+    /// Refuses options that can leave no copy. `replicas` are those of this administrator.
+    pub(super) fn check(&self, replicas: &[usize]) -> Result<(), CliError> {
+        match self.replica {
+            Some(chosen) if !replicas.contains(&chosen.into()) => Err(failure(
+                format!("the service has no replica {chosen} here"),
+                format!("give --replica one of {}", summary(replicas)),
+            )),
+            Some(_) if self.digest.is_some() || !self.without.is_empty() => Err(failure(
+                "--replica names the files already",
+                "leave out --without and --digest",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// From the files that the replicas have named in a pause.
+    pub(super) fn of_paused(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
+        let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
+        // A replica that has yet to stop is no reason to wait.
+        self.of_copies(copies_in(statuses), 0, weak_quorum)
+    }
+
     /// From what each replica has stored about its own files.
     pub(super) fn of_stopped(
         &self,
@@ -145,6 +171,9 @@ impl Choice<'_> {
         weak_quorum: usize,
     ) -> Result<Plan, CliError> {
         all.retain(|it| Digest::from_hex(&it.digest).is_some());
+        if let Some(chosen) = self.replica {
+            return self.of_replica(chosen, all, members, weak_quorum);
+        }
         let copies = self.judged(&all, weak_quorum);
         let mut lines = vec!["kept files:".to_owned()];
         lines.extend(all.iter().map(|it| self.described(it, &all, weak_quorum)));
@@ -173,6 +202,36 @@ impl Choice<'_> {
             lacks_write: holders.iter().any(|it| it.lacks.is_some()),
             only: None,
         })
+    }
+
+    /// Equal copies speak for the chosen one only if they rule out a loss. Otherwise a faulty replica
+    /// could repeat its digest, and be trusted in its place.
+    fn of_replica(
+        &self,
+        chosen: u8,
+        all: Vec<KeptFiles>,
+        members: usize,
+        weak_quorum: usize,
+    ) -> Result<Plan, CliError> {
+        let Some(own) = all.iter().find(|it| it.replica == chosen) else {
+            return Err(failure(
+                format!("replica {chosen} names no files"),
+                "start it if it is down, or choose another; without --replica, the command lists them",
+            ));
+        };
+        let equal = Choice {
+            digest: Digest::from_hex(&own.digest),
+            replica: None,
+            ..*self
+        };
+        let plan = equal.of_copies(all.clone(), members, weak_quorum)?;
+        if !plan.may_lose {
+            return Ok(plan);
+        }
+        let others = all.iter().map(|it| usize::from(it.replica));
+        let without: Vec<usize> = others.filter(|it| *it != usize::from(chosen)).collect();
+        let without = &without[..];
+        Choice { without, ..equal }.of_copies(all, members, weak_quorum)
     }
 
     /// The copies that the options allow.
@@ -212,7 +271,7 @@ impl Choice<'_> {
         };
         let only: Vec<u8> = stuck.iter().flatten().map(|it| it.replica).collect();
         lines.push(format!(
-            "Too few are equal, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
+            "None is agreed, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
              state.\ndigest: {digest}\nThe replicas that serve are not changed.",
             named(&only)
         ));
@@ -256,6 +315,7 @@ impl Choice<'_> {
             _ if copy.saved => "the app stopped in order",
             (None, _) if finished == 0 => "they may be those of an unfinished replay",
             (None, _) => "its machine has restarted since",
+            (_, true) if copy.terminated => "the app got SIGTERM, and is crash-safe",
             (_, true) => "the app did not stop cleanly, and is crash-safe",
             _ if copy.terminated => "the app got SIGTERM, and is not declared crash-safe",
             (_, false) => "the app did not stop cleanly, and is not declared crash-safe",
@@ -281,8 +341,30 @@ pub(super) fn has_shown_files(status: &Status) -> bool {
     points(status).is_some_and(|it| it.remedy.is_some() || it.copies.iter().any(is_own))
 }
 
+/// The kept files of a replica whose app has halted.
+pub(super) fn halted_files(status: &Status) -> Option<&KeptFiles> {
+    let points = points(status).filter(|it| it.remedy.is_some())?;
+    points.copies.iter().find(|it| it.replica == status.replica)
+}
+
 fn copies_in(statuses: &[Option<Status>]) -> Vec<KeptFiles> {
-    claims(statuses, |it| &it.copies, |it| it.replica, true)
+    let all = claims(statuses, |it| &it.copies, |it| it.replica, true);
+    let behavior = median(statuses, |it| it.behavior as usize);
+    let quorum = median(statuses, |it| it.quorum);
+    excused(all, behavior.try_into().unwrap_or(0), quorum)
+}
+
+/// Rule 89: an outvoted app keeps serving, so that says nothing against files that a quorum has.
+pub(super) fn excused(mut all: Vec<KeptFiles>, behavior: u32, quorum: usize) -> Vec<KeptFiles> {
+    if Feature::QuorumResponses.is_in(behavior) {
+        let mut copies: Vec<KeptCopy> = all.iter().filter_map(judged).collect();
+        excuse_outvoted(&mut copies, quorum);
+        for files in &mut all {
+            let copy = copies.iter().find(|it| it.replica == files.replica);
+            files.outvoted &= copy.is_none_or(|it| it.is_outvoted);
+        }
+    }
+    all
 }
 
 /// The first files of a copy on whose content f+1 credible other copies agree against it. A file
@@ -401,7 +483,7 @@ fn outlook(chosen: &ChosenCopy, holders: &[&KeptFiles]) -> (String, bool) {
     )
 }
 
-fn short(digest: &str) -> String {
+pub(super) fn short(digest: &str) -> String {
     digest.chars().take(SHORT_DIGEST).collect()
 }
 

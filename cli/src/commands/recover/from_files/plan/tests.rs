@@ -5,6 +5,7 @@ use super::*;
 const ANY: Choice<'static> = Choice {
     without: &[],
     digest: None,
+    replica: None,
     service: " --data d",
 };
 
@@ -274,4 +275,51 @@ fn a_serving_app_is_stopped_only_for_better_files_or_for_its_signature() {
     assert_eq!(mistyped.apps_to_stop(&reports), [0; 0]);
     let two = stuck(&copies("aa"));
     assert_eq!(to_stop(&[two.clone(), two, serving, Value::Null]), [2]);
+}
+
+#[test]
+fn a_chosen_replica_is_trusted_unless_equal_copies_rule_out_a_loss() {
+    let replica = Some(2);
+    let choice = Choice { replica, ..ANY };
+    let agreed = plan(&choice, &copies("aabb")).unwrap();
+    assert_eq!(
+        (agreed.order(), agreed.may_lose),
+        (order('b', 5, false), false)
+    );
+
+    let mut boasting = copies("aabb");
+    (boasting[2]["outvoted"], boasting[3]["finished"]) = (json!(true), json!(1000));
+    let trusted = plan(&choice, &boasting).unwrap();
+    assert_eq!(
+        (trusted.order(), trusted.may_lose),
+        (order('b', 5, false), true)
+    );
+    assert!(trusted.text.contains("trusts replica 2:"), "{trusted:?}");
+
+    let missing = plan(&choice, &copies("aa")).unwrap_err().to_string();
+    assert!(missing.contains("replica 2 names no files"), "{missing}");
+}
+
+#[test]
+fn outvoted_apps_with_equal_files_lose_nothing_where_a_quorum_gives_each_response() {
+    let latest = byzantine_behavior::LATEST;
+    for (digits, behavior, may_lose) in [
+        ("aaab", latest, false),
+        ("aabb", latest, true),
+        ("aaaa", 7, true),
+    ] {
+        let mut copies = copies(digits);
+        for copy in &mut copies {
+            copy["outvoted"] = json!(true);
+        }
+        let mut statuses = statuses(&vec![stuck(&copies); 4]);
+        for status in statuses.iter_mut().flatten() {
+            status.behavior = behavior;
+        }
+        assert_eq!(
+            ANY.of_running(&statuses).unwrap().may_lose,
+            may_lose,
+            "{digits}"
+        );
+    }
 }
