@@ -450,7 +450,11 @@ impl RestartPoints {
         self.started_in = point.map(|point| point.sequence);
         self.count_from(point);
         self.board().tell(Event::Started(self.started_after));
-        let kept = self.store.kept_copy();
+        let mut kept = self.store.kept_copy();
+        // A page that differs outvotes nearly every app, and says nothing against its files.
+        if let Some(copy) = kept.as_mut().filter(|_| self.report.conduct().is_active()) {
+            copy.is_outvoted = false;
+        }
         self.compare_after = self.store.board().member().compare_after(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;

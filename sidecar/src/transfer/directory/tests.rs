@@ -308,7 +308,7 @@ fn an_escaping_listing_is_refused_even_if_all_peers_offer_it() {
             trouble.contains("refused") && trouble.contains("escaped"),
             "{trouble}"
         );
-        assert_eq!(exchange.candidate(now), None);
+        assert_eq!(exchange.candidate(None, now), None);
         assert_eq!(group.replicas[LAST].store.restore().unwrap(), None);
         assert!(!group.replicas[LAST].home.path().join("escaped").exists());
     }

@@ -63,6 +63,7 @@ impl RestartPoints {
     async fn view(&self) -> View {
         let mut view = self.store.view();
         view.can_request = self.placing.do_peers_report();
+        view.needs_vouchers = self.report.conduct().is_active();
         if let Some(kept) = &mut view.kept {
             let lacks = self.placing.has_acknowledged_write_after(kept.finished);
             kept.is_complete = !lacks.await;
