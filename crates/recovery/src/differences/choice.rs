@@ -75,7 +75,10 @@ impl Conduct {
                 .max_by_key(rank),
         };
         let Some(better) = better else {
-            self.repaired = self.repaired.max(place.ordinal);
+            // A report that is missing may name better files.
+            if !is_open || holdings.is_certified(own) {
+                self.repaired = self.repaired.max(place.ordinal);
+            }
             return Choice::Keep;
         };
         let may_wait = |limit| is_early || (waited < limit && voters(peers) >= seat.quorum);

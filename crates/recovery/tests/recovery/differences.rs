@@ -136,6 +136,19 @@ fn a_member_waits_long_only_while_a_quorum_votes_without_it() {
 }
 
 #[test]
+fn a_comparison_that_lacked_a_report_is_no_repair() {
+    for (members, is_repaired) in [("abcd", true), ("aaa-", true), ("ab-c", false)] {
+        let mut conduct = after(&[Event::Opposed(5), Event::Captured(POINT, files('a'))]);
+        let others = (Seat::new(0, 3, QUORUMS), &peers(0, &[])[..]);
+        assert_eq!(
+            conduct.choose(&holdings(members), others, 9_000),
+            Choice::Keep
+        );
+        assert_eq!(conduct.opposed().is_none(), is_repaired, "{members}");
+    }
+}
+
+#[test]
 fn a_member_owes_everything_until_it_has_taken_part() {
     let mut conduct = Conduct::default();
     conduct.observe(Event::Inherited(3));
