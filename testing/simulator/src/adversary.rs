@@ -20,6 +20,7 @@ mod proposals;
 mod requests;
 mod resolutions;
 mod rewriting;
+mod sides;
 mod simple;
 mod spoiled_requests;
 mod stale_reads;
@@ -52,6 +53,11 @@ pub trait Attack {
 
     /// How long they are held back, in microseconds.
     fn delay(&mut self, _: &mut Scene<'_>) -> u64 {
+        0
+    }
+
+    /// How long one of them is held back beyond that.
+    fn holds(&mut self, _: &mut Scene<'_>, _: &Frame) -> u64 {
         0
     }
 

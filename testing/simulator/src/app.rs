@@ -2,6 +2,8 @@
 
 use byzantine_consensus::Request;
 
+use crate::pages::{PAGE, Page};
+
 pub const ACCOUNTS: usize = 5;
 
 /// What each holds at the start.
@@ -43,6 +45,7 @@ impl Default for Bank {
 pub enum Operation {
     Transfer { from: usize, to: usize, amount: i64 },
     Balance(usize),
+    Page(Page),
 }
 
 impl Operation {
@@ -53,6 +56,7 @@ impl Operation {
                 ("POST", format!("/transfer/{from}/{to}/{amount}"))
             }
             Self::Balance(account) => ("GET", format!("/balance/{account}")),
+            Self::Page(page) => (page.line().0, format!("/page/{}", page.line().1)),
         }
     }
 
@@ -67,6 +71,7 @@ impl Operation {
                 amount: amount.parse().ok().filter(|amount| *amount >= 0)?,
             }),
             ["balance", of] => Some(Self::Balance(account(of)?)),
+            ["page", name] => Page::parse(name).map(Self::Page),
             _ => None,
         }
     }
@@ -81,6 +86,7 @@ impl Operation {
             }
             Self::Transfer { from, .. } => format!("refused {}", balances[from]),
             Self::Balance(account) => balances[account].to_string(),
+            Self::Page(_) => PAGE.to_owned(),
         }
     }
 }

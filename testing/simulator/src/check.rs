@@ -18,9 +18,11 @@ mod reads;
 mod recovery;
 mod restart_points;
 pub mod ticks;
+mod values;
 mod verdicts;
 mod voids;
 mod votes;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,9 +40,11 @@ pub use linearizability::linearizable;
 pub use reads::{bank_after, place_reads};
 pub use recovery::Holdings;
 pub use restart_points::LoggedPoints;
+pub use values::ValueChecks;
 pub use verdicts::is_verdict;
 pub use voids::{Counted, voids_agree, voids_have_quorums};
 pub use votes::Speaker;
+pub use waits::WaitChecks;
 
 use votes::Votes;
 

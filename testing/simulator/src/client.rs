@@ -16,6 +16,7 @@ use byzantine_proof::{LeafKind, Origin, ResponseLeaf};
 use crate::app::{ACCOUNTS, Operation};
 use crate::fault::Fault;
 use crate::ledger::Proven;
+use crate::pages::PagePlan;
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::signers;
@@ -81,6 +82,7 @@ pub struct Clients {
     reuses: bool,
     /// Whether clients ask for unordered reads.
     reads: bool,
+    pages: Option<PagePlan>,
     /// Gateways that nobody asks.
     shunned: Vec<usize>,
     /// Whether requests carry fields and bodies.
@@ -123,6 +125,7 @@ impl Clients {
             left: plan.options.requests,
             reuses: plan.faults.has(Fault::KeyReuse),
             reads: plan.faults.has(Fault::Reads),
+            pages: plan.pages.clone(),
             shunned: if plan.options.shun {
                 plan.liars.clone()
             } else {
@@ -231,6 +234,9 @@ impl Clients {
     }
 
     fn operation(&mut self) -> Operation {
+        if let Some(page) = self.pages.as_ref().and_then(|it| it.next(&mut self.random)) {
+            return Operation::Page(page);
+        }
         let account = |random: &mut Random| random.place(ACCOUNTS);
         if self.random.chance(if self.reads { 600 } else { 300 }) {
             return Operation::Balance(account(&mut self.random));

@@ -16,7 +16,7 @@ use byzantine_consensus::{
     Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
 };
 use byzantine_recovery::directory::{self as machine, Condition};
-use byzantine_recovery::{KeptCopy, LastPoint, PointRequest, RestartSchedule};
+use byzantine_recovery::{KeptCopy, LastPoint, PointFinder, PointRequest, RestartSchedule};
 
 use crate::app::Operation;
 use crate::check::{DirectoryChecks, is_verdict};
@@ -134,8 +134,8 @@ pub struct Service {
     members: usize,
     weak_quorum: usize,
     quorum: usize,
-    schedule: RestartSchedule,
-    is_crash_safe: bool,
+    pub schedule: RestartSchedule,
+    pub is_crash_safe: bool,
     /// The rules for points see time pass so many times as fast, so that a run spans some intervals.
     pace: u64,
     fickle_per_mille: u32,
@@ -247,6 +247,21 @@ impl Service {
             }
         }
         all
+    }
+
+    /// Shows a finder the batch of a call.
+    pub fn show(&self, finder: &mut PointFinder, call: u64) {
+        let request = |ordinal| match &self.call(ordinal).kind {
+            Kind::Request(request) => Some(request.clone()),
+            _ => None,
+        };
+        finder.observe(self.call(call).batch.clone(), request);
+    }
+
+    /// The last call that is meant for the app, or else the first one.
+    pub fn last_app_call(&self) -> u64 {
+        let is_for_app = |it: &u64| !matches!(self.call(*it).kind, Kind::Request(_));
+        (1..=self.last_call()).rfind(is_for_app).unwrap_or(1)
     }
 
     /// Reads on in the certified log.

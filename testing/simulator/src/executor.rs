@@ -53,7 +53,7 @@ impl Answers {
         }
     }
 
-    fn write(&self, item: &ExecutionItem, kind: LeafKind, content: String) -> Answer {
+    pub fn write(&self, item: &ExecutionItem, kind: LeafKind, content: String) -> Answer {
         let place = item.place;
         let asked = (
             item.request_id,
@@ -199,6 +199,10 @@ impl Executor {
         Violation::unless(last < Some(next), "exactly-once", || {
             format!("an app is given sequence {next} after {last:?}")
         })
+    }
+
+    pub fn next_batch(&self) -> Option<Rc<Execution>> {
+        self.queue.front().cloned()
     }
 
     /// Whether a batch waits to be run.

@@ -85,6 +85,9 @@ pub struct Node {
     pub submitted: BTreeMap<RequestId, (Digest, usize, Request)>,
     /// The calls that its gateway reads without ordering.
     pub reading: BTreeMap<RequestId, usize>,
+    /// The members that say that their apps do not vote.
+    pub idle: Vec<ReplicaId>,
+    app_timeout: Duration,
     /// Whether the service orders extended requests, and its gateway adds a context.
     extended: bool,
     /// Whether it orders a batch as a replica with readers does.
@@ -131,6 +134,8 @@ impl Node {
             fuse: None,
             submitted: BTreeMap::new(),
             reading: BTreeMap::new(),
+            idle: Vec::new(),
+            app_timeout: Duration::from_micros(plan.app_timeout),
             extended: plan.faults.has(Fault::Context),
             puts_reads_first: plan.options.seed % 4 == 3,
             blobs: Blobs::new(plan.rates.loss > 0),

@@ -11,8 +11,8 @@ use byzantine_consensus::{Config, Membership, ReplicaId};
 use crate::adversary::AttackKind;
 use crate::executor::Verdicts;
 use crate::fault::{Fault, Faults};
+use crate::pages::{PagePlan, State};
 use crate::random::Random;
-use crate::roster::LATEST_BEHAVIOR;
 
 /// One millisecond of virtual time, in its unit.
 pub const MILLISECOND: u64 = 1000;
@@ -45,6 +45,19 @@ const FALSE_TICKS_PER_MILLE: u32 = 500;
 const EARLIER_PER_MILLE: u32 = 300;
 const ADOPTING_PER_MILLE: u32 = 700;
 
+/// The behavior version of a run that names none, so that recorded seeds keep their schedules.
+pub const RECORDED_BEHAVIOR: u32 = 4;
+
+/// The first behavior version in which only q members certify a response.
+pub const QUORUM_BEHAVIOR: u32 = 8;
+
+/// How many runs in a thousand have that version, and how many of those have pages that differ.
+const QUORUM_PER_MILLE: u32 = 600;
+const PAGES_PER_MILLE: u32 = 200;
+
+/// The longest delay of a frame in a calm run with such pages.
+const CALM_LATENCY: u64 = 10 * MILLISECOND;
+
 /// How many of the runs that can have a `Directory` app have one, and what such a run lacks.
 const DIRECTORY_PER_MILLE: u32 = 600;
 const NOT_WITH_DIRECTORY: Faults = Faults::NONE
@@ -76,6 +89,10 @@ pub struct Options {
     pub bounded: bool,
     /// Whether the service gets schedules, by one more change.
     pub ticks: bool,
+    /// The behavior version that the service has, or that a change of its settings adopts.
+    pub behavior: u32,
+    /// The state type of an app with pages that differ. It excludes changes and schedules.
+    pub pages: Option<State>,
 }
 
 impl Options {
@@ -83,7 +100,21 @@ impl Options {
     pub fn swarm(seed: u64, members: usize) -> Self {
         let long = Random::new(seed, "length").chance(LONG_PER_MILLE);
         let changing = Random::new(seed, "changing").chance(CHANGING_PER_MILLE);
+        let mut rules = Random::new(seed, "rules");
+        let has_quorums = rules.chance(QUORUM_PER_MILLE);
+        let state = rules.pick(&[
+            State::None,
+            State::Memory,
+            State::Directory,
+            State::Directory,
+        ]);
         Self {
+            behavior: if has_quorums {
+                QUORUM_BEHAVIOR
+            } else {
+                RECORDED_BEHAVIOR
+            },
+            pages: (has_quorums && rules.chance(PAGES_PER_MILLE)).then_some(state),
             seed,
             members,
             requests: if long { LONG_REQUESTS } else { REQUESTS },
@@ -101,6 +132,12 @@ impl Options {
     /// How many changes a run of the swarm has, if it has any.
     pub fn changes(seed: u64) -> usize {
         Random::new(seed, "changes").pick(&[1, 1, 2, 2, 3])
+    }
+
+    /// An attack that needs changes, or the files of other runs, takes precedence over pages.
+    fn page_state(&self) -> Option<State> {
+        let fits = self.attack.is_none_or(|it| it < AttackKind::FalseFiles);
+        self.pages.filter(|_| fits)
     }
 
     /// The arguments of `sim run` that ask for this run.
@@ -136,6 +173,12 @@ impl Options {
         }
         if self.ticks {
             add("--ticks".to_owned());
+        }
+        if self.behavior != RECORDED_BEHAVIOR {
+            add(format!("--behavior {}", self.behavior));
+        }
+        if let Some(state) = self.pages {
+            add(format!("--pages {}", state.name()));
         }
         text
     }
@@ -202,6 +245,8 @@ pub struct Plan {
     pub app_time: u64,
     /// T before any doubling. A frame usually takes half of it at most, as the protocol asks.
     pub request_timeout: u64,
+    /// `app.timeout`, which is the long wait of rule 88.
+    pub app_timeout: u64,
     /// How far a proposed time may be ahead of a clock.
     pub clock_bound: u64,
     pub window: u64,
@@ -222,6 +267,7 @@ pub struct Plan {
     pub behavior: u32,
     /// Whether one more change is made, to adopt the latest version.
     pub adopts: bool,
+    pub pages: Option<PagePlan>,
 }
 
 /// How often frames suffer, per mille.
@@ -238,12 +284,12 @@ impl Plan {
     pub fn of(options: &Options) -> Self {
         let mut random = Random::new(options.seed, "plan");
         let tolerated = options.members.saturating_sub(1) / 3;
-        let faults = present(options, &mut random);
+        let faults = beside_pages(options, present(options, &mut random));
         let liars = liars(faults, tolerated, options.members, &mut random);
         let attack = attack(options, faults, &mut random);
         let needs_changes = attack.is_some_and(|it| AttackKind::ON_CHANGES.contains(&it));
         let has_ticks = options.ticks || attack == Some(AttackKind::FalseTicks);
-        let (behavior, adopts) = behavior(options.seed, attack);
+        let (behavior, adopts) = behavior(options, attack);
         let added = usize::from(has_ticks) + usize::from(adopts);
         let low = 2 * tolerated + 1;
         let reply_quorum = random.between(low as u64, (options.members - tolerated) as u64);
@@ -270,6 +316,7 @@ impl Plan {
             app: random.pick(&[AppKind::Memory, AppKind::Durable]),
             app_time: if slow { 300 } else { 3 } * MILLISECOND,
             request_timeout: request_timeout.max(2 * latency),
+            app_timeout: 2 * request_timeout.max(2 * latency),
             clock_bound: random.pick(&[200, 1000, 5000]) * MILLISECOND,
             window: random.pick(&[4, 4, 5, 8, 16, 32]),
             renewal: random.pick(&[2, 8, 16, 64]),
@@ -282,12 +329,16 @@ impl Plan {
             key_retention: KEY_RETENTION,
             behavior,
             adopts,
+            pages: None,
         };
         plan.with_state()
     }
 
     fn with_state(self) -> Self {
         let Options { seed, allowed, .. } = self.options;
+        if let Some(state) = self.options.page_state() {
+            return self.with_pages(state);
+        }
         let is_possible = self.faults.has(Fault::Context)
             && self.faults.and(NOT_WITH_DIRECTORY) == Faults::NONE
             && self.changes == 0
@@ -305,12 +356,34 @@ impl Plan {
         }
     }
 
+    /// The service has the version from the start, and its members never change.
+    fn with_pages(mut self, state: State) -> Self {
+        let (options, mut random) = (&self.options, Random::new(self.options.seed, "page attack"));
+        if PagePlan::is_calm(self.faults) {
+            self.latency.1 = self.latency.1.min(CALM_LATENCY);
+        }
+        let keeps = |it: &AttackKind| *it < AttackKind::FalseFiles && random.chance(300);
+        let kept = options.attack.or(self.attack.filter(keeps));
+        let attack = kept.unwrap_or_else(|| random.pick(AttackKind::ON_RESPONSES));
+        Self {
+            pages: Some(PagePlan::draw(options.seed, state, options.members)),
+            attack: self.attack.map(|_| attack),
+            behavior: options.behavior,
+            changes: 0,
+            has_ticks: false,
+            adopts: false,
+            ..self
+        }
+    }
+
     /// Its members never change, so the attacks that need changes give way to that on its files.
+    /// Its replicas implement the rules before [`QUORUM_BEHAVIOR`].
     fn with_directory(self) -> Self {
         let excluded = NOT_WITH_DIRECTORY.iter().chain(Fault::OF_SNAPSHOTS);
         Self {
             faults: excluded.fold(self.faults.with(Fault::Directory), Faults::without),
             attack: self.attack.map(|it| it.min(AttackKind::FalseFiles)),
+            behavior: self.behavior.min(QUORUM_BEHAVIOR - 1),
             changes: 0,
             has_ticks: false,
             adopts: false,
@@ -390,7 +463,10 @@ impl Plan {
 
     /// Whether requests are spread over the whole chaos.
     pub const fn is_spread(&self) -> bool {
-        self.changes > 0 || self.snapshots.is_some() || self.faults.has(Fault::Directory)
+        self.changes > 0
+            || self.snapshots.is_some()
+            || self.pages.is_some()
+            || self.faults.has(Fault::Directory)
     }
 
     /// q.
@@ -457,6 +533,11 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     with_recovery(options, chosen)
 }
 
+fn beside_pages(options: &Options, drawn: Faults) -> Faults {
+    let fewer = |_| PagePlan::faults(options.seed, drawn, options.forced);
+    options.page_state().map_or(drawn, fewer)
+}
+
 /// Adds the faults of recovery, from a stream of their own.
 fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
     let mut random = Random::new(options.seed, "recovery");
@@ -498,6 +579,10 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     if faults.has(Fault::IdlePoints) && Random::new(options.seed, "idle attack").chance(250) {
         drawn = AttackKind::EmptyBatches;
     }
+    let mut on_responses = Random::new(options.seed, "attack on responses");
+    if options.behavior >= QUORUM_BEHAVIOR && on_responses.chance(80) {
+        drawn = on_responses.pick(AttackKind::ON_RESPONSES);
+    }
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {
         drawn = on_changes.pick(AttackKind::ON_CHANGES);
@@ -514,12 +599,21 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
 }
 
 /// The first behavior version, and whether a change is added for it, from a stream of their own.
-fn behavior(seed: u64, attack: Option<AttackKind>) -> (u32, bool) {
-    let mut random = Random::new(seed, "behavior");
+fn behavior(options: &Options, attack: Option<AttackKind>) -> (u32, bool) {
+    let mut random = Random::new(options.seed, "behavior");
     if !random.chance(EARLIER_PER_MILLE) {
-        return (LATEST_BEHAVIOR, false);
+        return (options.behavior, false);
     }
     let (earlier, adopts) = (random.pick(&[2, 3]), random.chance(ADOPTING_PER_MILLE));
+    if options.behavior >= QUORUM_BEHAVIOR && attack != Some(AttackKind::LateCopies) {
+        let adopts = options.changes > 0;
+        let first = if adopts {
+            QUORUM_BEHAVIOR - 1
+        } else {
+            options.behavior
+        };
+        return (first, adopts);
+    }
     (earlier, adopts && attack == Some(AttackKind::LateCopies))
 }
 

@@ -20,9 +20,6 @@ const GROWTH: usize = 3;
 /// The most machines that one change adds.
 pub const MOST_JOINING: usize = GROWTH;
 
-/// The behavior version that every change of settings adopts.
-pub const LATEST_BEHAVIOR: u32 = 4;
-
 /// A configuration, and who its members are.
 #[derive(Debug, Clone)]
 pub struct Roster {
@@ -41,8 +38,8 @@ pub enum Edit {
     RotateKeys,
     Grow,
     Shrink,
-    /// Other settings, with this retention and the latest behavior version.
-    Http(Duration),
+    /// Other settings, with this retention and this behavior version.
+    Http(Duration, u32),
     Pause(Handover),
     Schedules,
 }
@@ -94,9 +91,9 @@ impl Roster {
         let (mut next, mut seats) = (self.clone(), self.configuration.seats().to_vec());
         let size = seats.len();
         match edit {
-            Edit::Http(retention) => {
+            Edit::Http(retention, behavior) => {
                 let signs = self.configuration.http().client_signatures;
-                let settings = http(2 + unused.key(), LATEST_BEHAVIOR, signs, retention);
+                let settings = http(2 + unused.key(), behavior, signs, retention);
                 return self.changed(Change::Http(settings));
             }
             Edit::Pause(handover) => {

@@ -4,7 +4,8 @@ use clap::Parser;
 
 use crate::adversary::AttackKind;
 use crate::fault::Faults;
-use crate::plan::{Options, REQUESTS};
+use crate::pages::State;
+use crate::plan::{Options, RECORDED_BEHAVIOR, REQUESTS};
 
 /// The arguments of one run.
 #[derive(Debug, Clone, Parser)]
@@ -46,6 +47,12 @@ pub struct Selection {
     /// The service has schedules
     #[arg(long)]
     pub ticks: bool,
+    /// The behavior version that the service has or adopts
+    #[arg(long, default_value_t = RECORDED_BEHAVIOR, value_parser = clap::value_parser!(u32).range(4..=8))]
+    pub behavior: u32,
+    /// The app has this state type, and pages that differ between replicas
+    #[arg(long)]
+    pub pages: Option<State>,
 }
 
 impl Selection {
@@ -67,6 +74,8 @@ impl Selection {
             changes: usize::from(self.changes),
             bounded: self.bounded,
             ticks: self.ticks,
+            behavior: self.behavior,
+            pages: self.pages,
         }
     }
 }
@@ -103,6 +112,7 @@ mod tests {
         options.changes = 2;
         options.bounded = true;
         options.ticks = true;
+        (options.behavior, options.pages) = (8, Some(State::Memory));
         let read = Selection::parse_line(&options.arguments()).unwrap();
         assert_eq!(read.options(), options);
     }

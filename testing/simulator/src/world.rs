@@ -7,6 +7,7 @@ mod administer;
 mod aging;
 mod anchoring;
 mod carry;
+mod differing;
 mod disturb;
 mod finish;
 mod happening;
@@ -50,6 +51,7 @@ use crate::trace::Trace;
 use crate::transfer::Transfer;
 use administer::Administration;
 use aging::Aging;
+use differing::Differing;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
 use repairing::Repairing;
@@ -194,6 +196,7 @@ struct World {
     switches: Switches,
     voting: Option<Voting>,
     repairing: Option<Box<Repairing>>,
+    differing: Option<Box<Differing>>,
     aging: Aging,
     scheduling: Scheduling,
 }
@@ -212,6 +215,7 @@ impl World {
         let mut checks = Checks::default();
         checks.faulty = plan.liars.iter().map(|liar| replica_id(*liar)).collect();
         checks.impaired.clone_from(&checks.faulty);
+        checks.odd_apps = plan.pages.as_ref().is_some_and(|it| !it.pages.is_empty());
         checks.groups.push(first.group());
         // Each change may follow one that is withdrawn.
         let most = machines.len() + 2 * plan.changes * MOST_JOINING;
@@ -238,6 +242,7 @@ impl World {
             switches: Switches::default(),
             voting: Voting::of(&plan),
             repairing: Repairing::of(&plan),
+            differing: Differing::of(&plan),
             aging: Aging::new(&plan),
             scheduling: Scheduling::new(&plan),
             witnesses: BTreeMap::new(),
@@ -321,7 +326,7 @@ impl World {
         self.at(self.plan.disturbance / 4, Happening::Disturb);
         self.at(self.plan.chaos, Happening::Heal);
         let has_tasks = self.voting.is_some() || self.repairing.is_some() || self.plan.has_ticks;
-        if self.plan.snapshots.is_some() || has_tasks {
+        if self.plan.snapshots.is_some() || self.differing.is_some() || has_tasks {
             self.at(0, Happening::Tick);
         }
         Ok(())
@@ -491,6 +496,7 @@ impl World {
         );
         self.trace.line(self.now, || format!("r{id} {how}"));
         self.keep_files(slot, power);
+        self.end_pages(slot);
         let longest = self
             .random
             .pick(&[10 * MILLISECOND, 2 * SECOND, 2 * SECOND]);

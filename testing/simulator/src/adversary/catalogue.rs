@@ -12,7 +12,8 @@ use super::spoiled_requests::spoiled_requests;
 use super::stale_reads::stale_reads;
 use super::unasked::unasked;
 use super::{
-    Attack, answers, noise, proposals, requests, resolutions, successors, views, votes, withheld,
+    Attack, answers, noise, proposals, requests, resolutions, sides, successors, views, votes,
+    withheld,
 };
 use crate::random::Random;
 
@@ -116,6 +117,9 @@ catalogue! {
     PrepareAtOne "prepare-at-one" prepare_at_one();
     StaleReads "stale-reads" stale_reads();
     EmptyBatches "empty-batches" proposals::empty_batches();
+    BothSides "both-sides" sides::both_sides();
+    FalseMarks "false-marks" sides::false_marks();
+    LateResults "late-results" sides::LateResults;
     FalseFiles "false-files" answers::FalseFiles;
     FalseTicks "false-ticks" false_ticks();
     LateCopies "late-copies" late_copies();
@@ -130,6 +134,16 @@ catalogue! {
 impl AttackKind {
     /// These attack a reconfiguration.
     pub const ON_CHANGES: &[Self] = Self::ALL.split_at(Self::CertifyAtOne as usize).1;
+
+    /// These attack the settling of responses that differ.
+    pub const ON_RESPONSES: &[Self] = &[
+        Self::BothSides,
+        Self::BothSides,
+        Self::FalseMarks,
+        Self::FalseMarks,
+        Self::LateResults,
+        Self::SilentResults,
+    ];
 
     /// These are drawn more often: they alone cause some of the rejections.
     const FREQUENT: &[Self] = &[

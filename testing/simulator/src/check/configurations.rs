@@ -17,7 +17,16 @@ pub struct Group {
     pub machines: Vec<ReplicaId>,
     /// f.
     pub tolerated: usize,
+    /// Whether rules 87 and 88 apply.
+    pub needs_quorums: bool,
     pub paused: bool,
+}
+
+impl Group {
+    /// q.
+    pub(super) const fn quorum(&self) -> usize {
+        (self.machines.len() + self.tolerated + 2) / 2
+    }
 }
 
 impl Checks {

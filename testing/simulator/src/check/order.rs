@@ -47,7 +47,7 @@ impl Checks {
             return Ok(());
         };
         let group = &self.groups[configuration];
-        let quorum = (group.machines.len() + group.tolerated + 2) / 2;
+        let quorum = group.quorum();
         let possible = ordered
             .committed
             .iter()

@@ -52,7 +52,7 @@ impl Checks {
                 self.committed(by, vote)
             }
             (Frame::Result(it), _) => self.answered(machine, it.body.sequence, &it.body.leaves),
-            (Frame::Promise(it), _) => self.answered(machine, it.body.sequence, &it.body.leaves),
+            (Frame::Promise(it), _) => self.promised(machine, &it.body),
             (Frame::Attest(it), _) => {
                 self.votes_in(of, it.sequence, true)?;
                 self.attested(machine, it.tree.0, it.tree.1)

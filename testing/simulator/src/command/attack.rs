@@ -84,7 +84,7 @@ impl AttackRun {
             options.requests = MEASURED_REQUESTS;
             options.chaos = Some(1);
             options.allowed = Faults::NONE.with(Fault::Liar);
-            (options.shun, options.changes) = (true, 0);
+            (options.shun, options.changes, options.pages) = (true, 0, None);
             let attacked = run(&options, false);
             note(&options, &attacked, &mut broken);
             options.attack = None;

@@ -12,7 +12,8 @@ use crate::adversary::AttackKind;
 use crate::check::AROUND_EXPIRY;
 use crate::directory::AROUND_DIRECTORIES;
 use crate::fault::Faults;
-use crate::plan::Options;
+use crate::pages::{AROUND_PAGES, PAGES, State};
+use crate::plan::{Options, QUORUM_BEHAVIOR};
 use crate::say::say;
 use crate::selection::allowed;
 use crate::tally::{AROUND_SNAPSHOTS, Tally};
@@ -64,6 +65,12 @@ pub(super) struct Swarm {
     /// Give the service schedules in every run, and not only in some
     #[arg(long)]
     ticks: bool,
+    /// The behavior version that services have or adopt, if not the seed's choice
+    #[arg(long, value_parser = clap::value_parser!(u32).range(4..=8))]
+    behavior: Option<u32>,
+    /// State types of apps with pages that differ, with commas between them; runs take turns
+    #[arg(long, value_delimiter = ',')]
+    pages: Vec<State>,
     /// Threads
     #[arg(long, default_value_t = 1)]
     jobs: usize,
@@ -89,6 +96,8 @@ impl Swarm {
         tally.narrowed = self.only.or(self.without).or(self.with).is_some()
             || !self.attack.is_empty()
             || self.chaos.is_some()
+            || self.behavior.is_some()
+            || !self.pages.is_empty()
             || self.n.iter().all(|members| *members < 4);
         let seconds = started.elapsed().as_secs_f64();
         let cores = u32::try_from(self.jobs.max(1)).unwrap_or(1);
@@ -103,7 +112,14 @@ impl Swarm {
     fn options(&self, first: u64, number: u64) -> Options {
         let members = in_turn(&self.n, number).unwrap_or(4);
         let drawn = Options::swarm(first.wrapping_add(number), members);
+        let pages = in_turn(&self.pages, number / self.n.len() as u64);
+        let usual = pages.map_or(drawn.behavior, |_| QUORUM_BEHAVIOR);
+        let behavior = self.behavior.unwrap_or(usual);
+        let needs_bank = self.reconfigure || self.bounded || self.ticks || self.with.is_some();
+        let may_differ = behavior >= QUORUM_BEHAVIOR && !needs_bank;
         Options {
+            behavior,
+            pages: pages.or(drawn.pages.filter(|_| may_differ)),
             requests: self.requests.unwrap_or(drawn.requests),
             allowed: allowed(self.only, self.without),
             forced: self.with.unwrap_or_default(),
@@ -172,6 +188,8 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(AROUND_TICKS)
         .chain(["directory"])
         .chain(AROUND_DIRECTORIES)
+        .chain([PAGES])
+        .chain(AROUND_PAGES)
         .chain([ADOPTED])
         .chain(AROUND_EXPIRY);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));

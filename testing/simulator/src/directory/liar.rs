@@ -54,8 +54,7 @@ impl Liar {
     /// It needs a repair, serves, has the newest snapshot and the best copy, all at once.
     pub fn report(&self, service: &mut Service) -> Report {
         let last = service.last_call();
-        let is_for_app = |it: &u64| !matches!(service.call(*it).kind, Kind::Request(_));
-        let differs_at = (1..=last).rfind(is_for_app).unwrap_or(1);
+        let differs_at = service.last_app_call();
         let random = &mut service.random;
         let wish = random.pick(&[Wish::repair(differs_at), Wish::demand(differs_at)]);
         let forge = |offer| Offer {

@@ -293,12 +293,7 @@ impl Replica {
             self.check_files(service);
             let next = Some(self.passed + 1).filter(|it| *it <= self.known);
             if let Some(next) = next {
-                let request = |ordinal| match &service.call(ordinal).kind {
-                    Kind::Request(request) => Some(request.clone()),
-                    _ => None,
-                };
-                let batch = service.call(next).batch.clone();
-                self.finder.observe(batch, request);
+                service.show(&mut self.finder, next);
             }
             let point = self.finder.point();
             if let Some(point) = point.filter(|(it, _)| it.ordinal == self.passed) {

@@ -201,6 +201,14 @@ impl World for Surroundings<'_> {
         self.node.points.as_ref()?.quiet_time(calls)
     }
 
+    fn app_timeout(&self) -> Duration {
+        self.node.app_timeout
+    }
+
+    fn is_idle(&self, member: ReplicaId) -> bool {
+        self.node.idle.contains(&member)
+    }
+
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
         self.call()?;
         let first = self.node.ledger.last().next();

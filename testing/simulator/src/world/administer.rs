@@ -11,7 +11,7 @@ use crate::adversary::AttackKind;
 use crate::check::Violation;
 use crate::plan::{MILLISECOND, Plan, SECOND, SnapshotBytes};
 use crate::random::Random;
-use crate::roster::{Edit, LATEST_BEHAVIOR, Roster, Unused};
+use crate::roster::{Edit, Roster, Unused};
 
 /// The longest time until sidecars read their approvals again.
 const POLL: u64 = 250 * MILLISECOND;
@@ -222,7 +222,8 @@ impl World {
             return (Edit::Schedules, SCHEDULES_CHANGED);
         }
         let (slots, whole) = (self.newest().roster.slots.clone(), self.whole());
-        let is_outdated = self.newest().chain.current().http().behavior < LATEST_BEHAVIOR;
+        let latest = self.plan.options.behavior;
+        let is_outdated = self.newest().chain.current().http().behavior < latest;
         let random = &mut self.admin.random;
         let broken = slots.iter().position(|slot| !whole.contains(slot));
         let replaced = broken.filter(|_| random.chance(400));
@@ -250,7 +251,7 @@ impl World {
             Edit::RotateKeys,
             Edit::Grow,
             Edit::Shrink,
-            Edit::Http(self.plan.draw_retention(random)),
+            Edit::Http(self.plan.draw_retention(random), latest),
             Edit::Pause(handover),
         ];
         (edits[kind], CHANGES[kind])

@@ -96,6 +96,7 @@ impl World {
             self.heard.hear(&frame);
             self.vouch(to, from, &frame);
         }
+        self.hear_result(to, from, &frame);
         let frame = Rc::unwrap_or_clone(frame);
         self.input(to, Event::Received { from, frame });
     }
@@ -107,7 +108,7 @@ impl World {
         if !place.running && (executor.has_work() || !executor.reads.is_empty()) {
             place.running = true;
             let instance = place.node.instance;
-            let time = self.random.between(20, self.plan.app_time);
+            let time = self.random.between(20, self.plan.app_time) + self.lag_of_pages(slot);
             self.at(time, Happening::RunApp { slot, instance });
         }
     }
@@ -139,6 +140,10 @@ impl World {
             self.start_app(slot);
             return Ok(());
         }
+        if !self.run_pages(slot) {
+            return Ok(());
+        }
+        let place = &mut self.places[slot];
         let ran = place
             .node
             .executor
@@ -150,6 +155,7 @@ impl World {
         let (id, sequence, calls) = (place.node.id(), ran.execution.sequence, ran.calls.len());
         let outcomes = ran.outcomes.as_deref_mut().unwrap_or_default();
         self.run_on_files(slot, &ran.execution, outcomes);
+        self.show_pages(slot, &ran.execution, outcomes);
         self.trace.line(self.now, || {
             format!("r{id} ran s{sequence} ({calls} calls)")
         });

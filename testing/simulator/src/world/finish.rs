@@ -96,6 +96,7 @@ impl World {
             && self.abstainers_follow(alike)
             && self.whole().into_iter().all(|slot| self.is_recovered(slot))
             && self.files_serve()
+            && self.unrepaired().is_none()
     }
 
     /// A replica that abstains takes no part, and yet must be where the others are.
@@ -150,8 +151,10 @@ impl World {
             .map(|slot| self.state_of(slot))
             .collect();
         format!(
-            "{} requests are unanswered; {}{}",
+            "{} requests are unanswered; {}{}{}",
             self.clients.unanswered(),
+            self.unrepaired()
+                .map_or_else(String::new, |it| format!("{it}; ")),
             if self.files_serve() {
                 ""
             } else {
@@ -194,6 +197,7 @@ impl World {
         self.grow_quiet()?;
         self.vote_again_in_the_end()?;
         self.states_follow_from_ledgers()?;
+        self.pages_are_right()?;
         self.log_is_sound()?;
         self.restart_points_agree()?;
         self.files_are_right()?;
@@ -219,6 +223,7 @@ impl World {
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
+        log.iter().try_for_each(|it| self.checks.has_quorums(it))?;
         let (signed, ticks, expired) =
             judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
         for event in ticks
@@ -309,7 +314,7 @@ impl World {
     }
 
     /// A liar's gateway may send requests for ever; once it stops, all must come to rest.
-    fn come_to_rest(&mut self) -> Result<(), Violation> {
+    pub(super) fn come_to_rest(&mut self) -> Result<(), Violation> {
         let limit = self.now + HEALED_LIMIT;
         self.resting = true;
         while !self.is_at_rest() {

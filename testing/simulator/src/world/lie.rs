@@ -66,9 +66,11 @@ impl World {
             }
             let held = self.with_attack(slot, |attack, scene| {
                 attack.frames(scene, to, &mut frames);
-                attack.delay(scene)
+                let common = attack.delay(scene);
+                let held = frames.iter().map(|it| common + attack.holds(scene, it));
+                held.collect::<Vec<_>>()
             });
-            for frame in frames {
+            for (frame, held) in frames.into_iter().zip(held) {
                 self.send(slot, to, &Rc::new(frame), delay + held);
             }
         }

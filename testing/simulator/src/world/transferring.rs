@@ -25,6 +25,7 @@ impl World {
         self.vote_on_voids()?;
         self.approach_ticks();
         self.tend_files()?;
+        self.tend_pages()?;
         if self.plan.snapshots.is_none() {
             return Ok(());
         }

@@ -12,7 +12,7 @@ use crate::authority::{Notary, Signer};
 use crate::check::{Group, Violation};
 use crate::fault::Fault;
 use crate::node::Role;
-use crate::plan::Plan;
+use crate::plan::{Plan, QUORUM_BEHAVIOR};
 use crate::roster::Roster;
 
 /// The key of a guest, which never signs.
@@ -75,6 +75,7 @@ impl Stage {
             start: self.chain.start(),
             machines: self.roster.slots.iter().copied().map(replica_id).collect(),
             tolerated: self.plan.faulty,
+            needs_quorums: self.roster.configuration.http().behavior >= QUORUM_BEHAVIOR,
             paused: self.roster.configuration.switch().is_some(),
         }
     }

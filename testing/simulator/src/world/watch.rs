@@ -83,6 +83,7 @@ impl World {
         let is_genuine = |result: &_| node.role.members.check(result).is_ok();
         self.checks.signed((by, epoch), frame, is_genuine)?;
         self.witness(slot, frame);
+        self.watch_result(slot, frame);
         Ok(())
     }
 

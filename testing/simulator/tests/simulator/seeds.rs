@@ -8,7 +8,10 @@ use byzantine_simulator::AttackKind;
 use byzantine_simulator::check::AROUND_EXPIRY;
 use byzantine_simulator::directory::AROUND_DIRECTORIES;
 use byzantine_simulator::fault::Faults;
-use byzantine_simulator::plan::Options;
+use byzantine_simulator::pages::{
+    CERTIFIED_FILES, MUTED, OPPOSED, State, TURN, UNMUTED, VOUCHED_FILES,
+};
+use byzantine_simulator::plan::{Options, QUORUM_BEHAVIOR, RECORDED_BEHAVIOR};
 use byzantine_simulator::seeds::read;
 use byzantine_simulator::world::{AROUND_TICKS, run};
 
@@ -47,7 +50,7 @@ fn liars_that_equivocate_are_convicted_and_nobody_else_is() {
     let convicts = |seed: &u64| {
         let options = Options {
             attack: Some(AttackKind::parse("equivocate").unwrap()),
-            ..Options::swarm(*seed, 4)
+            ..earlier(*seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "seed {seed}");
@@ -74,7 +77,7 @@ fn unordered_reads_are_linearizable_under_attack() {
     for seed in 0..20 {
         let options = Options {
             attack: AttackKind::parse("stale-reads"),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -91,7 +94,7 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
     for seed in 0..12 {
         let options = Options {
             attack: AttackKind::parse("empty-batches"),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -109,7 +112,7 @@ fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
             attack: Some(AttackKind::FalseFiles),
             requests: 12,
             chaos: Some(2000),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -126,7 +129,7 @@ fn a_correct_primary_leaves_no_restart_point_due() {
         let options = Options {
             allowed: faults,
             forced: faults,
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -140,7 +143,7 @@ fn replicas_prune_transfer_state_and_void_calls() {
     for seed in 0..12 {
         let options = Options {
             forced: Faults::parse("context,snapshots,absence,voids").unwrap(),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -159,7 +162,7 @@ fn replicas_prune_entries_and_adopt_anchors() {
         let options = Options {
             forced: Faults::parse("context,snapshots").unwrap(),
             bounded: true,
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -177,7 +180,7 @@ fn each_due_tick_runs_once_under_attack() {
     for seed in 0..30 {
         let options = Options {
             attack: AttackKind::parse("false-ticks"),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -195,7 +198,7 @@ fn a_late_copy_of_a_write_that_ran_gets_a_408_only_before_version_4() {
     for seed in 0..100 {
         let options = Options {
             attack: Some(AttackKind::LateCopies),
-            ..Options::swarm(seed, 4)
+            ..earlier(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -214,11 +217,67 @@ fn a_replica_recovers_from_a_corrupt_snapshot() {
         let options = Options {
             allowed: faults,
             forced: faults,
-            ..Options::swarm(*seed, 4)
+            ..earlier(*seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
         report.counts.contains_key("corrupt-snapshot")
     };
     assert!((0..8).filter(strikes).count() > 0);
+}
+
+#[test]
+fn pages_that_differ_cost_only_their_own_requests() {
+    let mut unseen = vec![
+        OPPOSED,
+        TURN,
+        MUTED,
+        UNMUTED,
+        CERTIFIED_FILES,
+        VOUCHED_FILES,
+    ];
+    for seed in 0..400 {
+        let options = Options {
+            behavior: QUORUM_BEHAVIOR,
+            pages: Some(if seed % 4 == 0 {
+                State::Memory
+            } else {
+                State::Directory
+            }),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("no run had: {unseen:?}");
+}
+
+#[test]
+fn a_liar_gets_two_stored_values_certified_only_before_version_8() {
+    let is_lost = |seed, behavior| {
+        let options = Options {
+            allowed: Faults::parse("context,liar").unwrap(),
+            attack: Some(AttackKind::BothSides),
+            behavior,
+            pages: Some(State::Directory),
+            ..Options::swarm(seed, 4)
+        };
+        let violation = run(&options, false).violation;
+        violation.is_some_and(|it| ["contradiction", "durability"].contains(&it.invariant))
+    };
+    let seed = (0..100).find(|seed| is_lost(*seed, QUORUM_BEHAVIOR - 1));
+    assert!(!is_lost(seed.unwrap(), QUORUM_BEHAVIOR));
+}
+
+/// The run of the swarm in the behavior version for which the seeds of these tests were chosen.
+fn earlier(seed: u64, members: usize) -> Options {
+    Options {
+        behavior: RECORDED_BEHAVIOR,
+        pages: None,
+        ..Options::swarm(seed, members)
+    }
 }
