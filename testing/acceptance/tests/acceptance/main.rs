@@ -14,6 +14,7 @@ mod commands;
 mod connections;
 mod crashes;
 mod damage;
+mod differences;
 mod differential;
 mod directory;
 mod directory_idle;
