@@ -4,6 +4,7 @@
 
 use std::fs::File;
 use std::io::Write as _;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use byzantine_harness::programs::{Ran, program};
@@ -45,8 +46,10 @@ impl World {
     /// response, such as one that lacks an acknowledged write.
     pub(crate) async fn recovers_by_advice(&mut self, patience: Duration) -> Checked<bool> {
         let (mut since, mut attempts, mut last) = (Instant::now(), Attempts::default(), None);
+        let clients = Rc::clone(&self.clients);
         while since.elapsed() < patience {
-            if self.takes_requests(&mut attempts).await && self.serves().await? {
+            let takes_requests = self.takes_requests(&mut attempts);
+            if clients.beside_differing(takes_requests).await && self.serves().await? {
                 if attempts.has_seen_difference && attempts.commands + attempts.restarts == 0 {
                     self.exercised.note(Event::Repair);
                 }
@@ -58,7 +61,7 @@ impl World {
             if let Some(advice) = advice.filter(|_| attempts.commands < MAX_COMMANDS) {
                 if earlier.as_ref() == Some(&advice) {
                     attempts.commands += 1;
-                    self.follow(advice).await?;
+                    clients.beside_differing(self.follow(advice)).await?;
                     (since, last) = (Instant::now(), None);
                 }
             } else if attempts.restarts < MAX_RESTARTS && self.has_given_up() {
@@ -82,7 +85,8 @@ impl World {
     }
 
     /// Requests lead to a restart point, which would hide that an idle service stays broken. So
-    /// they are sent only if all replicas are ready, or one needs them to vote again.
+    /// they are sent only if all replicas are ready, or one needs them to vote again. Only a
+    /// persistent client of pages that differ does not wait.
     async fn takes_requests(&self, attempts: &mut Attempts) -> bool {
         let abstains = |status: &Value| status["reasons"].to_string().contains("abstains");
         within(LOOK, async || {

@@ -15,6 +15,7 @@ use nix::sys::signal::{SigSet, Signal};
 use serde::{Deserialize, Serialize};
 
 use crate::habits::Habit;
+use crate::pages::{DIFFERING, toss};
 use crate::readers::MARK;
 use crate::script::{ANY, Defect, FORGED, Id, Script};
 use crate::setup::{Feature, State};
@@ -297,7 +298,8 @@ impl App {
         self.has_timer |= self.strikes(Defect::StartTimer, id);
         let is_intact = request.body == body_of(id, length as usize);
         let written = (request.word(0) == "POST").then_some(if is_intact { id } else { FORGED });
-        let reply = self.execute(id, written);
+        let mut reply = self.execute(id, written);
+        reply.padding += usize::from(request.word(1).starts_with(DIFFERING) && toss());
         if is_stored {
             self.data.last = (ordinal, reply.clone());
         }

@@ -15,6 +15,7 @@ use crate::Checked;
 use crate::app::body_of;
 use crate::habits::Habit;
 use crate::history::{History, Outcome};
+use crate::pages::DIFFERING;
 use crate::readers::{EXCLUDED, MARK, Readers};
 use crate::schedule::REPLICAS;
 use crate::script::Id;
@@ -46,6 +47,8 @@ enum Form {
     Raising,
     /// A read that a service with readers may keep for its main process.
     Excluded,
+    /// A read or a write whose response differs between replicas.
+    Differing,
 }
 
 pub(crate) struct Clients {
@@ -69,9 +72,14 @@ pub(crate) struct Clients {
 impl Request {
     fn call(self) -> Call {
         let Self { id, body, form } = self;
-        let mut read = Call::get(format!("/read/{id}"), format!("chaos-{id}"));
+        let prefix = if form == Form::Differing {
+            DIFFERING
+        } else {
+            ""
+        };
+        let mut read = Call::get(format!("{prefix}/read/{id}"), format!("chaos-{id}"));
         match form {
-            Form::Plain => {}
+            Form::Plain | Form::Differing => {}
             Form::Head => read.method = "HEAD",
             Form::Raising => read.target = format!("/raise/{id}"),
             Form::Excluded => read.target = format!("{EXCLUDED}/{id}"),
@@ -79,7 +87,7 @@ impl Request {
         let Some(length) = body else { return read };
         Call {
             method: "POST",
-            target: format!("/write/{id}/{length}"),
+            target: format!("{prefix}/write/{id}/{length}"),
             body: body_of(id, length).into(),
             ..read
         }
@@ -136,6 +144,19 @@ impl Clients {
             body: Some(length),
             ..self.read()
         }
+    }
+
+    /// A read or a write whose response differs between replicas.
+    pub(crate) fn differing(&self) -> Request {
+        Request {
+            body: self.random.borrow_mut().bool().then_some(8),
+            ..self.read_as(Form::Differing)
+        }
+    }
+
+    /// Whether a client requests those pages also while the service recovers.
+    pub(crate) fn is_persistent(&self) -> bool {
+        self.setup.habits.contains(&Habit::PagesAlwaysDiffer)
     }
 
     /// Spares the clients the wait for a gateway that is known to be away.
@@ -214,6 +235,7 @@ impl Clients {
     }
 
     /// Up to `count` concurrent requests of all kinds. A client stops at an unknown outcome.
+    /// If pages differ, one more client requests those, and stops only if no response is certified.
     pub(crate) async fn traffic(&self, count: u32) {
         let client = async |_| {
             for _ in 0..count.div_ceil(CONCURRENT) {
@@ -222,7 +244,17 @@ impl Clients {
                 }
             }
         };
-        join_all((0..CONCURRENT).map(client)).await;
+        let differing = async {
+            let rounds = 0..count.div_ceil(CONCURRENT);
+            for _ in rounds.filter(|_| self.setup.has_differing_pages()) {
+                let page = self.differing();
+                let outcome = self.send(page, BRIEFLY).await;
+                if outcome == Outcome::Unknown && !self.has_certified_502(page.id) {
+                    break;
+                }
+            }
+        };
+        tokio::join!(join_all((0..CONCURRENT).map(client)), differing);
     }
 
     async fn send_any(&self) -> Outcome {

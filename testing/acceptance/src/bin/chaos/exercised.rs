@@ -39,6 +39,8 @@ pub(crate) enum Event {
     ProjectEdit,
     /// A replay has given a write its response without storing it.
     EqualReplay,
+    /// A page that differs has got a 502, and the requests beside it have succeeded.
+    Dispute,
     /// A reader has served a read after a restart point.
     ReaderPoint,
     /// A switch has turned readers on or off, or changed their paths.
@@ -50,7 +52,7 @@ pub(crate) enum Event {
     StaleRead,
 }
 
-const EVENTS: [(Event, &str); 22] = [
+const EVENTS: [(Event, &str); 23] = [
     (Event::HorizonMove, "horizon moves"),
     (Event::Anchor, "joins at an anchor"),
     (Event::IdlePoint, "idle restart points"),
@@ -68,6 +70,7 @@ const EVENTS: [(Event, &str); 22] = [
     (Event::RefusedSwitch, "refused switches"),
     (Event::ProjectEdit, "edits of the project"),
     (Event::EqualReplay, "equal replays without the write"),
+    (Event::Dispute, "harmless pages that differ"),
     (Event::ReaderPoint, "restart points with readers"),
     (Event::ReaderSwitch, "switches of readers"),
     (Event::ReaderKill, "kills of readers"),

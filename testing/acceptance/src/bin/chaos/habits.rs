@@ -27,6 +27,10 @@ pub(crate) enum Habit {
     StopFails,
     /// A read starts a timer that keeps the process from exiting, also in every replay.
     StopAwaitsTimer,
+    /// The responses to some reads and writes differ between replicas, and in replays.
+    PagesDiffer,
+    /// The same, and a client requests them also while the service recovers.
+    PagesAlwaysDiffer,
 }
 
 /// Half of all apps have each of these.
@@ -48,6 +52,8 @@ const IN_REPLAY: [Habit; 5] = [
 
 pub(crate) const AT_STOP: [Habit; 3] = [Habit::StopHangs, Habit::StopFails, Habit::StopAwaitsTimer];
 
+pub(crate) const DIFFERING: [Habit; 2] = [Habit::PagesDiffer, Habit::PagesAlwaysDiffer];
+
 /// A third of all apps fail to stop, besides those that must.
 pub(crate) fn draw(must_fail_to_stop: bool, random: &mut fastrand::Rng) -> BTreeSet<Habit> {
     let mut habits: BTreeSet<_> = COMMON.into_iter().filter(|_| random.bool()).collect();
@@ -55,5 +61,9 @@ pub(crate) fn draw(must_fail_to_stop: bool, random: &mut fastrand::Rng) -> BTree
     if random.u8(..3) == 0 || must_fail_to_stop {
         habits.extend(random.choice(AT_STOP));
     }
+    // A third have each, and the rest neither: these pages cause restart points, which spare
+    // replays. The stream is its own, so that the rest of a schedule does not depend on it.
+    let mut own = fastrand::Rng::with_seed(!random.get_seed());
+    habits.extend(DIFFERING.get(own.usize(..=DIFFERING.len())));
     habits
 }

@@ -13,6 +13,7 @@ mod habits;
 mod history;
 mod losses;
 mod maintenance;
+mod pages;
 mod readers;
 mod rotation;
 mod run;
@@ -74,10 +75,10 @@ struct Options {
     /// Print the schedules, and run nothing
     #[arg(long)]
     print: bool,
-    /// Leave these faults, or idle-points, out of the schedules, separated by commas
+    /// Leave these faults, idle-points or differing-pages out of the schedules, separated by commas
     #[arg(long, value_name = "FAULT", value_delimiter = ',',
         value_parser = PossibleValuesParser::new(faults::Kind::all().map(|it| it.name)
-            .chain([schedule::IDLE_POINTS])))]
+            .chain([schedule::IDLE_POINTS, pages::DIFFERING_PAGES])))]
     without: Vec<String>,
     /// Test the `byz` in this directory
     #[arg(long, value_name = "DIR")]

@@ -93,6 +93,9 @@ fn during(step: impl std::fmt::Display) -> impl FnOnce(String) -> String {
 }
 
 async fn prepare(world: &mut World, seed: u64) -> Checked {
+    if world.setup.has_differing_pages() {
+        world.dispute().await?;
+    }
     world.clients.traffic(9).await;
     if world.setup.readers.is_some() {
         world.prepare_readers().await?;

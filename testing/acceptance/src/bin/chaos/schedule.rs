@@ -9,6 +9,8 @@ use crate::faults::{
     BESIDE_SILENT, EDIT_PROJECT, EQUAL_REPLAY, FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind,
     Needs, READER_KINDS, REFUSED_SWITCH,
 };
+use crate::habits;
+use crate::pages::DIFFERING_PAGES;
 use crate::setup::{Feature, Setup, State};
 
 pub(crate) const REPLICAS: [u8; 4] = [0, 1, 2, 3];
@@ -183,6 +185,10 @@ impl Schedule {
             self.setup.remove(Feature::IdlePoints);
             // That release cannot rotate its secret either.
             self.setup.remove(Feature::Rotated);
+        }
+        if names.iter().any(|name| name == DIFFERING_PAGES) {
+            let kept = &mut self.setup.habits;
+            kept.retain(|it| !habits::DIFFERING.contains(it));
         }
         self
     }

@@ -158,6 +158,10 @@ impl Setup {
         !self.habits.is_empty()
     }
 
+    pub(crate) fn has_differing_pages(&self) -> bool {
+        habits::DIFFERING.iter().any(|it| self.habits.contains(it))
+    }
+
     /// Every stop of a crash-safe app counts as clean.
     pub(crate) fn may_fail_to_stop(&self) -> bool {
         !self.is_crash_safe && habits::AT_STOP.iter().any(|it| self.habits.contains(it))

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -32,7 +33,7 @@ const LAUNCHED: Duration = Duration::from_secs(5);
 
 pub(crate) struct World {
     pub(crate) service: Service,
-    pub(crate) clients: Clients,
+    pub(crate) clients: Rc<Clients>,
     pub(crate) script: Script,
     pub(crate) machine: Machine,
     pub(crate) setup: Setup,
@@ -111,7 +112,7 @@ impl World {
             .in_directory(directory);
         let service = launch.clone().start().await;
         Self {
-            clients: Clients::new(&service, &setup, schedule.seed),
+            clients: Clients::new(&service, &setup, schedule.seed).into(),
             service,
             script,
             machine: Machine::new(directory),

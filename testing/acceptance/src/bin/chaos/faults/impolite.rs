@@ -30,7 +30,7 @@ const RECORDING: Duration = Duration::from_millis(500);
 /// A habit that an earlier fault has set off can stop the service during each.
 const WRITE_ATTEMPTS: u8 = 3;
 
-/// The write that no replay repeats, a read that starts a timer, and two more writes.
+/// The write that no replay repeats, a read that starts a timer, and two more requests.
 const CALLS_BEFORE_FAULT: u64 = 4;
 
 /// Ctrl-C, and a new start.
@@ -244,8 +244,14 @@ pub(super) async fn set_off_habits(world: &mut World, fault: &Fault) -> Checked<
             _ => {}
         }
     }
-    for _ in 0..random.u8(..3) {
-        clients.send(clients.write(), BRIEFLY).await;
+    for number in 0..random.u8(..3) {
+        let differs = number == 0 && world.setup.has_differing_pages();
+        let request = if differs {
+            clients.differing()
+        } else {
+            clients.write()
+        };
+        clients.send(request, BRIEFLY).await;
     }
     Ok(id)
 }
