@@ -52,7 +52,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("httpbin", &["httpbin"]),
     ("pypiserver", &["pypiserver", "recovery::replays::"]),
     ("orders", &["launcher::go_", "launcher_that_gives_up"]),
-    ("django", &["django"]),
+    ("django", &["django", "differences::"]),
     ("nginx", &["nginx"]),
     ("spring-boot", &["spring_boot"]),
 ];

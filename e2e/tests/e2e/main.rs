@@ -12,6 +12,7 @@ mod banks;
 mod chart;
 mod conditions;
 mod deployment_tools;
+mod differences;
 mod error_isolation;
 mod faults;
 mod fields;
