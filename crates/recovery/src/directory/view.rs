@@ -3,7 +3,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
-use crate::copies::{KeptCopy, excuse_outvoted};
+use crate::copies::KeptCopy;
 use crate::restarts::RestartPlace;
 use crate::skips::SkipStance;
 use crate::wishes::Wish;
@@ -194,14 +194,13 @@ impl View {
     /// The copies that equal this member's, with that one. None unless they are known to have every
     /// acknowledged write, and no part of a later one.
     pub(super) fn equal_copies(&self) -> impl Iterator<Item = KeptCopy> {
-        let is_sound = |it: &KeptCopy| it.is_exact && it.is_complete && !it.is_outvoted;
-        let theirs = self.reports().filter_map(|it| it.kept);
-        let mut all: Vec<KeptCopy> = self.kept.into_iter().chain(theirs).collect();
-        if let Some(seat) = self.seat.filter(|_| self.needs_vouchers) {
-            excuse_outvoted(&mut all, seat.quorum);
-        }
-        let own = self.kept.and(all.first().copied()).filter(is_sound);
-        let all = all.into_iter();
+        // Rule 89: a page that differs outvotes nearly every app, and says nothing against its files.
+        let counts_outvoted = self.needs_vouchers;
+        let is_sound = move |it: &KeptCopy| {
+            it.is_exact && it.is_complete && (counts_outvoted || !it.is_outvoted)
+        };
+        let own = self.kept.filter(is_sound);
+        let all = self.reports().filter_map(|it| it.kept).chain(own);
         all.filter(move |it| is_sound(it) && own.is_some_and(|own| own.digest == it.digest))
     }
 }
