@@ -44,6 +44,11 @@ pub enum Event {
     Outvoted(u64),
     /// f+1 members have given another response to this call than the app.
     Opposed(u64),
+    /// The responses to this write have differed. Each member whose response equals the app's has its
+    /// bit in the first mask, and each with another response in the second.
+    Split(u64, u64, u64),
+    /// Another member says that it does not vote, so its app may return with another state.
+    Absent,
     /// The app's state was given up. The new one begins with a snapshot, or without any. True if the
     /// member vouches for that snapshot.
     Rebuilt(Option<(RestartPlace, Digest, bool)>),
@@ -115,6 +120,8 @@ impl Conduct {
                 self.opposed = self.opposed.max(call);
             }
             Event::Opposed(call) => self.opposed = self.opposed.max(call),
+            Event::Split(call, equal, other) => self.turns.note_split(call, (equal, other)),
+            Event::Absent => self.turns.forget_sides(),
             Event::Rebuilt(start) => {
                 let (after, is_vouched) = start.map_or((0, true), |it| (it.0.ordinal, it.2));
                 self.origin = start.map(|it| (it.0, it.1));
@@ -126,6 +133,7 @@ impl Conduct {
             Event::Captured(place, digest) => self.origin = Some((place, digest)),
             Event::Certified(call) => {
                 self.agree(call);
+                self.turns.note_snapshot(call);
                 self.repaired = self.repaired.max(call);
             }
         }

@@ -154,7 +154,7 @@ impl fmt::Display for Cause {
             }
             Self::Opposed => {
                 "Other replicas gave another response than this app. It keeps serving, and is \
-                 repaired later."
+                 repaired if that is safe."
             }
         };
         formatter.write_str(text)

@@ -89,8 +89,11 @@ impl ConductBoard {
     }
 
     pub(crate) fn hear(&self, member: ReplicaId, claim: Claim) {
-        let mut state = lock(&self.state);
-        state.claims.insert(member, (claim, Instant::now()));
+        let (mut state, votes) = (lock(&self.state), claim.votes);
+        let before = state.claims.insert(member, (claim, Instant::now()));
+        if !votes && before.is_some_and(|it| it.0.votes) {
+            self.tell(Event::Absent);
+        }
     }
 
     /// The snapshots for which each peer vouches.

@@ -27,11 +27,35 @@ pub(super) struct Turns {
     taken: [Option<u64>; 2],
     /// Whether the app has yet to be given up in the last one.
     is_running: bool,
+    /// The members that have been on the app's side when writes differed, and those on another.
+    sides: (u64, u64),
+    /// The last such write once a member has been on both. A wrong state would keep it on one, so
+    /// writes differ by chance, and a replay of them would only cost this member its app.
+    erratic: Option<u64>,
 }
 
 impl Turns {
     pub(super) const fn end(&mut self) {
         (self.asked_since, self.is_running) = (None, false);
+        self.forget_sides();
+    }
+
+    pub(super) fn note_split(&mut self, call: u64, (equal, other): (u64, u64)) {
+        self.sides = (self.sides.0 | equal, self.sides.1 | other);
+        if self.erratic.is_some() || self.sides.0 & self.sides.1 != 0 {
+            self.erratic = self.erratic.max(Some(call));
+        }
+    }
+
+    pub(super) const fn forget_sides(&mut self) {
+        self.sides = (0, 0);
+    }
+
+    /// No replay goes back behind this certified snapshot.
+    pub(super) fn note_snapshot(&mut self, call: u64) {
+        if self.erratic.take_if(|it| *it <= call).is_some() {
+            self.forget_sides();
+        }
     }
 }
 
@@ -42,7 +66,7 @@ impl Conduct {
         let (is_opposed, turns) = (self.opposed().is_some(), &mut self.turns);
         let mut pauses = turns.taken.iter().zip(PAUSES_MS);
         let has_paused = pauses.all(|(at, pause)| at.is_none_or(|at| now >= at + pause));
-        let asks = votes && is_opposed && has_paused;
+        let asks = votes && is_opposed && has_paused && turns.erratic.is_none();
         turns.asked_since = asks.then(|| turns.asked_since.unwrap_or(now));
         asks || (votes && turns.is_running)
     }

@@ -163,6 +163,24 @@ fn a_member_owes_everything_until_it_has_taken_part() {
     assert!(conduct.has_inherited(10) && !conduct.has_inherited(11));
 }
 
+#[test]
+fn no_app_is_given_up_for_a_replay_of_writes_that_differ_by_chance() {
+    use Event::{Absent, Certified, Split};
+    let (with_1, with_2) = (Split(1, 0b0010, 0b1100), Split(2, 0b0100, 0b1010));
+    for (events, asks) in [
+        (&[with_1, with_1][..], true),
+        (&[with_1, with_2], false),
+        (&[with_1, Absent, with_2], true),
+        (&[with_1, with_2, Absent], false),
+        (&[with_1, with_2, Certified(1)], false),
+        (&[with_1, with_2, Certified(2)], true),
+    ] {
+        let mut conduct = after(events);
+        conduct.observe(Event::Opposed(3));
+        assert_eq!(conduct.ask_for_turn(true, 0), asks, "{events:?}");
+    }
+}
+
 /// All four are opposed without end, at clocks up to 2 s apart, and a claim takes up to 1.5 s to arrive.
 #[test]
 fn members_are_rebuilt_one_at_a_time_and_at_most_twice_in_eleven_minutes() {

@@ -28,8 +28,8 @@ pub(super) struct Slot {
     requests: Vec<(u32, String)>,
     /// Those that are calls.
     calls: Vec<Call>,
-    /// How many members have differed from the own answers, and for how many that was reviewed.
-    dissenters: (usize, usize),
+    /// Once a member has differed from the own answers: how many claims have been reviewed.
+    reviewed: Option<usize>,
     /// The places of those that ran on readers.
     reads: Vec<u32>,
     /// Its outcomes, by place.
@@ -62,7 +62,7 @@ impl Slot {
             reported: splits::Reported::default(),
             requests: Vec::new(),
             calls: Vec::new(),
-            dissenters: (0, 0),
+            reviewed: None,
             reads: Vec::new(),
             ours: Vec::new(),
             bytes: 0,
@@ -132,7 +132,7 @@ impl Slot {
             self.awaited.entry(*member).or_insert_with(|| {
                 let places: Vec<u8> = claim.differences(&ours.leaves).take(DIFFERENCES).collect();
                 if !places.is_empty() {
-                    self.dissenters.0 += 1;
+                    self.reviewed.get_or_insert(0);
                     let ask = Ask::Answers(self.sequence, places.clone());
                     effects.push(Effect::Send(*member, Frame::Ask(ask)));
                 }
@@ -152,18 +152,28 @@ impl Slot {
             both.is_some_and(|(theirs, ours)| theirs != ours)
         };
         let mut tell = |event| findings.push(Finding::Conduct(event));
-        let (dissenters, reviewed) = &mut self.dissenters;
-        if std::mem::replace(reviewed, *dissenters) < *dissenters {
-            let against = |call| {
-                self.claims
-                    .values()
-                    .filter(move |it| differs(&it.leaves, call))
-            };
-            let opposed = self
-                .calls
-                .iter()
-                .rfind(|it| against(*it).count() >= weak_quorum);
-            opposed.inspect(|it| tell(Event::Opposed(it.ordinal)));
+        let claims = self.claims.len();
+        if (self.reviewed.as_mut()).is_some_and(|it| std::mem::replace(it, claims) < claims) {
+            for call in &self.calls {
+                let (equal, other) =
+                    self.claims
+                        .iter()
+                        .fold((0_u64, 0_u64), |(equal, other), (member, it)| {
+                            let has_one = leaf(&it.leaves, call).is_some();
+                            let bit = u64::from(has_one).checked_shl(member.0.into()).unwrap_or(0);
+                            if differs(&it.leaves, call) {
+                                (equal, other | bit)
+                            } else {
+                                (equal | bit, other)
+                            }
+                        });
+                if other.count_ones() as usize >= weak_quorum {
+                    tell(Event::Opposed(call.ordinal));
+                }
+                if other != 0 && call.is_write {
+                    tell(Event::Split(call.ordinal, equal, other));
+                }
+            }
         }
         let certified = self.certified.as_ref().filter(|_| !ours.judged);
         let (Some(certified), Some(first), Some(last)) =
