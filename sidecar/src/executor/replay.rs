@@ -240,6 +240,8 @@ impl Replayer {
                 continue;
             };
             if replay.app.is_for_reader(item) {
+                let missed = differences::Event::Missed(ordinal);
+                self.snapshots.conduct().tell(missed);
                 replay.state.set_applied(replay.instance.clone(), ordinal);
                 continue;
             }

@@ -44,7 +44,7 @@ mod warnings;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
@@ -138,8 +138,6 @@ pub struct DirectorySnapshots {
     gave_up: Mutex<Record<Option<u64>>>,
     /// Whether this replica needs the others' snapshots in place of its own.
     has_missed: AtomicBool,
-    /// The last call of the newest snapshot that may allow pruning.
-    prunable: AtomicU64,
     /// The calls between this replica's last two restart points, after which it has found none.
     interval: Mutex<Range<u64>>,
     warnings: Mutex<Warnings>,
@@ -164,7 +162,6 @@ impl DirectorySnapshots {
             skipped_points: Mutex::new(SkippedPoints::load(data)),
             gave_up: Mutex::new(Record::load(store.join("gave-up"))),
             has_missed: AtomicBool::new(false),
-            prunable: AtomicU64::new(u64::MAX),
             interval: Mutex::default(),
             warnings: Mutex::default(),
             directory: store,
@@ -348,12 +345,14 @@ impl DirectorySnapshots {
 
     /// How far bodies may be pruned. Only certified snapshots count.
     pub(crate) fn retention(&self) -> Retention<Sequence> {
-        self.retention_up_to(self.prunable.load(Ordering::Relaxed))
+        let prunable = lock(&self.catalog).prunable;
+        self.retention_up_to(prunable.unwrap_or(u64::MAX))
     }
 
     /// Rule 90: snapshots after this call allow no pruning, although they are certified.
     pub(crate) fn set_prunable(&self, call: u64) {
-        self.prunable.store(call, Ordering::Relaxed);
+        let mut catalog = lock(&self.catalog);
+        catalog.prunable = catalog.prunable.max(Some(call));
     }
 
     fn retention_up_to(&self, call: u64) -> Retention<Sequence> {

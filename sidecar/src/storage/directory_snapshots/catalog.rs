@@ -33,6 +33,9 @@ pub(super) struct Catalog {
     /// The snapshot that each peer is fetching.
     leases: BTreeMap<ReplicaId, (Digest, Instant)>,
     floor: Option<Floor>,
+    /// The last call of the newest snapshot that may allow pruning. It stays, since a lagging member
+    /// may find no witnesses for a later one.
+    pub(super) prunable: Option<u64>,
 }
 
 struct Record {
@@ -61,6 +64,7 @@ impl Catalog {
             records,
             leases: BTreeMap::new(),
             floor: None,
+            prunable: None,
         };
         catalog.sort();
         Ok(catalog)
@@ -187,10 +191,15 @@ impl Catalog {
     fn evict(&mut self) {
         self.leases.retain(|_, (_, since)| since.elapsed() < LEASE);
         let leased: Vec<Digest> = self.leases.values().map(|(digest, _)| *digest).collect();
-        let mut retention = DirectoryRetention::default();
+        let (mut retention, prunable) = (DirectoryRetention::default(), self.prunable);
         self.retain(|record| {
             let ordinal = record.offer.summary.point.ordinal;
-            retention.keeps(ordinal, record.standing(), leased.contains(&record.digest))
+            let is_pinned = record.offer.certified && prunable == Some(ordinal);
+            retention.keeps(
+                ordinal,
+                record.standing(),
+                is_pinned || leased.contains(&record.digest),
+            )
         });
     }
 

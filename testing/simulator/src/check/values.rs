@@ -17,8 +17,6 @@ pub struct ValueChecks {
     /// The responses with which each has voted.
     votes: BTreeSet<(usize, u64, Shown)>,
     excused: BTreeSet<(u64, Shown)>,
-    /// What reads would have shown to the replays that skipped them.
-    unseen: BTreeSet<(u64, Shown)>,
     /// The certified responses about stored values, each with its call and whether that is a write.
     certified: Vec<(u64, Shown, bool)>,
 }
@@ -55,11 +53,6 @@ impl ValueChecks {
     pub fn replayed(&mut self, member: usize, data: &Data) {
         let changed = self.forget(member, data);
         self.excused.extend(changed);
-    }
-
-    /// A replay leaves out the reads that readers serve, and the member may vouch all the same.
-    pub fn skipped_in_replay(&mut self, call: u64, shown: Option<Shown>) {
-        self.unseen.extend(shown.map(|it| (call, it)));
     }
 
     /// A member has changed to other files at a restart point, which excuses nothing.
@@ -102,7 +95,6 @@ impl ValueChecks {
 
     fn is_excused(&self, call: u64, shown: Shown) -> bool {
         self.excused.contains(&(call, shown))
-            || self.unseen.iter().any(|it| it.0 == call && it.1 != shown)
     }
 
     fn denied_by(&self, data: &Data) -> impl Iterator<Item = (u64, Shown, bool)> {

@@ -333,7 +333,7 @@ impl Replica {
             return;
         }
         if has_readers && !call.is_write {
-            return service.values.skipped_in_replay(ordinal, response);
+            return self.conduct.observe(Event::Missed(ordinal));
         }
         let expected = if ordinal <= self.certified {
             call.certified
