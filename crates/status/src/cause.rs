@@ -60,7 +60,7 @@ pub enum Cause {
         /// Whether it is a `Directory` app, whose files may hold the write.
         directory: bool,
     },
-    /// f+1 replicas gave another response than this app. It keeps serving, and is repaired later.
+    /// f+1 replicas gave another response than this app. It keeps serving, and is repaired if that is safe.
     Opposed,
 }
 
