@@ -13,9 +13,14 @@ pub(crate) struct Outside<'a> {
     pub(crate) is_absent: &'a dyn Fn(ReplicaId) -> bool,
 }
 
-/// Until when each member is unreliable because it differed or missed a long wait. In memory only.
+/// The members that are not waited for long. In memory only.
 #[derive(Debug, Default)]
-pub(super) struct Unreliable(BTreeMap<ReplicaId, Duration>);
+pub(super) struct Unreliable {
+    /// Until when each one is unreliable, because it differed or missed a long wait.
+    until: BTreeMap<ReplicaId, Duration>,
+    /// The same for the second reason alone.
+    overdue: BTreeMap<ReplicaId, Duration>,
+}
 
 /// The wait of a sequence that n−f RESULTs have not settled.
 #[derive(Debug, Default)]
@@ -33,11 +38,15 @@ pub(super) struct Wait {
 
 impl Unreliable {
     fn note(&mut self, cx: &Context, member: ReplicaId) {
-        self.0.insert(member, cx.now() + UNRELIABLE_FOR);
+        self.until.insert(member, cx.now() + UNRELIABLE_FOR);
     }
 
     fn includes(&self, cx: &Context, member: ReplicaId) -> bool {
-        self.0.get(&member).is_some_and(|until| cx.now() < *until)
+        self.until.get(&member).is_some_and(|it| cx.now() < *it)
+    }
+
+    fn is_overdue(&self, cx: &Context, member: ReplicaId) -> bool {
+        self.overdue.get(&member).is_some_and(|it| cx.now() < *it)
     }
 }
 
@@ -103,9 +112,11 @@ impl Wait {
         if self.open.is_empty() {
             return true;
         }
+        let missing = || members().filter(|it| !self.heard.contains(it));
         if cx.has_come(self.since + outside.app_timeout.max(short)) {
-            for member in members().filter(|it| !self.heard.contains(it)) {
+            for member in missing() {
                 known.note(cx, member);
+                known.overdue.insert(member, cx.now() + UNRELIABLE_FOR);
             }
             return true;
         }
@@ -115,7 +126,9 @@ impl Wait {
         };
         let is_short = self.open.iter().all(|it| *it == Finding::Differing)
             && members().filter(is_unreliable).count() > cx.members.f;
-        let starts = is_short.then_some(self.since).into_iter();
+        // Otherwise each lost answer beside a dead member would hold up all clients.
+        let is_in_vain = missing().all(|it| (outside.is_absent)(it) && known.is_overdue(cx, it));
+        let starts = (is_short || is_in_vain).then_some(self.since).into_iter();
         let first = starts.chain(self.urged_since).min();
         first.is_some_and(|since| cx.has_come(since + short))
     }
