@@ -7,13 +7,14 @@ mod choices;
 mod gathering;
 mod pause;
 mod plan;
+mod reach;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Digest;
-use byzantine_status::{KEPT_FILES_FILE, KeptFiles};
+use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Status};
 use clap::Args;
 
 use super::RecoverArguments;
@@ -29,7 +30,8 @@ use crate::service::data::ServiceRecord;
 use crate::service::target::{Replicas, ServiceArguments, TargetArguments};
 use adoption::{Adoption, Progress};
 use choices::Choices;
-use plan::{Choice, Plan, excused};
+use plan::{Choice, Plan, excused, named};
+use reach::Reach;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
@@ -107,9 +109,11 @@ pub(super) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
     }
     let statuses = gathering::gather(&replicas, statuses, &choice, arguments).await?;
     let plan = choice.of_running(&statuses)?;
+    let reach = || Reach::new(&plan, &choice);
+    reach().confirm(&replicas, &statuses).await?;
     let approvers = approve(&replicas, &plan, arguments.consent).await?;
     let adoption = Adoption::new(&plan, approvers, &statuses);
-    wait(&replicas, &adoption, files.timeout_or(TIMEOUT)).await?;
+    wait(&replicas, &adoption, reach(), files.timeout_or(TIMEOUT)).await?;
     output::print(RECOVERED);
     Ok(ExitCode::SUCCESS)
 }
@@ -185,11 +189,16 @@ async fn approve(
     replicas.give(plan.order(), |it| plan.is_for(it)).await
 }
 
-async fn wait(replicas: &Replicas, adoption: &Adoption, timeout: Duration) -> Result<(), CliError> {
+async fn wait(
+    replicas: &Replicas,
+    adoption: &Adoption,
+    mut reach: Reach<'_>,
+    timeout: Duration,
+) -> Result<(), CliError> {
     let (began, mut shown, mut enough) = (Instant::now(), Vec::new(), None);
     loop {
         // A sidecar may be restarting.
-        let statuses = replicas.ask("/status").await.unwrap_or_default();
+        let statuses = gathering::ask(replicas).await.unwrap_or_default();
         let reports: Vec<_> = replicas.numbers().zip(&statuses).collect();
         let lines = adoption.lines(&reports);
         for line in lines.iter().filter(|it| !shown.contains(*it)) {
@@ -211,17 +220,31 @@ async fn wait(replicas: &Replicas, adoption: &Adoption, timeout: Duration) -> Re
                      --without I",
                 ));
             }
-            _ if is_late => {
-                let timeout = humantime::format_duration(timeout);
-                return Err(failure(
-                    format!("too few replicas are ready after {timeout}"),
-                    "adoption needs a moment without new requests, so stop the clients of any \
-                     replica that still serves. Other administrators must approve the \
-                     same digest; your approval stands until your app serves",
-                ));
-            }
-            Progress::Refused | Progress::Waiting => {}
+            _ if is_late => return Err(too_late(&statuses, &reach, timeout)),
+            Progress::Refused | Progress::Waiting => reach.check(&statuses)?,
         }
         tokio::time::sleep(PERIOD).await;
     }
+}
+
+fn too_late(statuses: &[Option<Status>], reach: &Reach<'_>, timeout: Duration) -> CliError {
+    let timeout = humantime::format_duration(timeout);
+    let why = format!("too few replicas are ready after {timeout}");
+    let fetching = statuses.iter().flatten().filter(|it| reach.is_fetching(it));
+    let fetching: Vec<u8> = fetching.map(|it| it.replica).collect();
+    if fetching.is_empty() {
+        return failure(
+            why,
+            "adoption needs a moment without new requests, so stop the clients of any replica that \
+             still serves. Other administrators must approve the same digest, and their replicas \
+             must hear one that has the files; your approval stands until your app serves",
+        );
+    }
+    failure(
+        format!("{why}: the files have not arrived on {}", named(&fetching)),
+        format!(
+            "large files need a longer --timeout. If they are not large, {}",
+            reach.advice(statuses)
+        ),
+    )
 }

@@ -417,6 +417,39 @@ async fn there_is_a_remedy_beside_a_silent_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn files_that_only_a_silent_replica_has_are_adopted_once_it_is_heard() {
+    let faults = tempfile::tempdir().unwrap();
+    let launch = Notes::launch(&faults, UNDECLARED);
+    let mut notes = Notes::of(launch.clone().with_fault(3, Fault::Mute), faults).await;
+    for path in ["/", "/dated", "/"] {
+        notes.write(path).await;
+    }
+    notes.settle().await;
+    notes.fault("expired");
+    for replica in 0..3 {
+        let files = notes.service.replica_directory(replica).join("app");
+        fs::write(files.join("notes.db"), "").unwrap();
+        notes.service.kill(replica, Part::App);
+    }
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let accepting = format!("{command} --accept-loss");
+    let refused = notes.run(&format!("{accepting} --timeout=1m")).await;
+    for expected in [
+        "no messages arrive from replica 3",
+        "next: restore the connection of replica 3",
+        &format!("`{command} --without 3` continues from the files of replica"),
+    ] {
+        assert!(refused.errors.contains(expected), "{refused:#?}");
+    }
+    assert!(!notes.is_approved(0));
+
+    notes.service.reconfigure(launch);
+    notes.lose_all_apps().await;
+    notes.succeeds(&accepting).await;
+    notes.has(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     let (faults, project) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let code = fs::read_to_string(repository().join(PROJECT).join("app.py")).unwrap();

@@ -11,6 +11,7 @@ use super::adoption::Adoption;
 use super::choices::{Choices, is_certified};
 use super::gathering::{PATIENCE, ask};
 use super::plan::{Choice, Plan, halted_files};
+use super::reach::Reach;
 use super::{PERIOD, RECOVERED, wait};
 use crate::commands::backup::recovery::Consent;
 use crate::commands::recover::RecoverArguments;
@@ -128,7 +129,8 @@ impl Pause<'_> {
             return Err(failure("nothing is approved", next));
         }
         let adoption = Adoption::new(&plan, self.give(plan.order()).await?, &statuses);
-        wait(self.replicas, &adoption, timeout).await?;
+        let reach = Reach::new(&plan, self.choice);
+        wait(self.replicas, &adoption, reach, timeout).await?;
         // An adoption lies after the restart point of the pause.
         let point = ordinal(&statuses, |it| it.directory.as_ref()?.snapshot_ordinal);
         let statuses = ask(self.replicas).await?;

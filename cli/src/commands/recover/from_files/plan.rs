@@ -38,6 +38,10 @@ pub(super) struct Choice<'a> {
 pub(super) struct Plan {
     pub(super) text: String,
     pub(super) digest: Digest,
+    /// The replicas that have the files.
+    pub(super) holders: Vec<u8>,
+    /// The sentence of the text that says what may be lost.
+    pub(super) outlook: String,
     /// Whether a loss is known, or cannot be ruled out.
     pub(super) may_lose: bool,
     /// Whether it is known.
@@ -46,7 +50,7 @@ pub(super) struct Plan {
     /// Whether an acknowledged write is known to follow `finished`.
     pub(super) lacks_write: bool,
     /// The replicas that get the approval, unless all do.
-    only: Option<Vec<u8>>,
+    pub(super) only: Option<Vec<u8>>,
 }
 
 impl Plan {
@@ -191,11 +195,13 @@ impl Choice<'_> {
         lines.extend([
             basis(&chosen),
             format!("digest: {}", chosen.digest),
-            outlook,
+            outlook.clone(),
         ]);
         Ok(Plan {
             text: lines.join("\n"),
             digest: chosen.digest,
+            holders: chosen.holders.clone(),
+            outlook,
             may_lose: chosen.may_lose,
             loses,
             finished: chosen.finished,
@@ -270,14 +276,20 @@ impl Choice<'_> {
             return Err(self.nothing_left(&lines));
         };
         let only: Vec<u8> = stuck.iter().flatten().map(|it| it.replica).collect();
-        lines.push(format!(
+        let outlook = format!(
             "None is agreed, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
-             state.\ndigest: {digest}\nThe replicas that serve are not changed.",
+             state.",
             named(&only)
+        );
+        lines.push(format!(
+            "{outlook}\ndigest: {digest}\nThe replicas that serve are not changed."
         ));
+        let holders = all.iter().filter(|it| it.1 == digest);
         Ok(Plan {
             text: lines.join("\n"),
             digest,
+            holders: holders.map(|it| it.0).collect(),
+            outlook,
             // So many replicas could outvote those that have the right state.
             may_lose: only.len() > median(statuses, |it| it.fault_tolerance),
             loses: false,
@@ -299,7 +311,8 @@ impl Choice<'_> {
         }
         failure(
             format!("the options leave none of the {}", list.join("\n")),
-            "check --without and --digest",
+            "check --without and --digest. If a replica with those files is not listed, restore its \
+             connection to the others",
         )
     }
 

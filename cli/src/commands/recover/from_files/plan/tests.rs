@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::commands::recover::from_files::reach::Reach;
 
 const ANY: Choice<'static> = Choice {
     without: &[],
@@ -105,7 +106,7 @@ fn the_options_choose_which_replica_is_trusted() {
         &copies("aaaa"),
     )
     .unwrap_err();
-    assert!(error.to_string().ends_with("check --without and --digest"));
+    assert!(error.to_string().contains("check --without and --digest"));
 }
 
 #[test]
@@ -321,5 +322,35 @@ fn outvoted_apps_with_equal_files_lose_nothing_where_a_quorum_gives_each_respons
             may_lose,
             "{digits}"
         );
+    }
+}
+
+#[test]
+fn files_are_out_of_reach_only_if_too_few_replicas_hear_of_them() {
+    let copies = copies("abcd");
+    let plan = plan(&ANY, &copies).unwrap();
+    // A replica hears all (`h`), all but replica 0 (`d`), or is silent (`-`). Of those that do not
+    // hear it, `f` fetches the files, `t` has them, and `s` fetches a later snapshot.
+    let report = |letter: char| {
+        let mut report = stuck(&copies[usize::from(letter != 'h')..]);
+        let approval = |detail| json!({"digest": digest('a').to_string(), "detail": detail});
+        match letter {
+            '-' => report = Value::Null,
+            'f' => report["approval"] = approval("fetching the files"),
+            't' => report["approval"] = approval("starting the app on the files"),
+            's' => report["remedy"] = json!("Fetch"),
+            _ => {}
+        }
+        report
+    };
+    let reach = Reach::new(&plan, &ANY);
+    for (expected, cases) in [
+        (true, "hddd hhdd -fff hd-f f"),
+        (false, "hhhh hhhd hd-- httt hsss h t - ----"),
+    ] {
+        for case in cases.split(' ') {
+            let statuses = statuses(&case.chars().map(report).collect::<Vec<_>>());
+            assert_eq!(reach.cut_off(&statuses).is_some(), expected, "{case}");
+        }
     }
 }
