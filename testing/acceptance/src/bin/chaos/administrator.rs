@@ -13,6 +13,7 @@ use serde_json::Value;
 use crate::Checked;
 use crate::advice::Advice;
 use crate::exercised::Event;
+use crate::losses::LOST;
 use crate::maintenance::MAX_RESTARTS;
 use crate::schedule::REPLICAS;
 use crate::world::{World, harness, within};
@@ -28,6 +29,9 @@ const IDLE: Duration = Duration::from_secs(12);
 const BETWEEN_REPAIRS_SECONDS: i64 = 125;
 
 const ACCEPT_LOSS: &str = "--accept-loss";
+
+/// How `byz recover` begins its advice if the others cannot fetch the chosen files.
+const RECONNECT: &str = "next: restore the connection";
 
 /// What has happened in one recovery.
 #[derive(Default)]
@@ -135,7 +139,16 @@ impl World {
         if stops_first {
             self.stop().await?;
         }
-        if self.confirm_recovery(words).await?.code == Some(0) {
+        let mut ran = self.confirm_recovery(words).await?;
+        if ran.errors.contains(RECONNECT) {
+            // Half of the administrators cannot, and take the other way if they are told its cost.
+            let other = Advice::otherwise(&ran.errors).filter(|_| ran.errors.contains(LOST));
+            let Some(words) = other.filter(|_| self.random.bool()) else {
+                return self.reconnect().await;
+            };
+            ran = self.confirm_recovery(&words).await?;
+        }
+        if ran.code == Some(0) {
             self.exercised.note(Event::FromFiles);
         }
         if stops_first {
@@ -144,12 +157,26 @@ impl World {
         Ok(())
     }
 
+    /// `byz status` then advises the command again.
+    async fn reconnect(&mut self) -> Checked {
+        let silent = self
+            .muted()
+            .ok_or("a connection is blamed, and none is cut")?;
+        println!("as advised: replica {silent} is heard again");
+        self.count_as_holder(silent);
+        self.end_silence();
+        self.restart(&[]).await
+    }
+
     /// Runs a `byz recover`, and again with `--accept-loss` if it asks for that.
     pub(crate) async fn confirm_recovery(&mut self, words: &[String]) -> Checked<Ran> {
         let ran = self.advised(words, &["--yes"]).await?;
         let asks = |text: &String| text.contains(ACCEPT_LOSS);
         if ran.code == Some(0) || !(asks(&ran.output) || asks(&ran.errors)) {
             return Ok(ran);
+        }
+        if let Some(silent) = self.muted().filter(|_| !ran.output.contains(LOST)) {
+            self.count_as_holder(silent);
         }
         self.accept_loss();
         let ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;

@@ -32,6 +32,12 @@ impl Advice {
             _ => None,
         }
     }
+
+    /// The arguments of the command that an error offers as the second way.
+    pub(crate) fn otherwise(error: &str) -> Option<Vec<String>> {
+        let command = error.split_once("Otherwise `byz ")?.1.split_once('`')?.0;
+        Some(command.split_whitespace().map(str::to_owned).collect())
+    }
 }
 
 /// Its words after `byz`. The next step continues on indented lines.

@@ -8,6 +8,9 @@ use crate::exercised::Event;
 use crate::script::Id;
 use crate::world::World;
 
+/// How a plan calls a loss certain.
+pub(crate) const LOST: &str = "ARE LOST";
+
 /// What is at stake between a fault and the recovery from it.
 #[derive(Debug, Default)]
 pub(crate) struct Losses {
@@ -56,6 +59,14 @@ impl World {
         }
     }
 
+    /// What a mute replica has saved may be lost only while it stays so, by a plan that says [`LOST`].
+    pub(crate) fn count_as_holder(&mut self, replica: u8) {
+        let saved = self.script.saved(replica);
+        for id in self.losses.unheld.extract_if(.., |it| saved.contains(it)) {
+            self.clients.reinstate(id);
+        }
+    }
+
     /// Advice that admits a loss may lose the writes that no replica held.
     pub(crate) fn accept_loss(&mut self) {
         // These apps have gone on to execute the writes that were under way.
@@ -71,7 +82,7 @@ impl World {
     /// A `byz recover` that printed this plan has succeeded only with `--accept-loss`.
     pub(crate) fn note_accepted(&mut self, plan: &str) {
         self.losses.is_accepted = true;
-        self.losses.is_announced |= plan.contains("ARE LOST");
+        self.losses.is_announced |= plan.contains(LOST);
     }
 
     /// The service has recovered, and all its apps have the same state.

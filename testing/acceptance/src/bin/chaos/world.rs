@@ -169,6 +169,10 @@ impl World {
         self.restart(&[]).await
     }
 
+    pub(crate) fn muted(&self) -> Option<u8> {
+        self.absent.filter(|_| self.is_mute)
+    }
+
     /// Makes a sidecar stand still, so that it does not answer `byz` either.
     pub(crate) fn freeze(&mut self, replica: u8) {
         self.set_absent(Some(replica));
@@ -212,7 +216,7 @@ impl World {
     /// Starts `byz run` with more options, and waits for no replica.
     pub(crate) async fn spawn(&mut self, options: &[&str]) {
         let mut launch = self.launch.clone().with_options(options);
-        if let Some(replica) = self.absent.filter(|_| self.is_mute) {
+        if let Some(replica) = self.muted() {
             launch = launch.with_options(&["--fault", &format!("{replica}=mute")]);
         }
         self.service.reconfigure(launch);
