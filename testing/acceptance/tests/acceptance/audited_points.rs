@@ -106,6 +106,10 @@ async fn an_audit_is_undecided_from_an_adoption_on_and_reports_an_earlier_differ
         let copies = async || Some(points().await?.copies.len());
         until("all copies are kept", copies, |it| *it == Some(4)).await;
     }
+    for replica in service.replicas() {
+        let differs = async || Some(service.status(replica).await?.app.replay_mismatch);
+        until("the replay differs", differs, |it| *it == Some(true)).await;
+    }
     let data = service.data().display().to_string();
     let recover = move || byz(["recover", "--data", &data, "--from-files", "--yes"]);
     let recovered = tokio::task::spawn_blocking(recover).await.unwrap();
