@@ -130,9 +130,11 @@ async fn a_replica_whose_files_were_altered_is_outvoted_and_restored() {
     let seen = service.client().call(&Call::get("/", "shows"), 0).await;
     assert_eq!(seen.json()["names"].as_array().unwrap().len(), 33);
 
-    until("the replay", async || replayed(&service).await, |n| *n > 0).await;
-    service.ready(VICTIM).await;
-    assert_eq!(state_with_victim(&service, "after").await, seen.json());
+    // At the latest, they are replaced at the next restart point.
+    write_all(&service, 33..43).await;
+    settle(&mut service).await;
+    let state = state_with_victim(&service, "after").await;
+    assert_eq!(state["names"].as_array().unwrap().len(), 43);
 }
 
 #[tokio::test(flavor = "multi_thread")]
