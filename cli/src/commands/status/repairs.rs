@@ -66,8 +66,16 @@ fn snapshot(answers: &[Option<WholeStatus>], service: &str) -> Option<Finding> {
     let waiting: BTreeSet<u8> = waiting.map(|it| it.status.replica).collect();
     let who = named(&waiting);
     let text = format!("{who}: the app is not crash-safe, so it waits for the next restart point");
-    let step =
-        format!("run `byz snapshot{service}` to compare the apps' files and repair them now");
+    // If the stops fail, the apps are rebuilt by a replay, which may differ too.
+    let mut directories = answers.iter().flatten().flat_map(|it| &it.status.directory);
+    let condition = if directories.any(|it| it.snapshot_ordinal.is_some()) {
+        ""
+    } else {
+        "if the app saves its state and exits on SIGTERM, "
+    };
+    let step = format!(
+        "{condition}run `byz snapshot{service}` to compare the apps' files and repair them now"
+    );
     (!waiting.is_empty()).then(|| Finding::new(text).advising("", step))
 }
 
