@@ -407,19 +407,25 @@ impl Executor {
         self.recovery.observe(&execution);
         let last_call = execution.items.iter().rev().find_map(ordinal);
         let mut outcomes = None;
-        if execution.recorded.is_none() {
+        if let Some(recorded) = &execution.recorded {
+            let inherited = self.recovery.inherited_writes(&execution);
+            self.recovery.note_inherited(sequence, inherited, recorded);
+        } else {
             self.recovery.end_startup();
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
             let was_usable = !self.recovery.is_halted();
             live.inspect(|it| self.recovery.conduct().tell(Event::Live(*it)));
-            outcomes = Some(if self.recovery.leaves_to_replay(&execution) {
+            let inherited = self.recovery.inherited_writes(&execution);
+            let given = if self.recovery.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]
             } else {
                 self.execute(execution, log).await?
-            });
+            };
+            self.recovery.note_inherited(sequence, inherited, &given);
             // The app may have given responses before it failed in this batch.
-            let has_responded = outcomes.iter().flatten().any(Option::is_some);
+            let has_responded = given.iter().any(Option::is_some);
+            outcomes = Some(given);
             if let Some(call) = live
                 .and(last_call)
                 .filter(|_| has_responded && (was_usable || !self.recovery.is_halted()))

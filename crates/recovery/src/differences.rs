@@ -44,11 +44,16 @@ pub enum Event {
     Outvoted(u64),
     /// f+1 members have given another response to this call than the app.
     Opposed(u64),
-    /// The responses to this write have differed. Each member whose response equals the app's has its
-    /// bit in the first mask, and each with another response in the second.
-    Split(u64, u64, u64),
-    /// Another member says that it does not vote, so its app may return with another state.
-    Absent,
+    /// The app was opposed on a write. True if it answered that with a 5xx, or has executed a write
+    /// with a certified 502 that a correct member has done without.
+    OnWrite(bool),
+    /// The responses to this call have differed. The mask has a bit for each member that was opposed,
+    /// and the last number is f+1.
+    Split(u64, u64, usize),
+    /// This member says that it does not vote, so its app may return with another state.
+    Absent(u8),
+    /// An earlier process has recorded that the app was outvoted, at this call or before.
+    Restarted(u64),
     /// The app's state was given up. The new one begins with a snapshot, or without any. True if the
     /// member vouches for that snapshot.
     Rebuilt(Option<(RestartPlace, Digest, bool)>),
@@ -104,7 +109,6 @@ impl Conduct {
                 self.inherited = self.inherited.max(call.saturating_sub(1));
                 self.has_joined = true;
             }
-            Event::Live(_) => {}
             Event::Voted(call) => self.voted = self.voted.max(call),
             Event::Compared(first, last, is_given) => {
                 self.miss(self.compared + 1, first.saturating_sub(1));
@@ -117,11 +121,22 @@ impl Conduct {
             Event::Outvoted(call) => {
                 self.miss(call, call);
                 self.outvoted = self.outvoted.max(call);
-                self.opposed = self.opposed.max(call);
+                self.observe(Event::Opposed(call));
             }
-            Event::Opposed(call) => self.opposed = self.opposed.max(call),
-            Event::Split(call, equal, other) => self.turns.note_split(call, (equal, other)),
-            Event::Absent => self.turns.forget_sides(),
+            Event::Opposed(call) if call > self.opposed => {
+                self.opposed = call;
+                self.turns.note_opposition(call);
+            }
+            Event::Live(_) | Event::Opposed(_) => {}
+            Event::OnWrite(has_failed) => self.turns.note_write(has_failed),
+            Event::Split(call, opposed, weak_quorum) => {
+                self.turns.note_split(call, opposed, weak_quorum);
+            }
+            Event::Absent(member) => self.turns.forget(member),
+            Event::Restarted(call) => {
+                self.observe(Event::Outvoted(call));
+                self.observe(Event::OnWrite(false));
+            }
             Event::Rebuilt(start) => {
                 let (after, is_vouched) = start.map_or((0, true), |it| (it.0.ordinal, it.2));
                 self.origin = start.map(|it| (it.0, it.1));

@@ -32,18 +32,11 @@ pub(super) struct Comparison {
     /// What the app has run in this turn.
     ran: Vec<Sequence>,
     effects: Vec<Effect>,
-    findings: Vec<Finding>,
+    /// Rule 89: what is known about the own app's responses.
+    findings: Vec<differences::Event>,
     reader_paths: Option<ReaderPaths>,
     /// f+1.
     weak_quorum: usize,
-}
-
-/// Rule 89: what is known about the own app's responses.
-#[derive(Debug, PartialEq)]
-pub(super) enum Finding {
-    Conduct(differences::Event),
-    /// Its first response to a write of this sequence that is not the certified one, and that call.
-    WrongWrite(Sequence, u64),
 }
 
 /// What the driver has to send or tell.
@@ -147,7 +140,7 @@ impl Comparison {
         std::mem::take(&mut self.effects)
     }
 
-    pub(super) fn take_findings(&mut self) -> Vec<Finding> {
+    pub(super) fn take_findings(&mut self) -> Vec<differences::Event> {
         std::mem::take(&mut self.findings)
     }
 

@@ -20,7 +20,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
 use super::clients::Clients;
-use super::comparison::{Comparison, Effect, Finding};
+use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::stages::Stages;
 use super::{Backlog, CallHistory, ConfigurationParts, JournalLog, Offers};
@@ -182,14 +182,8 @@ impl DriverIo {
     /// Sends and tells what the comparison of answers has come to.
     pub(super) fn report_comparison(&mut self) {
         for finding in self.comparison.take_findings() {
-            match finding {
-                _ if !self.conduct.is_active() => {}
-                Finding::Conduct(event) => self.conduct.tell(event),
-                Finding::WrongWrite(sequence, call) => {
-                    if self.conduct.conduct().has_inherited(call) {
-                        self.parts.diverged.send_replace(Some(sequence));
-                    }
-                }
+            if self.conduct.is_active() {
+                self.conduct.tell(finding);
             }
         }
         self.notices.splits(|f| self.comparison.take_splits(f));

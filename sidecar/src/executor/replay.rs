@@ -608,6 +608,30 @@ impl Replayer {
         None
     }
 
+    /// Whether one of these responses to calls of a batch is not the certified one. `None` while that
+    /// cannot be known.
+    pub(super) async fn contradicts(
+        &self,
+        batch: Sequence,
+        answers: &[(u64, Answer)],
+    ) -> Option<bool> {
+        if batch > self.history.last_certified() {
+            return None;
+        }
+        let batches = match self.read_history(batch, 1).await {
+            // A snapshot has passed the batch, and the app's next one is compared with others.
+            Err(ReplayError::History(LedgerError::Pruned { .. })) => return Some(false),
+            read => read.ok()?,
+        };
+        let batch = batches.first()?;
+        let differs = |(call, answer): &(u64, Answer)| {
+            let position = batch.items.iter().position(|it| ordinal(it) == Some(*call));
+            let expected = position.and_then(|it| Expected::of(batch, it));
+            expected.is_some_and(|it| !it.is_met_by(answer))
+        };
+        Some(answers.iter().any(differs))
+    }
+
     /// Whether this batch came from peers with its certificate.
     pub(super) fn was_fetched(&self, batch: Sequence) -> bool {
         self.history.was_fetched(batch)

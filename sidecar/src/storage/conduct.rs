@@ -92,7 +92,7 @@ impl ConductBoard {
         let (mut state, votes) = (lock(&self.state), claim.votes);
         let before = state.claims.insert(member, (claim, Instant::now()));
         if !votes && before.is_some_and(|it| it.0.votes) {
-            self.tell(Event::Absent);
+            self.tell(Event::Absent(member.0));
         }
     }
 
@@ -102,11 +102,11 @@ impl ConductBoard {
         peers.map(|(id, it)| (ReplicaId(id), it.vouched)).collect()
     }
 
-    /// Whether this member says that it does not vote.
+    /// Whether this member says that it does not vote, or has stopped saying that it does.
     pub(crate) fn is_idle(&self, member: ReplicaId) -> bool {
         let state = lock(&self.state);
         let claim = state.claims.get(&member);
-        claim.is_some_and(|(it, at)| !it.votes && at.elapsed() < LIFETIME)
+        claim.is_some_and(|(it, at)| !it.votes || at.elapsed() >= LIFETIME)
     }
 
     /// Whether q other members say that they vote.

@@ -1,6 +1,7 @@
 //! Rule 93: members rebuild their opposed `Memory` and `Durable` apps one at a time.
 //!
-//! Safety does not depend on it. Two that were rebuilt together would only cost the quorum.
+//! Safety does not depend on it. Two that were rebuilt together would only cost the quorum, and a
+//! replay that stops would cost a replica.
 
 use super::{Claim, Conduct, voters};
 use crate::directory::Seat;
@@ -20,6 +21,10 @@ const GUARD_MS: u64 = 5_000;
 /// after which the kubelet and `byz run` restart an app without a delay again.
 const PAUSES_MS: [u64; 2] = [60_000, 660_000];
 
+/// How often an app must be opposed before a replay, once it was opposed on a write. If that write
+/// differs by chance, the replay can stop at it for good, and other members are soon opposed too.
+const AFTER_A_WRITE: u8 = 3;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Turns {
     asked_since: Option<u64>,
@@ -27,34 +32,66 @@ pub(super) struct Turns {
     taken: [Option<u64>; 2],
     /// Whether the app has yet to be given up in the last one.
     is_running: bool,
-    /// The members that have been on the app's side when writes differed, and those on another.
-    sides: (u64, u64),
-    /// The last such write once a member has been on both. A wrong state would keep it on one, so
-    /// writes differ by chance, and a replay of them would only cost this member its app.
-    erratic: Option<u64>,
+    evidence: Evidence,
+}
+
+/// What is known about the calls that a replay would send.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Evidence {
+    /// The last call that it is about.
+    last: u64,
+    /// A bit for each member that was opposed.
+    opposed: u64,
+    /// f+1.
+    weak_quorum: usize,
+    /// At how many calls this app was opposed.
+    oppositions: u8,
+    /// Whether one of them is a write, or may have been one.
+    on_write: bool,
+    /// Whether a write has failed on this app or on others, so that only some have its effect.
+    has_failed: bool,
+}
+
+impl Evidence {
+    /// Whether the app's state is the likely cause. With more than f members opposed, a correct one
+    /// is among them, so the app is not deterministic and a replay would change nothing.
+    const fn points_at_app(&self) -> bool {
+        let are_few = self.opposed == 0 || (self.opposed.count_ones() as usize) < self.weak_quorum;
+        self.has_failed || (are_few && (!self.on_write || self.oppositions >= AFTER_A_WRITE))
+    }
 }
 
 impl Turns {
-    pub(super) const fn end(&mut self) {
+    /// The app's state was given up.
+    pub(super) fn end(&mut self) {
         (self.asked_since, self.is_running) = (None, false);
-        self.forget_sides();
+        self.evidence = Evidence::default();
     }
 
-    pub(super) fn note_split(&mut self, call: u64, (equal, other): (u64, u64)) {
-        self.sides = (self.sides.0 | equal, self.sides.1 | other);
-        if self.erratic.is_some() || self.sides.0 & self.sides.1 != 0 {
-            self.erratic = self.erratic.max(Some(call));
-        }
+    pub(super) fn note_opposition(&mut self, call: u64) {
+        self.evidence.last = self.evidence.last.max(call);
+        self.evidence.oppositions = self.evidence.oppositions.saturating_add(1);
     }
 
-    pub(super) const fn forget_sides(&mut self) {
-        self.sides = (0, 0);
+    pub(super) const fn note_write(&mut self, has_failed: bool) {
+        self.evidence.on_write = true;
+        self.evidence.has_failed |= has_failed;
+    }
+
+    pub(super) fn note_split(&mut self, call: u64, opposed: u64, weak_quorum: usize) {
+        self.evidence.last = self.evidence.last.max(call);
+        self.evidence.opposed |= opposed;
+        self.evidence.weak_quorum = weak_quorum;
+    }
+
+    pub(super) fn forget(&mut self, member: u8) {
+        self.evidence.opposed &= !1_u64.checked_shl(member.into()).unwrap_or(0);
     }
 
     /// No replay goes back behind this certified snapshot.
     pub(super) fn note_snapshot(&mut self, call: u64) {
-        if self.erratic.take_if(|it| *it <= call).is_some() {
-            self.forget_sides();
+        if self.evidence.last <= call {
+            self.evidence = Evidence::default();
         }
     }
 }
@@ -66,7 +103,7 @@ impl Conduct {
         let (is_opposed, turns) = (self.opposed().is_some(), &mut self.turns);
         let mut pauses = turns.taken.iter().zip(PAUSES_MS);
         let has_paused = pauses.all(|(at, pause)| at.is_none_or(|at| now >= at + pause));
-        let asks = votes && is_opposed && has_paused && turns.erratic.is_none();
+        let asks = votes && is_opposed && has_paused && turns.evidence.points_at_app();
         turns.asked_since = asks.then(|| turns.asked_since.unwrap_or(now));
         asks || (votes && turns.is_running)
     }

@@ -164,19 +164,26 @@ fn a_member_owes_everything_until_it_has_taken_part() {
 }
 
 #[test]
-fn no_app_is_given_up_for_a_replay_of_writes_that_differ_by_chance() {
-    use Event::{Absent, Certified, Split};
-    let (with_1, with_2) = (Split(1, 0b0010, 0b1100), Split(2, 0b0100, 0b1010));
+fn an_app_is_given_up_only_if_the_evidence_points_at_it() {
+    use Event::{Absent, Certified, OnWrite, Opposed, Outvoted, Restarted, Split};
+    let (own, peer, write) = (Split(1, 0b01, 2), Split(2, 0b10, 2), OnWrite(false));
     for (events, asks) in [
-        (&[with_1, with_1][..], true),
-        (&[with_1, with_2], false),
-        (&[with_1, Absent, with_2], true),
-        (&[with_1, with_2, Absent], false),
-        (&[with_1, with_2, Certified(1)], false),
-        (&[with_1, with_2, Certified(2)], true),
+        (&[own][..], true),
+        (&[own, peer], false),
+        (&[own, peer, Absent(1)], true),
+        (&[own, peer, Absent(2)], false),
+        (&[own, peer, Certified(1)], false),
+        (&[own, peer, Certified(2)], true),
+        (&[own, peer, OnWrite(true)], true),
+        (&[Opposed(1), write, Outvoted(1)], false),
+        (&[Opposed(1), write, Opposed(2)], true),
+        (&[Opposed(1), write, peer, Opposed(2)], true),
+        (&[Opposed(1), write, own, peer, Opposed(2)], false),
+        (&[Restarted(1)], false),
+        (&[Restarted(1), Opposed(2)], true),
     ] {
         let mut conduct = after(events);
-        conduct.observe(Event::Opposed(3));
+        conduct.observe(Opposed(3));
         assert_eq!(conduct.ask_for_turn(true, 0), asks, "{events:?}");
     }
 }

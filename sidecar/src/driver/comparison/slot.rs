@@ -9,7 +9,7 @@ use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Judgement, Outcome,
 use byzantine_proof::{Digest, LeafKind, ReplicaId};
 use byzantine_recovery::differences::Event;
 
-use super::{Effect, Finding};
+use super::Effect;
 use crate::message::diff::{differences, leaf};
 use crate::message::request::is_safe;
 use crate::telemetry::status::Divergence;
@@ -142,7 +142,7 @@ impl Slot {
     }
 
     /// Rule 89: holds the own answers against the members', and once against the certified ones.
-    pub(super) fn review(&mut self, weak_quorum: usize, findings: &mut Vec<Finding>) {
+    pub(super) fn review(&mut self, weak_quorum: usize, findings: &mut Vec<Event>) {
         let Some(ours) = self.claims.get(&self.own) else {
             return;
         };
@@ -151,27 +151,17 @@ impl Slot {
             let both = leaf(of, call).zip(leaf(&ours.leaves, call));
             both.is_some_and(|(theirs, ours)| theirs != ours)
         };
-        let mut tell = |event| findings.push(Finding::Conduct(event));
+        let mut tell = |event| findings.push(event);
         let claims = self.claims.len();
         if (self.reviewed.as_mut()).is_some_and(|it| std::mem::replace(it, claims) < claims) {
             for call in &self.calls {
-                let (equal, other) =
-                    self.claims
-                        .iter()
-                        .fold((0_u64, 0_u64), |(equal, other), (member, it)| {
-                            let has_one = leaf(&it.leaves, call).is_some();
-                            let bit = u64::from(has_one).checked_shl(member.0.into()).unwrap_or(0);
-                            if differs(&it.leaves, call) {
-                                (equal, other | bit)
-                            } else {
-                                (equal | bit, other)
-                            }
-                        });
-                if other.count_ones() as usize >= weak_quorum {
+                let opposed = self.opposed(call, weak_quorum);
+                if opposed & bit(self.own) != 0 {
                     tell(Event::Opposed(call.ordinal));
+                    self.on_write(call).into_iter().for_each(&mut tell);
                 }
-                if other != 0 && call.is_write {
-                    tell(Event::Split(call.ordinal, equal, other));
+                if opposed != 0 {
+                    tell(Event::Split(call.ordinal, opposed, weak_quorum));
                 }
             }
         }
@@ -188,12 +178,26 @@ impl Slot {
             last.ordinal,
             self.calls.iter().all(is_given),
         ));
-        let mut wrong = self.calls.iter().filter(|it| differs(certified, it));
-        wrong
-            .clone()
-            .for_each(|it| tell(Event::Outvoted(it.ordinal)));
-        let write = wrong.find(|it| it.is_write);
-        findings.extend(write.map(|it| Finding::WrongWrite(self.sequence, it.ordinal)));
+        for call in self.calls.iter().filter(|it| differs(certified, it)) {
+            tell(Event::Outvoted(call.ordinal));
+            self.on_write(call).into_iter().for_each(&mut tell);
+        }
+    }
+
+    /// A bit for each member from whose response to this call f+1 differ.
+    fn opposed(&self, call: &Call, weak_quorum: usize) -> u64 {
+        let claims = self.claims.iter();
+        let given =
+            claims.filter_map(|(member, it)| Some((*member, (*it.leaves.get(call.place)?)?)));
+        let others = |leaf| given.clone().filter(|it| it.1 != leaf).count();
+        let opposed = given.clone().filter(|it| others(it.1) >= weak_quorum);
+        opposed.fold(0, |all, it| all | bit(it.0))
+    }
+
+    fn on_write(&self, call: &Call) -> Option<Event> {
+        let has_failed =
+            || (self.answer(call.place).and_then(leaf)).is_some_and(|it| it.status >= 500);
+        call.is_write.then(|| Event::OnWrite(has_failed()))
     }
 
     /// Names the members whose answers are not the certified ones.
@@ -262,6 +266,10 @@ impl Slot {
             .position(|at| claimed[usize::from(*at)] == hash)?;
         theirs.is_consistent().then(|| awaited.remove(found))
     }
+}
+
+fn bit(member: ReplicaId) -> u64 {
+    1_u64.checked_shl(member.0.into()).unwrap_or(0)
 }
 
 impl Claim {

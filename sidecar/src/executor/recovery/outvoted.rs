@@ -1,27 +1,39 @@
 //! Rules 89 and 93: records that an app which keeps voting was outvoted, and gives it up in its turn.
 
+use std::collections::VecDeque;
 use std::path::PathBuf;
 
+use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
+use byzantine_recovery::replay;
 
 use super::Recovery;
 use super::strategy::Strategy;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
+use crate::executor::ordinal;
+use crate::executor::replay::check::is_write;
 use crate::storage::conduct::ConductBoard;
 use crate::telemetry::unix_milliseconds;
 
-/// What the next process is told about the state of a running app.
+/// What is known against the state of a running app. The next process is told of it.
 pub(in crate::executor) struct OutvotedMark {
     /// A `Directory` app has its record of serving instead.
     file: PathBuf,
     is_set: bool,
+    /// The app's responses to inherited writes, by batch and call, until the ledger has the batch.
+    inherited: VecDeque<(Sequence, Vec<(u64, Answer)>)>,
 }
 
 impl OutvotedMark {
     pub(in crate::executor) fn open(file: PathBuf) -> Self {
         let is_set = file.exists();
-        Self { file, is_set }
+        let inherited = VecDeque::new();
+        Self {
+            file,
+            is_set,
+            inherited,
+        }
     }
 
     fn store(&self) {
@@ -44,12 +56,54 @@ impl Recovery {
     /// The ledger ends with this call at startup.
     pub(in crate::executor) fn recall_outvoted(&self, last_call: u64) {
         if self.outvoted.is_set {
-            self.conduct().tell(Event::Outvoted(last_call.max(1)));
+            self.conduct().tell(Event::Restarted(last_call.max(1)));
+        }
+    }
+
+    /// The positions and ordinals of this batch's writes that the member has inherited.
+    pub(in crate::executor) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
+        if !self.conduct().is_active() || matches!(self.strategy, Strategy::Stateless) {
+            return Vec::new();
+        }
+        let conduct = self.conduct().conduct();
+        let writes = batch.items.iter().enumerate().filter(|it| is_write(it.1));
+        let calls = writes.filter_map(|(position, it)| Some((position, ordinal(it)?)));
+        calls.filter(|it| conduct.has_inherited(it.1)).collect()
+    }
+
+    /// Keeps the responses to [`Self::inherited_writes`] until they can be checked.
+    pub(in crate::executor) fn note_inherited(
+        &mut self,
+        batch: Sequence,
+        writes: Vec<(usize, u64)>,
+        outcomes: &[Outcome],
+    ) {
+        let answer =
+            |(position, call): (usize, u64)| Some((call, outcomes.get(position)?.clone()?));
+        let answers: Vec<_> = writes.into_iter().filter_map(answer).collect();
+        if !answers.is_empty() {
+            self.outvoted.inherited.push_back((batch, answers));
+        }
+    }
+
+    /// Rule 89: gives up an app that was outvoted on an inherited write. The driver cannot tell that:
+    /// a guest's ends with its configuration, perhaps before the app has run the last batches.
+    async fn check_inherited(&mut self, app: &mut Caller) {
+        while let Some((batch, answers)) = self.outvoted.inherited.front() {
+            let batch = *batch;
+            let Some(is_outvoted) = self.tracker.replayer.contradicts(batch, answers).await else {
+                return;
+            };
+            self.outvoted.inherited.pop_front();
+            if is_outvoted {
+                self.diverged(app, batch).await;
+            }
         }
     }
 
     /// Acts on how the app's responses have compared, between two batches.
     pub(in crate::executor) async fn review_conduct(&mut self, app: &mut Caller) {
+        self.check_inherited(app).await;
         let (is_outvoted, is_opposed) = {
             let conduct = self.conduct().conduct();
             (conduct.is_outvoted(), conduct.opposed().is_some())
@@ -67,10 +121,21 @@ impl Recovery {
                 Strategy::Memory(_) | Strategy::Durable(_) => self.outvoted.store(),
             }
         }
-        if let AppState::Current { instance, .. } = &self.tracker.state
-            && is_opposed
-            && self.conduct().take_turn(unix_milliseconds())
-        {
+        if is_opposed && matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
+            self.rebuild_in_turn(app).await;
+        }
+    }
+
+    /// Rule 93. If a write has run on only some apps, no quorum agrees until these do without it.
+    async fn rebuild_in_turn(&mut self, app: &mut Caller) {
+        let AppState::Current { instance, applied } = &self.tracker.state else {
+            return;
+        };
+        let trial = self.tracker.replayer.executed_by_some(*applied).await;
+        if trial.is_some() {
+            self.conduct().tell(Event::OnWrite(true));
+        }
+        if self.conduct().take_turn(unix_milliseconds()) {
             tracing::warn!(
                 "other replicas gave other responses than this app; it is its turn to be rebuilt"
             );
@@ -78,6 +143,9 @@ impl Recovery {
             self.strategy
                 .discard(&mut self.tracker, app, instance, 1)
                 .await;
+            if let Some(write) = trial {
+                self.tracker.replayer.observe(replay::Event::Trial(write));
+            }
         }
     }
 }

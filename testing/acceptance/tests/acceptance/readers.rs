@@ -208,9 +208,11 @@ async fn outvote(service: &Service) -> Acknowledged {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_the_app() {
+async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_an_app_of_version_7()
+{
     let app = Lookup::new();
-    let mut service = app.start(&[]).await;
+    let (launch, _manifest) = crate::behavior::of_version(app.launch(&READERS), 7);
+    let mut service = launch.start().await;
     write_and_read_with_victim(&service, 0..1).await;
     let (main, first) = (
         service.pid(VICTIM, Part::App),

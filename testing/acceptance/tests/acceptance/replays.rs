@@ -236,26 +236,35 @@ struct Counter {
 
 impl Counter {
     async fn start(kind: &str) -> Self {
+        Self::of_version(kind, None).await
+    }
+
+    async fn of_version(kind: &str, behavior: Option<u32>) -> Self {
         let state = match kind {
             "Durable" => json!({"type": kind, "mountPath": "/data", "appliedPath": "/applied"}),
             "Directory" => json!({"type": kind, "path": "/data"}),
             _ => json!({"type": kind}),
         };
-        Self::with_state(state).await
+        Self::with(state, behavior).await
     }
 
     async fn with_state(state: Value) -> Self {
+        Self::with(state, None).await
+    }
+
+    async fn with(state: Value, behavior: Option<u32>) -> Self {
         let (faults, kind) = (
             tempfile::tempdir().unwrap(),
             state["type"].as_str().unwrap(),
         );
+        let http = behavior.map_or_else(|| json!({}), |it| json!({"behavior": it}));
         let manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
             "kind": "ByzantineService",
             "metadata": {"name": "counter"},
             "spec": {"app": {
                 "image": "counter", "command": ["python3"], "timeout": "3s", "state": state,
-            }},
+            }, "http": http},
         });
         let file = faults.path().join("service.yaml");
         fs::write(&file, manifest.to_string()).unwrap();

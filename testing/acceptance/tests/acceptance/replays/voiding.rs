@@ -17,6 +17,9 @@ use super::Counter;
 /// Several periods of a voter.
 const TIME_TO_VOTE: Duration = Duration::from_secs(5);
 
+/// The last behavior version in which two of four apps can acknowledge a write.
+const TWO_ACKNOWLEDGE: Option<u32> = Some(7);
+
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_gives_up_a_write_that_ends_every_replay() {
     let check = async |kind| {
@@ -205,7 +208,7 @@ async fn the_only_app_that_executed_a_void_write_is_rebuilt_before_it_responds()
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_without_it() {
     let check = async |kind| {
-        let mut counter = Counter::start(kind).await;
+        let mut counter = Counter::of_version(kind, TWO_ACKNOWLEDGE).await;
         counter.split_by_a_write().await;
         // They are the likelier cause of a difference, and fail in every replay too.
         fs::write(counter.faults.path().join("full"), "").unwrap();
@@ -219,6 +222,25 @@ async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_withou
         counter.has(1).await;
     };
     tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_only_two_apps_survive_is_voided_once_their_responses_differ() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        counter.split_by_a_write().await;
+        counter.service.resume(3);
+        let count = async || {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let key = format!("read-{}", fastrand::u64(..));
+            counter.send(&Call::get("/", key)).await
+        };
+        until("a quorum agrees", count, |it| it.0 == 200).await;
+        let void = async || counter.service.voids(2).await.map(|it| it.void.len());
+        until("it is void", void, |it| *it == Some(1)).await;
+        counter.has(0).await;
+    };
+    tokio::join!(check("Memory"), check("Durable"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -243,7 +265,7 @@ async fn a_replica_that_a_write_has_stopped_is_rebuilt_once_that_write_is_void()
 
 /// With the write that the others skipped, the app of replica 2 refuses the next and stores nothing.
 async fn stopped_after_the_write() -> Counter {
-    let counter = Counter::start("Durable").await;
+    let counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;
     counter.split_by_a_write().await;
     assert_eq!(counter.write("/first").await, 200);
     let status = async || counter.service.status(2).await;
@@ -268,7 +290,7 @@ async fn a_write_that_crashes_the_app_only_after_an_omission_is_not_offered_for_
 }
 
 async fn fail_with_and_without_the_write(faults: &[&str]) {
-    let mut counter = Counter::start("Durable").await;
+    let mut counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;
     counter.split_by_a_write().await;
     let faults: Vec<_> = faults
         .iter()
@@ -310,7 +332,7 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_that_a_replay_spoiled_stays_refused_if_its_next_mark_cannot_be_written() {
-    let mut counter = Counter::start("Durable").await;
+    let mut counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;
     counter.split_by_a_write().await;
     let directory = counter.service.replica_directory(2);
     let mark = directory.join("ledger/app-diverged");
