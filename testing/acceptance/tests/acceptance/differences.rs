@@ -77,7 +77,7 @@ async fn a_read_that_differs_takes_at_most_one_memory_app_away() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         None
     };
-    assert_eq!(notes.show("GET", "aabb").await, None);
+    assert_eq!(notes.show("GET", "aaab").await, Some('a'));
     within(ALL_TURNS, "an app takes its turn", write_until_away).await;
     for sides in SPLITS {
         tokio::join!(notes.dispute("GET", sides), notes.write());

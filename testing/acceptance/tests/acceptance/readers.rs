@@ -32,11 +32,14 @@ impl Lookup {
     }
 
     /// Without readers, unless the options or the service's record have them.
-    fn launch(&self, options: &[&str]) -> Launch {
+    fn command(&self) -> Launch {
         let project = repository().join("testing/acceptance/apps/projects/lookup");
         let command = ["python3", "-S", "app.py", self.0.path().to_str().unwrap()];
-        let launch = Launch::command(&command).in_project(&project);
-        launch
+        Launch::command(&command).in_project(&project)
+    }
+
+    fn launch(&self, options: &[&str]) -> Launch {
+        self.command()
             .with_options(&["--state", "directory"])
             .with_options(options)
     }
@@ -211,7 +214,15 @@ async fn outvote(service: &Service) -> Acknowledged {
 async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_an_app_of_version_7()
 {
     let app = Lookup::new();
-    let (launch, _manifest) = crate::behavior::of_version(app.launch(&READERS), 7);
+    let state = json!({"type": "Directory", "crashSafe": true});
+    let container = json!({"image": "unused", "state": state, "readers": 2});
+    let manifest = json!({
+        "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
+        "metadata": {"name": "lookup"}, "spec": {"app": container, "http": {"behavior": 7}},
+    });
+    let file = app.0.path().join("service.json");
+    std::fs::write(&file, manifest.to_string()).unwrap();
+    let launch = app.command().with_options(&["-f", file.to_str().unwrap()]);
     let mut service = launch.start().await;
     write_and_read_with_victim(&service, 0..1).await;
     let (main, first) = (
