@@ -56,6 +56,7 @@ use crate::runtime::process;
 use crate::runtime::worker::Worker;
 use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
+use crate::storage::conduct::ConductBoard;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
 use crate::storage::disk_space::DiskMonitor;
@@ -296,6 +297,10 @@ impl Foundation {
         Ok((foundation, chain))
     }
 
+    fn conduct(&self) -> Arc<ConductBoard> {
+        Arc::clone(self.stores.snapshots.conduct())
+    }
+
     fn start(
         &self,
         opened: Opened<'_>,
@@ -353,10 +358,7 @@ impl Foundation {
         let admins = watch::Sender::new(Arc::clone(&active.admin));
         let gateway = self.gateway(&active.gateway, fronts.subscribe());
         Ok(Running {
-            gateway: gateway.watching(
-                shared.health.clone(),
-                Arc::clone(self.stores.snapshots.conduct()),
-            ),
+            gateway: gateway.watching(shared.health.clone(), self.conduct()),
             http: listeners.http,
             stop_driver,
             executor: Worker::spawn("executor", executor.run())?,

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the one that the other \
                                       replicas agreed on. Restart the app: it is rebuilt by replay.";
 
+const OPPOSED: &str = "Other replicas gave another response than this app. It keeps serving, and is \
+                       repaired if that is safe.";
+
 /// A fact about a replica on which `byz` or the operator acts. It displays as the sidecar's words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
@@ -152,10 +155,7 @@ impl fmt::Display for Cause {
                     )
                 }
             }
-            Self::Opposed => {
-                "Other replicas gave another response than this app. It keeps serving, and is \
-                 repaired if that is safe."
-            }
+            Self::Opposed => OPPOSED,
         };
         formatter.write_str(text)
     }

@@ -260,12 +260,13 @@ impl<'a> Planner<'a> {
         let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
         let most = given.values().map(Vec::len).max()?;
         let dissent = given.values().map(Vec::len).sum::<usize>() - most;
-        let gives = |it: &(u32, _)| self.is_shared() || it.0 != attempt.trial;
-        let givers = self.members().filter(gives).count();
-        (dissent > 0 && givers < self.quorum() + dissent).then(|| {
+        let hands_over = |it: &(u32, _)| self.is_shared() || it.0 != attempt.trial;
+        let members = self.members().filter(hands_over).count();
+        (dissent > 0 && members < self.quorum() + dissent).then(|| {
             format!(
                 "{UNEQUAL_STATE}: {}. A quorum must hand over the same; `byz status` says how to \
-                 repair the replicas",
+                 repair the replicas. For a Directory app, `byz recover --from-files` continues from \
+                 the files of one",
                 listed(&given)
             )
         })

@@ -48,14 +48,6 @@ impl Executor {
         let (mut measured, mut was_large) = (Instant::now(), false);
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
-        // Rule 91: a response from before the restart becomes a vote too.
-        if let Some(call) = execution.items[..outcomes.len()]
-            .iter()
-            .rev()
-            .find_map(ordinal)
-        {
-            self.recovery.conduct().tell(Event::Voted(call));
-        }
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }
@@ -126,7 +118,13 @@ impl Executor {
             Some(answer) if !usable(&answer, item) => None,
             outcome => outcome,
         });
-        checked.collect()
+        let outcomes: Vec<_> = checked.collect();
+        // Rule 91: a response from before the restart becomes a vote too.
+        let mut items = execution.items[..outcomes.len()].iter().rev();
+        if let Some(call) = items.find_map(ordinal) {
+            self.recovery.conduct().tell(Event::Voted(call));
+        }
+        outcomes
     }
 
     /// Runs prepared calls, from the item at `first` on. Returns their outcomes, and the attempt at

@@ -196,11 +196,11 @@ mod tests {
         let mut list = pages.list();
         assert_eq!(list.len(), MAX_PAGES);
         assert!(list.iter().all(|it| it.page.len() <= MAX_PAGE_BYTES));
-        let last = list.pop().unwrap();
+        let newest = list.pop().unwrap();
         assert_eq!(
-            (last.page.as_str(), last.replicas),
+            (newest.page.as_str(), newest.replicas),
             ("GET /a", vec![0, 1, 3])
         );
-        assert_eq!((last.requests, last.failed), (128, 128));
+        assert_eq!((newest.requests, newest.failed), (128, 128));
     }
 }

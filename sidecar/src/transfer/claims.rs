@@ -9,6 +9,7 @@ use byzantine_recovery::differences::{Claim, Event};
 use tokio::sync::watch;
 
 use super::{Ended, HorizonCommand, Transfer};
+use crate::storage::snapshots::Manifest;
 use crate::submission::AppHealth;
 
 /// No other state transfer message begins with this byte.
@@ -130,7 +131,7 @@ impl Transfer {
         let vouches = !board.conduct().is_outvoted();
         self.offers.record_vouchers(board.vouchers(), vouches);
         offered.retain(|it| vouches || !uncertified.contains(it));
-        offered.iter().map(|it| it.digest()).collect()
+        offered.iter().map(Manifest::digest).collect()
     }
 }
 

@@ -131,7 +131,7 @@ fn of_stopped(
         .map_or(0, byzantine_sidecar::Behavior::number);
     #[cfg(not(target_os = "linux"))]
     let behavior = 0;
-    let quorum = (members + faults) / 2 + 1;
+    let quorum = usize::midpoint(members, faults) + 1;
     let copies = excused(copies.collect(), behavior, quorum);
     choice.of_stopped(copies, members, faults + 1)
 }

@@ -185,7 +185,7 @@ fn where_to_look(statuses: &[Option<Status>]) -> impl Iterator<Item = String> {
     });
     let hidden = format!("the values are in {EXCERPTS_FILE} in each replica's data directory");
     let long = "replicas compare a body of more than 8 KiB only by its digest. To see where \
-                it differs, send the same requests to `byz doctor --record requests.json -- COMMAND`";
+                it differs, send the same requests to `byz doctor --record ../requests.json -- COMMAND`";
     let steps = [
         is_hidden.then_some(hidden),
         is_long.then(|| long.to_owned()),

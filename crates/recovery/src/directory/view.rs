@@ -96,6 +96,7 @@ pub struct Report {
 /// What a member knows when it takes a step.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct View {
     /// Absent until it has links to its peers.
     pub seat: Option<Seat>,

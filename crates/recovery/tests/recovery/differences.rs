@@ -197,7 +197,7 @@ fn members_are_rebuilt_one_at_a_time_and_at_most_twice_in_eleven_minutes() {
         let skews = [(); 4].map(|()| random.u64(..2_000));
         let (delay, begins) = (random.usize(..7), [(); 4].map(|()| random.u64(..40_000)));
         let mut members = [(); 4].map(|()| after(&[]));
-        let (mut sent, mut back_at, mut turns) = (Vec::new(), [0; 4], [0; 4]);
+        let (mut history, mut back_at, mut turns) = (Vec::new(), [0; 4], [0; 4]);
         for now in (0..2_600).map(|it| it * STEP) {
             let claims = [0, 1, 2, 3].map(|id| {
                 if now >= begins[id] {
@@ -208,8 +208,8 @@ fn members_are_rebuilt_one_at_a_time_and_at_most_twice_in_eleven_minutes() {
                 claim.wants_turn = members[id].ask_for_turn(claim.votes, now);
                 claim
             });
-            sent.push(claims);
-            let heard = &sent[sent.len().saturating_sub(delay + 1)];
+            history.push(claims);
+            let heard = &history[history.len().saturating_sub(delay + 1)];
             for (id, own) in (0..4).zip(0..) {
                 let peers = (0..).zip(heard.iter().cloned()).filter(|it| it.0 != own);
                 let (peers, seat): (Vec<_>, _) = (peers.collect(), Seat::new(own, 3, QUORUMS));

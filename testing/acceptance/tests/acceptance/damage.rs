@@ -86,9 +86,9 @@ async fn a_database_that_was_edited_by_hand_is_named_and_rebuilt() {
     assert_eq!(named.sequence, balances.leaf().0);
     assert!(named.differs.pointer.is_some(), "{named:?}");
     let is_set_aside = async || {
-        let names = fs::read_dir(replica(&service)).unwrap();
-        let mut names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        names.any(|name| name.starts_with("app.differs-"))
+        let aside = fs::read_dir(replica(&service)).unwrap();
+        let mut aside = aside.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        aside.any(|name| name.starts_with("app.differs-"))
     };
     until("it is rebuilt in its turn", is_set_aside, |it| *it).await;
     service.ready(VICTIM).await;

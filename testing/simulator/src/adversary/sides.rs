@@ -67,14 +67,14 @@ fn lies(
             let (mut result, sequence) = (signed.body.clone(), signed.body.sequence);
             let marked;
             (result.leaves, marked) = choose(scene, to, sequence, result.leaves);
-            let (marks, mut promised) = (
+            let (marks, mut own) = (
                 vec![Finding::Marked; marked.len()],
                 promise(sequence, marked),
             );
             if scene.configuration.http().behavior >= QUORUM_BEHAVIOR {
-                promised = promised.with_findings(marks);
+                own = own.with_findings(marks);
             }
-            promises.push(Frame::Promise(scene.sign(promised)));
+            promises.push(Frame::Promise(scene.sign(own)));
             *signed = scene.sign(result);
         }
         frames.append(&mut promises);

@@ -44,10 +44,10 @@ impl WaitChecks {
         are_reliable: bool,
     ) -> Result<(), Violation> {
         let delivery = 2 * (plan.latency.1 + plan.nap + plan.sync);
-        let [short, long] =
+        let [short, long_wait] =
             [plan.request_timeout / 4, plan.app_timeout].map(|it| it.saturating_sub(delivery));
         let correct = plan.options.members - plan.liars.len();
-        let is_late = |at: &Sequence| self.wait_for(*at, plan, correct, |_| true) >= long;
+        let is_late = |at: &Sequence| self.wait_for(*at, plan, correct, |_| true) >= long_wait;
         let is_patient =
             plan.liars.is_empty() || (are_reliable && !self.promised.iter().any(is_late));
         for settled in log {
@@ -59,7 +59,7 @@ impl WaitChecks {
                     |leaf| self.wait_for(at, plan, plan.quorum(), |it| it.1[index] == Some(leaf));
                 let waited = leaves.iter().copied().map(needed).min().unwrap_or(u64::MAX);
                 let is_long = is_patient && leaves.len() == 1;
-                let limit = if is_long { long } else { short };
+                let limit = if is_long { long_wait } else { short };
                 Violation::unless(waited >= limit, "innocent", || {
                     format!("s{at}, leaf {index} has a 502; q apps agreed within {waited} µs")
                 })?;

@@ -116,11 +116,11 @@ impl Coin {
 
 impl Data {
     /// Executes a page as this call. `toss` is the side that the coin shows.
-    pub fn execute(&mut self, page: Page, call: u64, toss: u64) -> Option<Shown> {
+    pub fn execute(&mut self, page: Page, ordinal: u64, toss: u64) -> Option<Shown> {
         let (cell, value) = match page {
             Page::CoinRead | Page::CoinWrite => (0, toss),
-            Page::StoreAndShow | Page::StoreSilently => (call, toss),
-            Page::FailOnce => (call, if toss == 1 { toss } else { FAILED }),
+            Page::StoreAndShow | Page::StoreSilently => (ordinal, toss),
+            Page::FailOnce => (ordinal, if toss == 1 { toss } else { FAILED }),
             Page::ShowByRead(age) | Page::ShowByWrite(age) => {
                 let found = self.0.iter().nth_back(age.into());
                 found

@@ -100,7 +100,7 @@ impl World {
             };
             match response {
                 Some(Some(it)) => {
-                    *outcome = Some(self.answers.write(item, LeafKind::App, it.content()))
+                    *outcome = Some(self.answers.write(item, LeafKind::App, it.content()));
                 }
                 Some(None) => {}
                 None => *outcome = None,
@@ -115,8 +115,8 @@ impl World {
     /// How much longer than usual a member's app takes for its next batch.
     pub(super) fn lag_of_pages(&mut self, slot: usize) -> u64 {
         let state = self.differing.as_mut();
-        let slow = state.filter(|it| it.service.plan.slow == Some(slot));
-        let lags = slow.is_some_and(|it| it.service.random.chance(200));
+        let lagging = state.filter(|it| it.service.plan.slow == Some(slot));
+        let lags = lagging.is_some_and(|it| it.service.random.chance(200));
         u64::from(lags) * self.plan.request_timeout / 2
     }
 

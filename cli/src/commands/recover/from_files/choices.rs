@@ -228,13 +228,11 @@ impl<'a> Choices<'a> {
             let mut others = self.holders(own);
             others.retain(|it| *it != status.replica);
             let others = if others.is_empty() {
-                "no other replica".to_owned()
+                "unlike all others".to_owned()
             } else {
-                named(&others)
+                format!("the same as on {}", named(&others))
             };
-            parts.push(format!(
-                "snapshot {name} after call {call}, the same as on {others}"
-            ));
+            parts.push(format!("snapshot {name} after call {call}, {others}"));
         }
         let has_missed = serves(status) && has_missed(status);
         parts.extend(has_missed.then(|| "has not given every certified response".to_owned()));
@@ -305,7 +303,7 @@ mod tests {
     fn each_replica_is_listed_with_what_is_known() {
         let expected = "the replicas' files differ in app/db (content):\n  \
             replica 0: serves; snapshot a after call 8, the same as on replica 2\n  \
-            replica 1: serves; snapshot b after call 8, the same as on no other replica\n  \
+            replica 1: serves; snapshot b after call 8, unlike all others\n  \
             replica 2: serves; snapshot a after call 8, the same as on replica 0\n  \
             replica 3: has halted, and lacks the acknowledged write 6";
         assert_eq!(Choices::new(&statuses("aba!"), "").list(), expected);
