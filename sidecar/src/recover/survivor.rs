@@ -23,7 +23,7 @@ use crate::message::point_request::is_point_request;
 use crate::storage::blobs::{BlobStore, PackedBodies};
 use crate::storage::directory::{self, JOURNAL, LEDGER};
 use crate::storage::ledger::{Ledger, LedgerError};
-use crate::storage::versions::{self, DIVERGED, REPLAY_MISMATCH, RESTORING};
+use crate::storage::versions::{self, DIVERGED, OUTVOTED, REPLAY_MISMATCH, RESTORING};
 
 /// The data directory of a stopped replica, a copy of one, or an unpacked backup.
 pub struct Survivor {
@@ -180,13 +180,12 @@ impl Survivor {
     }
 }
 
-/// The app versions whose data may vote. That includes data that was outvoted (rule 89), since a
-/// page that differs leaves no other.
+/// The app versions against whose data nothing is recorded.
 fn sound_versions(data: &Path) -> Result<Vec<String>> {
     let mut labels = snapshots::labels(data)?;
     labels.retain(|label| {
         let version = versions::directory(data, label);
-        let mut marks = [DIVERGED, RESTORING, REPLAY_MISMATCH].into_iter();
+        let mut marks = [DIVERGED, OUTVOTED, RESTORING, REPLAY_MISMATCH].into_iter();
         !marks.any(|it| version.join(it).exists())
     });
     Ok(labels)
