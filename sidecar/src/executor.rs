@@ -45,7 +45,7 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::{IDLE_RECORD, OUTVOTED};
+use crate::storage::versions::IDLE_RECORD;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -69,7 +69,7 @@ use reads::ReadQueue;
 use recovery::Recovery;
 use recovery::data_marks::{DataMarks, EarlyMark};
 use recovery::idle_record::IdleRecord;
-use recovery::outvoted::OutvotedMark;
+use recovery::outvoted::Doubts;
 use replay::{Replayer, Voids};
 use snapshot_schedule::SnapshotSchedule;
 
@@ -168,7 +168,7 @@ impl Executor {
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let kind = parts.app.state.kind;
         let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
-        let outvoted = OutvotedMark::open(parts.left_out.with_file_name(OUTVOTED));
+        let doubts = Doubts::open(&parts.left_out);
         let mut replayer = Replayer::new(
             Arc::clone(&parts.history),
             Arc::clone(&parts.blobs),
@@ -202,7 +202,7 @@ impl Executor {
             reads: ReadQueue::default(),
             app,
             early_mark: marks.early_mark(),
-            recovery: Recovery::new(kind, health, replayer, snapshots, idle, (marks, outvoted)),
+            recovery: Recovery::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),

@@ -44,9 +44,9 @@ pub enum Event {
     Outvoted(u64),
     /// f+1 members have given another response to this call than the app.
     Opposed(u64),
-    /// The app was opposed on a write. True if it answered that with a 5xx, or has executed a write
-    /// with a certified 502 that a correct member has done without.
-    OnWrite(bool),
+    /// The app was opposed on a write, at this call or before. True if that write has failed on it,
+    /// with a 5xx or a crash, so that it may lack an effect that other apps have.
+    OnWrite(u64, bool),
     /// The responses to this call have differed. The mask has a bit for each member that was opposed,
     /// and the last number is f+1.
     Split(u64, u64, usize),
@@ -128,14 +128,14 @@ impl Conduct {
                 self.turns.note_opposition(call);
             }
             Event::Live(_) | Event::Opposed(_) => {}
-            Event::OnWrite(has_failed) => self.turns.note_write(has_failed),
+            Event::OnWrite(call, has_failed) => self.turns.note_write(call, has_failed),
             Event::Split(call, opposed, weak_quorum) => {
                 self.turns.note_split(call, opposed, weak_quorum);
             }
             Event::Absent(member) => self.turns.forget(member),
             Event::Restarted(call) => {
                 self.observe(Event::Outvoted(call));
-                self.observe(Event::OnWrite(false));
+                self.observe(Event::OnWrite(call, false));
             }
             Event::Rebuilt(start) => {
                 let (after, is_vouched) = start.map_or((0, true), |it| (it.0.ordinal, it.2));

@@ -43,7 +43,7 @@ use crate::telemetry::detail::Detail;
 use data_marks::DataMarks;
 use directory::Directory;
 use idle_record::IdleRecord;
-use outvoted::OutvotedMark;
+use outvoted::Doubts;
 use strategy::Strategy;
 use tracker::{Restarter, Tracker};
 
@@ -62,7 +62,7 @@ const CATCHING_UP: &str = "The replica is waiting for an earlier write that exce
 pub(super) struct Recovery {
     tracker: Tracker,
     strategy: Strategy,
-    outvoted: OutvotedMark,
+    doubts: Doubts,
     health_checked: Instant,
     /// Whether the batch of the latest late call came from peers with its certificate.
     was_late_call_fetched: bool,
@@ -75,12 +75,12 @@ impl Recovery {
         replayer: Replayer,
         snapshots: Arc<Snapshots>,
         idle: IdleRecord,
-        (marks, outvoted): (DataMarks, OutvotedMark),
+        (marks, doubts): (DataMarks, Doubts),
     ) -> Self {
         Self {
             tracker: Tracker::new(health, replayer, snapshots),
             strategy: Strategy::of(kind, idle, marks),
-            outvoted,
+            doubts,
             health_checked: Instant::now(),
             was_late_call_fetched: false,
         }

@@ -448,6 +448,11 @@ impl Replayer {
             Ok(answer) => {
                 let now = Some(self.began.elapsed());
                 self.planner.responded(replay.instance, ordinal, now);
+                let is_disputed = call.ordered.batch.recorded.is_some() && call.expected.is_none();
+                if is_disputed && is_write(item) && is_failure(&answer) {
+                    let failed = differences::Event::OnWrite(ordinal, true);
+                    self.snapshots.conduct().tell(failed);
+                }
                 self.compare(replay.health, call, &answer, replay.app.drift_of(ordinal))?;
                 self.watch_for_exit(replay, ordinal).await
             }

@@ -5,7 +5,7 @@ It has one thread. If FAULTS/threaded exists at its start, only calls wait for o
 /hang     Never responds, and blocks all other requests.
 /stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
 /explode  Responds, and then exits.
-/store    Gets a 500 without any effect while the file FAULTS/full exists.
+/store    Gets a 500 without any effect while the file FAULTS/full exists, unless FAULTS/spared-REPLICA does.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
           While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
 /quiet    Responds without the count.
@@ -67,7 +67,7 @@ class Counter(BaseHTTPRequestHandler):
             threading.Event().wait(0.1)
         if self.path == "/heavy" and (FAULTS / "scarce").exists() and not SPARED.exists():
             os._exit(1)
-        if self.path == "/store" and (FAULTS / "full").exists():
+        if self.path == "/store" and (FAULTS / "full").exists() and not SPARED.exists():
             self.respond("full", 500)
             return
         if self.path == "/skewed" and FRAGILE.exists() and not state["count"]:

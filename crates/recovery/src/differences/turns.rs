@@ -48,7 +48,7 @@ struct Evidence {
     oppositions: u8,
     /// Whether one of them is a write, or may have been one.
     on_write: bool,
-    /// Whether a write has failed on this app or on others, so that only some have its effect.
+    /// Whether such a write has failed on the app, which may thus lack its effect.
     has_failed: bool,
 }
 
@@ -73,7 +73,8 @@ impl Turns {
         self.evidence.oppositions = self.evidence.oppositions.saturating_add(1);
     }
 
-    pub(super) const fn note_write(&mut self, has_failed: bool) {
+    pub(super) fn note_write(&mut self, call: u64, has_failed: bool) {
+        self.evidence.last = self.evidence.last.max(call);
         self.evidence.on_write = true;
         self.evidence.has_failed |= has_failed;
     }
@@ -97,6 +98,11 @@ impl Turns {
 }
 
 impl Conduct {
+    /// Whether the app may lack a write that other apps have, because it failed here.
+    pub const fn has_failed_write(&self) -> bool {
+        self.turns.evidence.has_failed
+    }
+
     /// [`Claim::wants_turn`] of a member whose app is repaired by replay, and which sends that claim
     /// now. `now` counts milliseconds from any fixed moment.
     pub fn ask_for_turn(&mut self, votes: bool, now: u64) -> bool {

@@ -197,7 +197,8 @@ impl Slot {
     fn on_write(&self, call: &Call) -> Option<Event> {
         let has_failed =
             || (self.answer(call.place).and_then(leaf)).is_some_and(|it| it.status >= 500);
-        call.is_write.then(|| Event::OnWrite(has_failed()))
+        call.is_write
+            .then(|| Event::OnWrite(call.ordinal, has_failed()))
     }
 
     /// Names the members whose answers are not the certified ones.

@@ -1,11 +1,10 @@
 //! Rules 89 and 93: records that an app which keeps voting was outvoted, and gives it up in its turn.
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
-use byzantine_recovery::replay;
 
 use super::Recovery;
 use super::strategy::Strategy;
@@ -14,26 +13,45 @@ use crate::executor::app::caller::Caller;
 use crate::executor::ordinal;
 use crate::executor::replay::check::is_write;
 use crate::storage::conduct::ConductBoard;
+use crate::storage::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use crate::telemetry::unix_milliseconds;
 
-/// What is known against the state of a running app. The next process is told of it.
-pub(in crate::executor) struct OutvotedMark {
+/// What is known against the state of a running app.
+pub(in crate::executor) struct Doubts {
     /// A `Directory` app has its record of serving instead.
-    file: PathBuf,
-    is_set: bool,
+    outvoted: Mark,
+    /// A write with a certified 502 has failed on a `Durable` app.
+    failed: Mark,
     /// The app's responses to inherited writes, by batch and call, until the ledger has the batch.
     inherited: VecDeque<(Sequence, Vec<(u64, Answer)>)>,
 }
 
-impl OutvotedMark {
-    pub(in crate::executor) fn open(file: PathBuf) -> Self {
-        let is_set = file.exists();
-        let inherited = VecDeque::new();
+impl Doubts {
+    /// Reads the marks that lie beside this file.
+    pub(in crate::executor) fn open(beside: &Path) -> Self {
         Self {
-            file,
-            is_set,
-            inherited,
+            outvoted: Mark::open(beside.with_file_name(OUTVOTED)),
+            failed: Mark::open(beside.with_file_name(FAILED_IN_DISPUTE)),
+            inherited: VecDeque::new(),
         }
+    }
+}
+
+/// An empty file for the next process.
+struct Mark {
+    file: PathBuf,
+    is_set: bool,
+}
+
+impl Mark {
+    fn open(file: PathBuf) -> Self {
+        let is_set = file.exists();
+        Self { file, is_set }
+    }
+
+    /// Returns whether that is a change.
+    const fn set(&mut self, is_set: bool) -> bool {
+        std::mem::replace(&mut self.is_set, is_set) != is_set
     }
 
     fn store(&self) {
@@ -43,7 +61,7 @@ impl OutvotedMark {
             byzantine_files::remove_all(&self.file)
         };
         if let Err(error) = stored {
-            tracing::warn!(%error, "cannot record whether the app was outvoted; check the disk");
+            tracing::warn!(%error, "cannot record how the app has differed; check the disk");
         }
     }
 }
@@ -55,8 +73,11 @@ impl Recovery {
 
     /// The ledger ends with this call at startup.
     pub(in crate::executor) fn recall_outvoted(&self, last_call: u64) {
-        if self.outvoted.is_set {
+        if self.doubts.outvoted.is_set {
             self.conduct().tell(Event::Restarted(last_call.max(1)));
+        }
+        if self.doubts.failed.is_set {
+            self.conduct().tell(Event::OnWrite(last_call, true));
         }
     }
 
@@ -82,19 +103,19 @@ impl Recovery {
             |(position, call): (usize, u64)| Some((call, outcomes.get(position)?.clone()?));
         let answers: Vec<_> = writes.into_iter().filter_map(answer).collect();
         if !answers.is_empty() {
-            self.outvoted.inherited.push_back((batch, answers));
+            self.doubts.inherited.push_back((batch, answers));
         }
     }
 
     /// Rule 89: gives up an app that was outvoted on an inherited write. The driver cannot tell that:
     /// a guest's ends with its configuration, perhaps before the app has run the last batches.
     async fn check_inherited(&mut self, app: &mut Caller) {
-        while let Some((batch, answers)) = self.outvoted.inherited.front() {
+        while let Some((batch, answers)) = self.doubts.inherited.front() {
             let batch = *batch;
             let Some(is_outvoted) = self.tracker.replayer.contradicts(batch, answers).await else {
                 return;
             };
-            self.outvoted.inherited.pop_front();
+            self.doubts.inherited.pop_front();
             if is_outvoted {
                 self.diverged(app, batch).await;
             }
@@ -112,28 +133,31 @@ impl Recovery {
         let is_due = self.strategy.points().is_none()
             || (self.applied().is_some() && app.serving().has_served());
         if !is_due {
-            self.outvoted.is_set = false;
-        } else if std::mem::replace(&mut self.outvoted.is_set, is_outvoted) != is_outvoted {
+            self.doubts.outvoted.is_set = false;
+        } else if self.doubts.outvoted.set(is_outvoted) {
             match self.strategy {
                 Strategy::Stateless => {}
                 Strategy::Directory(_) if is_outvoted => app.serving().note_outvoted(),
                 Strategy::Directory(_) => app.serving().note_agreed(),
-                Strategy::Memory(_) | Strategy::Durable(_) => self.outvoted.store(),
+                Strategy::Memory(_) | Strategy::Durable(_) => self.doubts.outvoted.store(),
             }
+        }
+        let has_failed = self.conduct().conduct().has_failed_write();
+        if matches!(self.strategy, Strategy::Durable(_)) && self.doubts.failed.set(has_failed) {
+            self.doubts.failed.store();
         }
         if is_opposed && matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
             self.rebuild_in_turn(app).await;
         }
     }
 
-    /// Rule 93. If a write has run on only some apps, no quorum agrees until these do without it.
+    /// Rule 93. The rebuild sends the calls that the app has done without, as other apps may have them.
     async fn rebuild_in_turn(&mut self, app: &mut Caller) {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return;
         };
-        let trial = self.tracker.replayer.executed_by_some(*applied).await;
-        if trial.is_some() {
-            self.conduct().tell(Event::OnWrite(true));
+        if self.tracker.replayer.has_done_without() {
+            self.conduct().tell(Event::OnWrite(*applied, true));
         }
         if self.conduct().take_turn(unix_milliseconds()) {
             tracing::warn!(
@@ -143,9 +167,6 @@ impl Recovery {
             self.strategy
                 .discard(&mut self.tracker, app, instance, 1)
                 .await;
-            if let Some(write) = trial {
-                self.tracker.replayer.observe(replay::Event::Trial(write));
-            }
         }
     }
 }

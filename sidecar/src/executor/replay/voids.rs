@@ -14,7 +14,7 @@ use crate::error::LedgerError;
 use crate::executor::app::failure::ReplayError;
 use crate::executor::app::health::Health;
 use crate::executor::app::stamp::{ordinal, summary};
-use crate::executor::replay::check::{Expected, has_failed, is_write};
+use crate::executor::replay::check::{has_failed, is_write};
 use crate::runtime::tasks::run_blocking;
 use crate::storage::void_log::{VoidLog, position};
 use crate::submission::voids::{Blocker, VoidView};
@@ -200,22 +200,10 @@ impl Replayer {
         trial
     }
 
-    /// The newest write with a certified 502 that an app with the calls up to `applied` has executed,
-    /// although a correct member has done without it.
-    pub(in crate::executor) async fn executed_by_some(&self, applied: u64) -> Option<u64> {
-        let voted = self.voids.as_ref()?.log.done_without();
-        for call in voted.iter().rev().take(MAX_LOOKUPS) {
-            let batches = self.read_history(Sequence(call.sequence()), 1).await.ok()?;
-            let batch = batches.first()?;
-            let at = batch.items.iter().position(|it| position(it) == *call)?;
-            let has_502 = has_failed(batch, at) && Expected::of(batch, at).is_none();
-            let executed = ordinal(&batch.items[at])
-                .filter(|it| *it <= applied && !self.planner.has_skipped(*it));
-            if executed.is_some() && has_502 && is_write(&batch.items[at]) {
-                return executed;
-            }
-        }
-        None
+    /// Whether the app lacks a failed call that is not void, so that other apps may have its effect.
+    pub(in crate::executor) fn has_done_without(&self) -> bool {
+        let has = |it: &Voids| !it.view.borrow().dispensable.is_empty();
+        self.voids.as_ref().is_some_and(has)
     }
 
     pub(super) fn is_void(&self, item: &ExecutionItem) -> bool {

@@ -225,22 +225,50 @@ async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_withou
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_only_two_apps_survive_is_voided_once_their_responses_differ() {
-    let check = async |kind| {
+async fn a_write_that_fails_on_two_apps_reaches_them_once_the_cause_is_gone() {
+    let check = async |kind, path, cause| {
         let mut counter = Counter::start(kind).await;
-        counter.split_by_a_write().await;
-        counter.service.resume(3);
-        let count = async || {
+        for name in [cause, "spared-2", "spared-3"] {
+            fs::write(counter.faults.path().join(name), "").unwrap();
+        }
+        assert_eq!(counter.write(path).await, 502);
+        let count = async |counter: &Counter| {
             tokio::time::sleep(Duration::from_secs(1)).await;
             let key = format!("read-{}", fastrand::u64(..));
-            counter.send(&Call::get("/", key)).await
+            counter.send(&Call::get("/", key)).await.0
         };
-        until("a quorum agrees", count, |it| it.0 == 200).await;
-        let void = async || counter.service.voids(2).await.map(|it| it.void.len());
-        until("it is void", void, |it| *it == Some(1)).await;
-        counter.has(0).await;
+        // The write fails in their first rebuild too.
+        for replica in [0, 1] {
+            let log = counter
+                .service
+                .replica_directory(replica)
+                .join("sidecar.log");
+            let has_had_turn = async || {
+                assert_eq!(count(&counter).await, 502);
+                fs::read_to_string(&log).unwrap().contains("its turn")
+            };
+            until("it has its turn", has_had_turn, |it| *it).await;
+        }
+        // A response shows that the replays have ended.
+        assert_eq!(count(&counter).await, 502);
+        counter.all_ready().await;
+        counter.service.stop().await;
+        fs::remove_file(counter.faults.path().join(cause)).unwrap();
+        counter.service.start().await;
+        until(
+            "a quorum agrees",
+            async || count(&counter).await,
+            |it| *it == 200,
+        )
+        .await;
+        let (status, count) = counter.send(&Call::get("/", "last")).await;
+        assert_eq!((status, count.as_str()), (200, "1"));
     };
-    tokio::join!(check("Memory"), check("Durable"));
+    tokio::join!(
+        check("Memory", "/heavy", "scarce"),
+        check("Durable", "/heavy", "scarce"),
+        check("Durable", "/store", "full")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
