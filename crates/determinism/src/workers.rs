@@ -2,13 +2,12 @@
 
 use std::fs::{File, Permissions};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
 
 use crate::library::replace;
-use crate::page::SHARED_MODE;
 
 /// What is wrong, as a clause in lower case.
 pub const PROBLEM: &str = "the app has several worker processes. Replicas give the same request to \
@@ -35,8 +34,7 @@ pub fn are_several(page: &Path) -> bool {
 }
 
 /// Gives the next app a new record. Processes of the previous one keep theirs.
-pub(crate) fn forget(page: &Path) -> io::Result<()> {
-    let permissions = Permissions::from_mode(SHARED_MODE);
+pub(crate) fn forget(page: &Path, permissions: Permissions) -> io::Result<()> {
     replace(&record(page), &[0; RECORD_BYTES], permissions)
 }
 

@@ -5,7 +5,7 @@ It has one thread. If FAULTS/threaded exists at its start, only calls wait for o
 /hang     Never responds, and blocks all other requests.
 /stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
 /explode  Responds, and then exits.
-/store    Gets a 500 without any effect while the file FAULTS/full exists, unless FAULTS/spared-REPLICA does.
+/store    Gets a 500 without any effect while FAULTS/full exists, unless FAULTS/spared-REPLICA does.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
           While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
 /quiet    Responds without the count.
