@@ -80,6 +80,12 @@ impl<'a> Goal<'a> {
             return Progress::Differing(self.differing(&all, statuses));
         }
         let (taken, call) = (having(|it| it.snapshot_ordinal), self.call);
+        if let Some((remedy @ Remedy::TrustSnapshot, count)) = remedy(statuses)
+            && count.min(taken) >= self.witnesses
+        {
+            let why = "a snapshot was taken, but too few replicas have it or vouch for it";
+            return Progress::Differing(failure(why, remedy.next_step(self.service)));
+        }
         Progress::Waiting(format!(
             "{taken} of {} replicas have a snapshot with call {call}; it is not certified yet",
             statuses.len()
@@ -165,6 +171,18 @@ mod tests {
             Progress::Certified => "certified".to_owned(),
             Progress::Waiting(text) => text,
             Progress::Differing(error) | Progress::Failed(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn equal_snapshots_for_which_too_few_vouch_end_the_wait() {
+        let mut muted = at(9);
+        muted["points"]["remedy"] = json!(Remedy::TrustSnapshot);
+        for (snapshot, expected) in [(8, "not certified yet"), (9, "--from-files")] {
+            let mut serving = at(9);
+            serving["snapshotOrdinal"] = json!(snapshot);
+            let told = outcome(&[muted.clone(), serving.clone(), muted.clone(), serving]);
+            assert!(told.contains(expected), "{told}");
         }
     }
 
