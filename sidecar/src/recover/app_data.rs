@@ -9,6 +9,21 @@ pub(super) const SET_ASIDE: &str = "The data of the Durable apps is NOT used: it
     every app is rebuilt. That is not rehearsed. If the app's code or settings have changed, the \
     replay may differ, and no replica is ready until you put a copy of that data in place.";
 
+/// The name under which a report lists this version if its data was outvoted, but kept voting.
+pub(super) fn outvoted(label: &str) -> String {
+    format!("{label} outvoted")
+}
+
+/// The name of the data that a plan can use. Outvoted data may lack an acknowledged write, so it counts
+/// only if no survivor has other data, as when a page differs.
+pub(super) fn usable_name<'a>(mut all: impl Iterator<Item = &'a Remains>, label: &str) -> String {
+    if all.any(|it| it.sound_versions.iter().any(|it| it == label)) {
+        label.to_owned()
+    } else {
+        outvoted(label)
+    }
+}
+
 /// The data may have the first call that is ordered again, because an app repeats its last response.
 /// It repeats no earlier one, so those would be lost.
 pub(super) fn last_usable_call(

@@ -90,9 +90,9 @@ impl Plan {
         let (trusted, risk) = sources.trusted.unzip();
         confirmation.trusted = Trusted::Only(trusted);
         risks.extend(risk);
+        let name = app_data::usable_name(proved.iter().map(|it| it.remains), chain.current().app());
         let usable_call = |it: &Proved<'_>| {
-            let label = chain.current().app();
-            let last = app_data::last_usable_call(it.remains, label, (end.ordinal, &carried));
+            let last = app_data::last_usable_call(it.remains, &name, (end.ordinal, &carried));
             Some((it.report.replica, last?))
         };
         let log = (&chain, &end, &carried);

@@ -10,6 +10,7 @@ use byzantine_consensus::{Blob, Ending, Record, Recovered, Request, Sequence};
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use prometheus::{Histogram, HistogramOpts};
 
+use super::app_data::outvoted;
 use super::app_files::{self, AppFiles};
 use super::bodies::{self, large_bodies};
 use super::error::failed;
@@ -180,15 +181,19 @@ impl Survivor {
     }
 }
 
-/// The app versions against whose data nothing is recorded.
+/// The app versions whose data may vote. That of an app that was outvoted has another name.
 fn sound_versions(data: &Path) -> Result<Vec<String>> {
-    let mut labels = snapshots::labels(data)?;
-    labels.retain(|label| {
-        let version = versions::directory(data, label);
-        let mut marks = [DIVERGED, OUTVOTED, RESTORING, REPLAY_MISMATCH].into_iter();
-        !marks.any(|it| version.join(it).exists())
-    });
-    Ok(labels)
+    let name = |label: String| {
+        let version = versions::directory(data, &label);
+        let has = |mark: &str| version.join(mark).exists();
+        let is_refused = [DIVERGED, RESTORING, REPLAY_MISMATCH].into_iter().any(has);
+        let is_outvoted = has(OUTVOTED);
+        (!is_refused).then(|| if is_outvoted { outvoted(&label) } else { label })
+    };
+    Ok(snapshots::labels(data)?
+        .into_iter()
+        .filter_map(name)
+        .collect())
 }
 
 /// Any replica's ledger of the service will do.

@@ -75,7 +75,7 @@ impl AppData {
     fn examine(&self, plan: &Plan, id: ReplicaId) -> Result<Result<Usable, String>, CliError> {
         let Some(limit) = plan.last_usable_call(id) else {
             return Ok(Err(
-                "it has diverged, or its replica has no usable ledger.".to_owned()
+                "it has diverged or was outvoted, or its replica has no usable ledger.".to_owned(),
             ));
         };
         let (replica, label) = (self.replica(id.0), plan.chain().current().app());

@@ -305,6 +305,23 @@ async fn durable_data_must_lie_within_the_log_and_is_spread_from_one_survivor_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn outvoted_durable_data_is_used_only_if_no_survivor_has_other_data() {
+    let project = project("register");
+    let mut service = repriced(&project).await;
+    destroy(&service, &[2, 3]);
+    for (replica, plan) in [
+        (0, "trusts replica 1"),
+        (1, "equal on these replicas: 0, 1"),
+    ] {
+        let directory = service.replica_directory(replica);
+        fs::write(directory.join("ledger/app-outvoted"), "").unwrap();
+        says(&recover(&service, &[]), 1, &[plan]);
+    }
+    says(&recover(&service, &["--yes"]), 0, &[LOSSLESS]);
+    assert_eq!(state_after(&mut service).await, 42);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn on_plain_hosts_the_ordinal_of_durable_data_is_checked_before_a_key_is_erased() {
     let project = project("register");
     let mut service = repriced(&project).await;
