@@ -44,9 +44,14 @@ pub enum Event {
     Outvoted(u64),
     /// f+1 members have given another response to this call than the app.
     Opposed(u64),
-    /// The app was opposed on a write, at this call or before. True if that write has failed on it,
-    /// with a 5xx or a crash, so that it may lack an effect that other apps have.
-    OnWrite(u64, bool),
+    /// The app was opposed on this write.
+    OnWrite(u64),
+    /// It has answered a write with a 5xx, at this call or before, and f+1 members have not.
+    Failed(u64),
+    /// A replay has got a 5xx for this write, which has a certified 502.
+    FailedAgain(u64),
+    /// Whether the app has done without a write for so long that the members will not void it.
+    Lacks(bool),
     /// The responses to this call have differed. The mask has a bit for each member that was opposed,
     /// and the last number is f+1.
     Split(u64, u64, usize),
@@ -128,14 +133,17 @@ impl Conduct {
                 self.turns.note_opposition(call);
             }
             Event::Live(_) | Event::Opposed(_) => {}
-            Event::OnWrite(call, has_failed) => self.turns.note_write(call, has_failed),
+            Event::OnWrite(call) => self.turns.note_write(call),
+            Event::Failed(call) => self.turns.note_failure(call),
+            Event::FailedAgain(call) => self.turns.note_failure_in_replay(call),
+            Event::Lacks(lacks) => self.turns.set_lacking(lacks),
             Event::Split(call, opposed, weak_quorum) => {
                 self.turns.note_split(call, opposed, weak_quorum);
             }
             Event::Absent(member) => self.turns.forget(member),
             Event::Restarted(call) => {
                 self.observe(Event::Outvoted(call));
-                self.observe(Event::OnWrite(call, false));
+                self.observe(Event::OnWrite(call));
             }
             Event::Rebuilt(start) => {
                 let (after, is_vouched) = start.map_or((0, true), |it| (it.0.ordinal, it.2));

@@ -362,6 +362,12 @@ impl<I: Clone + PartialEq> Planner<I> {
             || (self.trials.has_skipped && self.skipped.stored().trial == Some(call))
     }
 
+    /// The calls that are skipped because the app does not survive them, unless they are void.
+    pub fn harmful(&self) -> impl DoubleEndedIterator<Item = u64> {
+        let calls = self.skipped.stored().calls.iter().copied();
+        calls.filter(|it| !self.skipped.lacks_void(*it))
+    }
+
     /// The app's state lacks these void calls, or the state that had them is given up.
     pub fn note_void(&mut self, calls: impl IntoIterator<Item = u64>) {
         self.skipped.add_void(calls);

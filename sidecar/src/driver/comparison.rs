@@ -174,8 +174,13 @@ impl Comparison {
 
     fn on_answers(&mut self, from: ReplicaId, sequence: Sequence, answers: &[Answer]) {
         if let Some(slot) = self.slots.get_mut(&sequence) {
-            let found = answers.iter().filter_map(|it| slot.difference(from, it));
-            self.effects.extend(found.map(Effect::Differs));
+            for answer in answers {
+                if let Some(found) = slot.difference(from, answer) {
+                    let failure = slot.failure(found.index, answer, self.weak_quorum);
+                    self.findings.extend(failure);
+                    self.effects.push(Effect::Differs(found));
+                }
+            }
         }
     }
 

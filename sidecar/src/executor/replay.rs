@@ -450,7 +450,7 @@ impl Replayer {
                 self.planner.responded(replay.instance, ordinal, now);
                 let is_disputed = call.ordered.batch.recorded.is_some() && call.expected.is_none();
                 if is_disputed && is_write(item) && is_failure(&answer) {
-                    let failed = differences::Event::OnWrite(ordinal, true);
+                    let failed = differences::Event::FailedAgain(ordinal);
                     self.snapshots.conduct().tell(failed);
                 }
                 self.compare(replay.health, call, &answer, replay.app.drift_of(ordinal))?;

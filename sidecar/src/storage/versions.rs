@@ -39,7 +39,7 @@ pub(crate) const DIVERGED: &str = "app-diverged";
 
 /// Exists while an app that keeps voting has been outvoted since its last certified snapshot.
 pub(crate) const OUTVOTED: &str = "app-outvoted";
-/// Exists while the data of a `Durable` app may lack a write with a certified 502 that others have.
+/// Exists while a `Memory` or `Durable` app may lack a write with a certified 502 that others have.
 pub(crate) const FAILED_IN_DISPUTE: &str = "app-failed-in-dispute";
 
 /// Exists from before a durable app gets a snapshot until the result is verified.

@@ -14,7 +14,7 @@ const NONDETERMINISTIC: &str = "the app is not deterministic: correct replicas g
      responses. A request gets a 502 unless a quorum gives the same one";
 
 const DOCTOR: &str = "make the app give the same response on every replica; `byz doctor --record \
-     requests.json -- COMMAND` finds the cause when you send it the requests below";
+     ../requests.json -- COMMAND` finds the cause when you send it the requests below";
 
 /// What no faulty replica can have invented or hidden. It is part of the JSON output.
 #[derive(Debug, Default, Serialize)]

@@ -48,16 +48,28 @@ struct Evidence {
     oppositions: u8,
     /// Whether one of them is a write, or may have been one.
     on_write: bool,
-    /// Whether such a write has failed on the app, which may thus lack its effect.
-    has_failed: bool,
+    /// Whether the app may lack a write that others have, because it answered that with a 5xx.
+    failure: Failure,
+    /// Whether it may lack one because it did not survive it.
+    lacks_write: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Failure {
+    #[default]
+    None,
+    Present,
+    /// That state was given up. A replay may fail in the same way.
+    Earlier,
 }
 
 impl Evidence {
     /// Whether the app's state is the likely cause. With more than f members opposed, a correct one
     /// is among them, so the app is not deterministic and a replay would change nothing.
-    const fn points_at_app(&self) -> bool {
+    fn points_at_app(&self) -> bool {
         let are_few = self.opposed == 0 || (self.opposed.count_ones() as usize) < self.weak_quorum;
-        self.has_failed || (are_few && (!self.on_write || self.oppositions >= AFTER_A_WRITE))
+        let lacks_write = self.lacks_write || self.failure == Failure::Present;
+        lacks_write || (are_few && (!self.on_write || self.oppositions >= AFTER_A_WRITE))
     }
 }
 
@@ -65,7 +77,10 @@ impl Turns {
     /// The app's state was given up.
     pub(super) fn end(&mut self) {
         (self.asked_since, self.is_running) = (None, false);
-        self.evidence = Evidence::default();
+        let Evidence { last, failure, .. } = std::mem::take(&mut self.evidence);
+        if failure != Failure::None {
+            (self.evidence.last, self.evidence.failure) = (last, Failure::Earlier);
+        }
     }
 
     pub(super) fn note_opposition(&mut self, call: u64) {
@@ -73,10 +88,25 @@ impl Turns {
         self.evidence.oppositions = self.evidence.oppositions.saturating_add(1);
     }
 
-    pub(super) fn note_write(&mut self, call: u64, has_failed: bool) {
+    pub(super) fn note_write(&mut self, call: u64) {
         self.evidence.last = self.evidence.last.max(call);
         self.evidence.on_write = true;
-        self.evidence.has_failed |= has_failed;
+    }
+
+    pub(super) fn note_failure(&mut self, call: u64) {
+        self.note_write(call);
+        self.evidence.failure = Failure::Present;
+    }
+
+    /// Only an earlier failure shows that other apps have such a write.
+    pub(super) fn note_failure_in_replay(&mut self, call: u64) {
+        if self.evidence.failure == Failure::Earlier {
+            self.note_failure(call);
+        }
+    }
+
+    pub(super) const fn set_lacking(&mut self, lacks_write: bool) {
+        self.evidence.lacks_write = lacks_write;
     }
 
     pub(super) fn note_split(&mut self, call: u64, opposed: u64, weak_quorum: usize) {
@@ -99,8 +129,8 @@ impl Turns {
 
 impl Conduct {
     /// Whether the app may lack a write that other apps have, because it failed here.
-    pub const fn has_failed_write(&self) -> bool {
-        self.turns.evidence.has_failed
+    pub fn has_failed_write(&self) -> bool {
+        self.turns.evidence.failure == Failure::Present
     }
 
     /// [`Claim::wants_turn`] of a member whose app is repaired by replay, and which sends that claim

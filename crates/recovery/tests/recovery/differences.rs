@@ -165,8 +165,11 @@ fn a_member_owes_everything_until_it_has_taken_part() {
 
 #[test]
 fn an_app_is_given_up_only_if_the_evidence_points_at_it() {
-    use Event::{Absent, Certified, OnWrite, Opposed, Outvoted, Restarted, Split};
-    let (own, peer, write) = (Split(1, 0b01, 2), Split(2, 0b10, 2), OnWrite(1, false));
+    use Event::{
+        Absent, Certified, Failed, FailedAgain, Lacks, OnWrite, Opposed, Outvoted, Rebuilt,
+        Restarted, Split,
+    };
+    let (own, peer, write) = (Split(1, 0b01, 2), Split(2, 0b10, 2), OnWrite(1));
     for (events, asks) in [
         (&[own][..], true),
         (&[own, peer], false),
@@ -174,8 +177,13 @@ fn an_app_is_given_up_only_if_the_evidence_points_at_it() {
         (&[own, peer, Absent(2)], false),
         (&[own, peer, Certified(1)], false),
         (&[own, peer, Certified(2)], true),
-        (&[own, peer, OnWrite(1, true)], true),
-        (&[OnWrite(2, true), Certified(1), own, peer], true),
+        (&[own, peer, Failed(1)], true),
+        (&[own, peer, FailedAgain(1)], false),
+        (&[Failed(1), Rebuilt(None), own, peer], false),
+        (&[Failed(1), Rebuilt(None), FailedAgain(1), own, peer], true),
+        (&[own, peer, Lacks(true)], true),
+        (&[own, peer, Lacks(true), Lacks(false)], false),
+        (&[Failed(2), Certified(1), own, peer], true),
         (&[Opposed(1), write, Outvoted(1)], false),
         (&[Opposed(1), write, Opposed(2)], true),
         (&[Opposed(1), write, peer, Opposed(2)], true),

@@ -47,6 +47,14 @@ struct Call {
     place: usize,
     ordinal: u64,
     is_write: bool,
+    /// How many members have shown another response than a 5xx, if the own one is that.
+    executed_by: usize,
+}
+
+impl Call {
+    fn on_write(&self) -> Option<Event> {
+        self.is_write.then_some(Event::OnWrite(self.ordinal))
+    }
 }
 
 struct Claim {
@@ -81,6 +89,7 @@ impl Slot {
                 place: it.place.index as usize,
                 ordinal,
                 is_write: !is_safe(&it.request.method),
+                executed_by: 0,
             }),
             _ => None,
         };
@@ -158,7 +167,7 @@ impl Slot {
                 let opposed = self.opposed(call, weak_quorum);
                 if opposed & bit(self.own) != 0 {
                     tell(Event::Opposed(call.ordinal));
-                    self.on_write(call).into_iter().for_each(&mut tell);
+                    call.on_write().into_iter().for_each(&mut tell);
                 }
                 if opposed != 0 {
                     tell(Event::Split(call.ordinal, opposed, weak_quorum));
@@ -180,7 +189,7 @@ impl Slot {
         ));
         for call in self.calls.iter().filter(|it| differs(certified, it)) {
             tell(Event::Outvoted(call.ordinal));
-            self.on_write(call).into_iter().for_each(&mut tell);
+            call.on_write().into_iter().for_each(&mut tell);
         }
     }
 
@@ -194,11 +203,21 @@ impl Slot {
         opposed.fold(0, |all, it| all | bit(it.0))
     }
 
-    fn on_write(&self, call: &Call) -> Option<Event> {
-        let has_failed =
-            || (self.answer(call.place).and_then(leaf)).is_some_and(|it| it.status >= 500);
-        call.is_write
-            .then(|| Event::OnWrite(call.ordinal, has_failed()))
+    /// Rule 93: counts a member's differing answer at this index, and tells once that f+1 members have
+    /// executed a write which the own app has answered with a 5xx.
+    pub(super) fn failure(
+        &mut self,
+        index: u32,
+        theirs: &Answer,
+        weak_quorum: usize,
+    ) -> Option<Event> {
+        let has_failed = |it: &Answer| leaf(it).is_some_and(|it| it.status >= 500);
+        let place = index as usize;
+        let is_lacking = self.answer(place).is_some_and(has_failed) && !has_failed(theirs);
+        let mut writes = self.calls.iter_mut().filter(|it| it.is_write && is_lacking);
+        let call = writes.find(|it| it.place == place)?;
+        call.executed_by += 1;
+        (call.executed_by == weak_quorum).then_some(Event::Failed(call.ordinal))
     }
 
     /// Names the members whose answers are not the certified ones.

@@ -80,6 +80,30 @@ fn readers_are_blamed_only_if_no_other_answer_differs() {
     }
 }
 
+#[test]
+fn a_write_has_failed_here_only_if_two_members_have_executed_it() {
+    for (statuses, has_failed) in [([200, 200], true), ([200, 500], false), ([500, 500], false)] {
+        let mut comparison = fresh().opposed_by(2);
+        let mut write = item(0);
+        write.request.method = "POST".into();
+        comparison.started(&Execution {
+            sequence: FIRST,
+            batch: Digest::of(b""),
+            items: vec![write],
+            recorded: Some(vec![Some(answer(500, &[], "ours"))]),
+        });
+        comparison.end_turn();
+        for (from, status) in (1..).map(ReplicaId).zip(statuses) {
+            let theirs = [answer(status, &[], "theirs")];
+            for frame in [result(from, FIRST, &theirs), give(&theirs)] {
+                comparison.begin_turn(&[Event::Received { from, frame }]);
+            }
+        }
+        let failed = differences::Event::Failed(1);
+        assert_eq!(comparison.take_findings().contains(&failed), has_failed);
+    }
+}
+
 fn fresh() -> Comparison {
     Comparison::new(OWN, Sequence(0))
 }

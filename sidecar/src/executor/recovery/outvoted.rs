@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
@@ -16,12 +17,17 @@ use crate::storage::conduct::ConductBoard;
 use crate::storage::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use crate::telemetry::unix_milliseconds;
 
+/// Within this time the members void a write that a quorum of them has done without.
+const TIME_TO_VOID: Duration = Duration::from_secs(10);
+
 /// What is known against the state of a running app.
 pub(in crate::executor) struct Doubts {
     /// A `Directory` app has its record of serving instead.
     outvoted: Mark,
-    /// A write with a certified 502 has failed on a `Durable` app.
+    /// The app has answered a write with a 5xx, and f+1 members have not.
     failed: Mark,
+    /// Since when it has done without a write that is not void.
+    lacks_since: Option<Instant>,
     /// The app's responses to inherited writes, by batch and call, until the ledger has the batch.
     inherited: VecDeque<(Sequence, Vec<(u64, Answer)>)>,
 }
@@ -32,6 +38,7 @@ impl Doubts {
         Self {
             outvoted: Mark::open(beside.with_file_name(OUTVOTED)),
             failed: Mark::open(beside.with_file_name(FAILED_IN_DISPUTE)),
+            lacks_since: None,
             inherited: VecDeque::new(),
         }
     }
@@ -77,7 +84,7 @@ impl Recovery {
             self.conduct().tell(Event::Restarted(last_call.max(1)));
         }
         if self.doubts.failed.is_set {
-            self.conduct().tell(Event::OnWrite(last_call, true));
+            self.conduct().tell(Event::Failed(last_call));
         }
     }
 
@@ -142,23 +149,33 @@ impl Recovery {
                 Strategy::Memory(_) | Strategy::Durable(_) => self.doubts.outvoted.store(),
             }
         }
+        if !matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
+            return;
+        }
         let has_failed = self.conduct().conduct().has_failed_write();
-        if matches!(self.strategy, Strategy::Durable(_)) && self.doubts.failed.set(has_failed) {
+        if self.applied().is_some() && self.doubts.failed.set(has_failed) {
             self.doubts.failed.store();
         }
-        if is_opposed && matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
+        if is_opposed {
             self.rebuild_in_turn(app).await;
         }
     }
 
     /// Rule 93. The rebuild sends the calls that the app has done without, as other apps may have them.
     async fn rebuild_in_turn(&mut self, app: &mut Caller) {
-        let AppState::Current { instance, applied } = &self.tracker.state else {
+        let AppState::Current { instance, .. } = &self.tracker.state else {
             return;
         };
-        if self.tracker.replayer.has_done_without() {
-            self.conduct().tell(Event::OnWrite(*applied, true));
-        }
+        let since = self.doubts.lacks_since.unwrap_or_else(Instant::now);
+        self.doubts.lacks_since = self
+            .tracker
+            .replayer
+            .has_done_without()
+            .await
+            .then_some(since);
+        let has_waited = |it: Instant| it.elapsed() >= TIME_TO_VOID;
+        let lacks = self.doubts.lacks_since.is_some_and(has_waited);
+        self.conduct().tell(Event::Lacks(lacks));
         if self.conduct().take_turn(unix_milliseconds()) {
             tracing::warn!(
                 "other replicas gave other responses than this app; it is its turn to be rebuilt"
@@ -167,6 +184,7 @@ impl Recovery {
             self.strategy
                 .discard(&mut self.tracker, app, instance, 1)
                 .await;
+            self.doubts.lacks_since = None;
         }
     }
 }

@@ -200,10 +200,20 @@ impl Replayer {
         trial
     }
 
-    /// Whether the app lacks a failed call that is not void, so that other apps may have its effect.
-    pub(in crate::executor) fn has_done_without(&self) -> bool {
-        let has = |it: &Voids| !it.view.borrow().dispensable.is_empty();
-        self.voids.as_ref().is_some_and(has)
+    /// Whether the app lacks a failed write that is not void, so that other apps may have its effect.
+    pub(in crate::executor) async fn has_done_without(&self) -> bool {
+        let Some(voids) = &self.voids else {
+            return false;
+        };
+        for call in self.planner.harmful().rev().take(MAX_LOOKUPS) {
+            if let Ok(Judged::Dispensable(at, true)) = self.judge(call).await
+                && Some(Sequence(at.sequence())) > self.snapshots.newest()
+                && !voids.log.voids().contains_key(&at)
+            {
+                return true;
+            }
+        }
+        false
     }
 
     pub(super) fn is_void(&self, item: &ExecutionItem) -> bool {
@@ -282,7 +292,7 @@ impl Replayer {
         let mut judged = Vec::new();
         for call in unjudged.take(MAX_LOOKUPS).copied().collect::<Vec<_>>() {
             match self.judge(call).await {
-                Ok(Judged::Dispensable(position)) => judged.push((call, Some(position))),
+                Ok(Judged::Dispensable(position, _)) => judged.push((call, Some(position))),
                 Ok(Judged::Needed) | Err(ReplayError::History(LedgerError::Pruned { .. })) => {
                     judged.push((call, None));
                 }
@@ -309,7 +319,7 @@ impl Replayer {
         let index = batch.items.iter().position(|it| ordinal(it) == Some(call));
         let index = index.filter(|it| !is_write(&batch.items[*it]) || has_failed(batch, *it));
         Ok(index.map_or(Judged::Needed, |it| {
-            Judged::Dispensable(position(&batch.items[it]))
+            Judged::Dispensable(position(&batch.items[it]), is_write(&batch.items[it]))
         }))
     }
 }
@@ -317,6 +327,7 @@ impl Replayer {
 /// What the log says about a call that was skipped.
 enum Judged {
     Uncertified,
-    Dispensable(Position),
+    /// True if it is a write.
+    Dispensable(Position, bool),
     Needed,
 }
