@@ -227,16 +227,44 @@ async fn a_snapshot_under_writes_has_every_earlier_one() {
     assert_eq!(again.errors, "", "nothing is requested or awaited");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots() {
+fn manifest_of_version(behavior: u32) -> tempfile::NamedTempFile {
     let manifest = tempfile::NamedTempFile::with_suffix(".yaml").unwrap();
     let state = json!({"type": "Directory", "path": "/data"});
     let app = json!({"image": "notes", "command": ["notes"], "state": state});
     let service = json!({
         "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
-        "metadata": {"name": "notes"}, "spec": {"app": app, "http": {"behavior": 4}},
+        "metadata": {"name": "notes"}, "spec": {"app": app, "http": {"behavior": behavior}},
     });
     fs::write(&manifest, service.to_string()).unwrap();
+    manifest
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of_them() {
+    let manifest = manifest_of_version(7);
+    let mut notes = Notes::with_an_expired_write(&["-f", manifest.path().to_str().unwrap()]).await;
+    for replica in [0, 1] {
+        notes.service.kill(replica, Part::App);
+        notes.reports(replica, |it| it.app.replay_mismatch).await;
+    }
+    // With two apps, many writes get a 502.
+    let write = async || {
+        let call = Call::post("/", &json!(1), notes.key());
+        let response = notes.service.client().call(&call, 3).await;
+        (response.status() == 200).then(|| response.json().as_u64().unwrap())
+    };
+    let count = until("two apps acknowledge a write", write, Option::is_some).await;
+    fs::write(notes.service.replica_directory(2).join("app/notes.db"), "").unwrap();
+    notes.service.kill(2, Part::App);
+    let command = notes.advised("byz recover --data DIR --from-files").await;
+    let ran = notes.succeeds(&format!("{command} --accept-loss")).await;
+    assert!(ran.output.contains("trusts replica 3"), "{ran:#?}");
+    notes.has(count.unwrap()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots() {
+    let manifest = manifest_of_version(4);
     let notes = Notes::start(&["-f", manifest.path().to_str().unwrap()]).await;
     notes.write("/").await;
     notes.settle().await;
