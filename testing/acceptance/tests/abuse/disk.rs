@@ -113,7 +113,7 @@ async fn the_status_says_while_the_disk_is_nearly_full() {
         let mut reasons = reasons.iter();
         (reasons.any(|it| it.starts_with("the disk is nearly full")) == full).then_some(())
     };
-    std::fs::write(&filler, vec![1; 235_000_000]).expect("the disk has room for it");
+    disk.fill(&filler, 20_000_000);
     eventually("the status names the disk", async || says(true).await).await;
     std::fs::remove_file(&filler).expect("it can be removed");
     eventually("the status is clear again", async || says(false).await).await;
