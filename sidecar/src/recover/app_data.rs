@@ -3,16 +3,12 @@
 use byzantine_consensus::{Carried, Record};
 
 use super::report::Remains;
+use super::survivor::outvoted;
 
 /// What a plan says unless its platform keeps the data.
 pub(super) const SET_ASIDE: &str = "The data of the Durable apps is NOT used: it is set aside, and \
     every app is rebuilt. That is not rehearsed. If the app's code or settings have changed, the \
     replay may differ, and no replica is ready until you put a copy of that data in place.";
-
-/// The name under which a report lists this version if its data was outvoted, but kept voting.
-pub(super) fn outvoted(label: &str) -> String {
-    format!("{label} outvoted")
-}
 
 /// The name of the data that a plan can use. Outvoted data may lack an acknowledged write, so it counts
 /// only if no survivor has other data, as when a page differs.

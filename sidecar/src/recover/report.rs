@@ -63,7 +63,7 @@ pub(super) struct Remains {
     /// The large body after which its bodies begin, because it is corrupt.
     #[borsh(skip)]
     pub(super) corrupt_body: Option<Digest>,
-    /// The versions of a `Durable` app whose data may vote; see `app_data::outvoted`.
+    /// The versions of a `Durable` app whose data may vote; see `survivor::outvoted`.
     #[borsh(skip)]
     pub(super) sound_versions: Vec<String>,
     #[borsh(skip)]

@@ -10,7 +10,6 @@ use byzantine_consensus::{Blob, Ending, Record, Recovered, Request, Sequence};
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use prometheus::{Histogram, HistogramOpts};
 
-use super::app_data::outvoted;
 use super::app_files::{self, AppFiles};
 use super::bodies::{self, large_bodies};
 use super::error::failed;
@@ -179,6 +178,11 @@ impl Survivor {
     pub(super) fn successor(&self) -> Result<Option<String>> {
         Ok(self.ledger.ending(0)?.map(|it: Ending| it.text))
     }
+}
+
+/// The name under which a report lists this version if its data was outvoted, but kept voting.
+pub(super) fn outvoted(label: &str) -> String {
+    format!("{label} outvoted")
 }
 
 /// The app versions whose data may vote. That of an app that was outvoted has another name.
