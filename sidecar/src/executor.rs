@@ -75,6 +75,8 @@ use snapshot_schedule::SnapshotSchedule;
 
 pub use app::caller::LATE_TIMEOUT;
 pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
+#[doc(hidden)]
+pub use app::control::{PAUSE_READER, REPORT_LOCKS, RESUME_READER};
 pub(crate) use app::custody::Custody;
 pub use app::idleness::{Idleness, wait_until_idle};
 pub use byzantine_status::OUTVOTED_IN_MEMORY;
@@ -357,6 +359,7 @@ impl Executor {
             let is_idle = self.port.executions.is_empty();
             if is_idle {
                 self.recovery.catch_up(&mut self.app).await;
+                self.tend_readers().await;
             }
             self.serve_reads().await;
             if is_idle {
@@ -381,7 +384,6 @@ impl Executor {
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
                     self.recovery.check_app(&mut self.app).await;
-                    self.tend_readers().await;
                     self.recovery.publish_stance(&self.app).await;
                     self.snapshots.while_idle(&mut self.recovery, &mut self.app).await;
                     self.do_duty().await;

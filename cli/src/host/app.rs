@@ -4,6 +4,7 @@
 
 pub(crate) mod command;
 pub(crate) mod control;
+pub(crate) mod descendants;
 mod error;
 pub(crate) mod guard;
 mod identity;

@@ -6,10 +6,13 @@
 
 #include "launcher.h"
 
-enum { MAX_ANCESTORS = 1024, MAX_EARLY = 64, STAT_BYTES = 1024, DYING_MS = 1000 };
+enum { MAX_ANCESTORS = 1024, MAX_EARLY = 64, STAT_BYTES = 1024, DYING_MS = 1000, PAUSING_MS = 2000 };
 
 /// Fields of /proc/ID/stat, as proc(5) numbers them.
-enum { STATE = 3, PARENT = 4, BLOCKED = 32, IGNORED = 33, CAUGHT = 34 };
+enum { STATE = 3, PARENT = 4, FLAGS = 9, BLOCKED = 32, IGNORED = 33, CAUGHT = 34 };
+
+/// The flag of a process that has begun to exit.
+enum { EXITING = 4 };
 
 /// Returns the text from the field STATE on, which is empty if the process is gone.
 static const char *read_stat(long id, char text[STAT_BYTES]) {
@@ -86,12 +89,50 @@ void terminate_descendants(void) {
     SYSTEM(close, all.directory);
 }
 
-void signal_descendants(int signal) {
+int for_all_descendants(int (*visit)(long id, long argument), long argument) {
     long self = SYSTEM(getpid);
     struct listing all = {.directory = SYSTEM(openat, AT_FDCWD, "/proc", O_RDONLY | O_CLOEXEC)};
+    int holds = all.directory >= 0;
     for (const char *name; (name = next_entry(&all));) {
         long id = parse_decimal(name);
-        if (descends_from(id, self)) SYSTEM(kill, id, signal);
+        if (descends_from(id, self) && !visit(id, argument)) holds = 0;
     }
     SYSTEM(close, all.directory);
+    return holds;
+}
+
+static int send_signal(long id, long signal) { return !SYSTEM(kill, id, signal); }
+
+void signal_descendants(int signal) { for_all_descendants(send_signal, signal); }
+
+int has_ended(long id) {
+    char text[STAT_BYTES];
+    const char *stat = read_stat(id, text);
+    return !*stat || field(stat, FLAGS) & EXITING;
+}
+
+/// A thread that waits for a disk, or for its child of `vfork`, stops before it runs the app's code again.
+static int pause_process(long id, long signal) {
+    char digits[DIGITS], path[48], text[STAT_BYTES];
+    JOIN(path, "/proc/", decimal(digits, id), "/task");
+    struct listing all = {.directory = SYSTEM(openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC)};
+    int is_paused = 1;
+    send_signal(id, signal);
+    for (const char *thread; (thread = next_entry(&all));) {
+        char state = *read_stat(parse_decimal(thread), text);
+        if (state == 'R' || state == 'S') is_paused = 0;
+    }
+    SYSTEM(close, all.directory);
+    return is_paused;
+}
+
+/// Repeats, because a process may fork meanwhile.
+int pause_descendants(void) {
+    const struct timespec pause = {0, 200000};
+    for (int64_t deadline = monotonic_ms() + PAUSING_MS; monotonic_ms() < deadline;) {
+        // The second pass finds a child that was forked just before its parent stopped.
+        if (for_all_descendants(pause_process, SIGSTOP) && for_all_descendants(pause_process, SIGSTOP)) return 1;
+        SYSTEM(nanosleep, &pause, NULL);
+    }
+    return 0;
 }

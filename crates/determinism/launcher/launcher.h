@@ -33,10 +33,19 @@ int supervise(const char *socket, int is_reader, char **options, char **command)
 /// descendants.c: whether /proc shows this process's PID namespace, which the next function needs.
 int can_list_processes(void);
 
-/// Sends a signal to every descendant of this process.
+/// Calls `visit` for every descendant of this process. Returns whether it has never returned 0.
+int for_all_descendants(int (*visit)(long id, long argument), long argument);
+/// Sends a signal to each of them.
 void signal_descendants(int signal);
 /// Sends each of them SIGTERM, so that no parent that dies of it hides the exit status of a child.
 void terminate_descendants(void);
+/// Stops all of them until SIGCONT. Returns whether that has succeeded.
+int pause_descendants(void);
+/// Whether a process is gone, or runs no code of the app any more.
+int has_ended(long id);
+
+/// locks.c: sends the sidecar the locks of all descendants. Returns whether the report is whole.
+int report_locks(long connection);
 
 /// scratch.c: empties BYZANTINE_SCRATCH and the directory of each leading `--empty` option, except
 /// for mount points, or exits.

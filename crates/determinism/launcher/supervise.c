@@ -22,6 +22,7 @@ enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000,
 enum { MAX_GRACE_MS = 100000000 };
 enum { HOLD_MS = 20000 }; // a stopping sidecar leaves, or stops the app, after 18 s
 enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
+enum { LOCKS = 'L', PAUSE = 'P', RESUME = 'C' }; // for readers
 enum { DONE = 'D', FAILED = 'F', OVERDUE = 'K' };
 enum { ENDED = 'E', SIGNALED = 'X' }; // sent unasked
 
@@ -192,6 +193,10 @@ static int watch(struct supervisor *self) {
         event = next_event(self, FOREVER);
         if (event >= '0' && event <= '9' && grace_ms < MAX_GRACE_MS)
             grace_ms = grace_ms * 10 + (event - '0');
+        if (event == RESUME) signal_descendants(SIGCONT);
+        // A reader of which the sidecar can know nothing must not live during a write.
+        if ((event == PAUSE && !pause_descendants()) || (event == LOCKS && !report_locks(self->connection)))
+            event = CLOSED;
         self->failure = 0;
         reap(self);
     } while (self->app && event != TERMINATE && event != CLOSED);

@@ -1,4 +1,4 @@
-// Shows the app the port and the host name of machine.h, and passes its connections to outbound.h.
+// Shows the app the port and the host name of machine.h, and passes its connections to outbound.h and reader.h.
 #include "machine.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "names.h"
 #include "outbound.h"
 #include "page.h"
+#include "reader.h"
 #include "system.h"
 
 extern char **environ;
@@ -25,15 +26,16 @@ __attribute__((constructor)) static void find_machine(void) {
 // ---- The port ----
 
 WRAP(int, bind, int file, const void *address, uint32_t length) {
-    if (!has_port(address, length, ports.seen)) return ORIGINAL(bind)(file, address, length);
     union address real;
-    length = with_port(&real, address, ports.real);
-    return ORIGINAL(bind)(file, &real, length);
+    if (has_port(address, length, ports.seen)) length = with_port(&real, address, ports.real), address = &real;
+    int result = ORIGINAL(bind)(file, address, length);
+    if (!result) note_own_socket(file);
+    return result;
 }
 
 WRAP(int, listen, int file, int backlog) {
     int result = ORIGINAL(listen)(file, backlog);
-    if (!result) note_listener(file);
+    if (!result) note_listener(file), note_own_socket(file);
     return result;
 }
 
@@ -42,6 +44,7 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     if (has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address)))
         length = with_port(&real, address, ports.real), address = &real;
     long refusal = admit_connection(file, address, length, name_of(address, length));
+    if (!refusal) refusal = admit_destination(file, address, length);
     return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);
 }
 
@@ -54,6 +57,24 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     }
 NAMES(getsockname, 0)
 NAMES(getpeername, 1)
+
+// ---- Messages that need no connection ----
+
+WRAP(ssize_t, sendto, int file, const void *data, size_t size, int flags, const void *address, uint32_t length) {
+    long refusal = admit_destination(file, address, length);
+    return refusal ? with_errno(refusal) : ORIGINAL(sendto)(file, data, size, flags, address, length);
+}
+
+WRAP(ssize_t, sendmsg, int file, const struct msghdr *message, int flags) {
+    long refusal = admit_message(file, message);
+    return refusal ? with_errno(refusal) : ORIGINAL(sendmsg)(file, message, flags);
+}
+
+WRAP(int, sendmmsg, int file, struct mmsghdr *messages, unsigned count, int flags) {
+    long refusal = 0;
+    for (unsigned i = 0; messages && i < count && !refusal; i++) refusal = admit_message(file, &messages[i].msg_hdr);
+    return refusal ? with_errno(refusal) : ORIGINAL(sendmmsg)(file, messages, count, flags);
+}
 
 // ---- The host name ----
 

@@ -7,6 +7,7 @@
 #include "files.h"
 #include "page.h"
 #include "paths.h"
+#include "reader.h"
 #include "system.h"
 
 // ---- Descriptors ----
@@ -23,6 +24,8 @@ static int is_missing(int directory, const char *path) {
     struct stat about;
     return kernel(SYS_newfstatat, directory, (long)path, (long)&about, 0, 0, 0) == -ENOENT;
 }
+
+static int is_refused(int directory, const char *path) { return with_errno(admit_path(directory, path)) < 0; }
 
 /// Every call must be followed by `after`, which releases the lock.
 static struct opening before(int directory, const char *path, int flags) {
@@ -59,12 +62,14 @@ static int after(struct opening opening, int file, FILE *stream) {
 }
 
 WRAP(int, open, const char *path, int flags, int mode) {
+    if (is_refused(AT_FDCWD, path)) return -1;
     struct opening opening = before(AT_FDCWD, path, flags);
     return note_device(after(opening, ORIGINAL(open)(path, flags, mode), NULL), path, flags);
 }
 WRAP(int, open64, const char *path, int flags, int mode) { return wrap_open(path, flags, mode); }
 
 WRAP(int, openat, int at, const char *path, int flags, int mode) {
+    if (is_refused(at, path)) return -1;
     struct opening opening = before(at, path, flags);
     return note_device(after(opening, ORIGINAL(openat)(at, path, flags, mode), NULL), path, flags);
 }
@@ -73,6 +78,7 @@ WRAP(int, openat64, int at, const char *path, int flags, int mode) {
 }
 
 WRAP(int, creat, const char *path, int mode) {
+    if (is_refused(AT_FDCWD, path)) return -1;
     struct opening opening = before(AT_FDCWD, path, O_CREAT | O_WRONLY | O_TRUNC);
     return after(opening, ORIGINAL(creat)(path, mode), NULL);
 }
@@ -131,6 +137,7 @@ static int flags_of(const char *mode) {
 }
 
 WRAP(FILE *, fopen, const char *path, const char *mode) {
+    if (is_refused(AT_FDCWD, path)) return NULL;
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
     FILE *stream = ORIGINAL(fopen)(path, mode);
     after(opening, stream ? fileno(stream) : -1, stream);
@@ -140,6 +147,7 @@ WRAP(FILE *, fopen, const char *path, const char *mode) {
 WRAP(FILE *, fopen64, const char *path, const char *mode) { return wrap_fopen(path, mode); }
 
 WRAP(FILE *, freopen, const char *path, const char *mode, FILE *old) {
+    if (is_refused(AT_FDCWD, path)) return NULL;
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
     release_stream(old);
     FILE *stream = ORIGINAL(freopen)(path, mode, old);

@@ -9,10 +9,8 @@
 #include "machine.h"
 #include "system.h"
 
-#define APART __attribute__((noinline))
-
 enum { FREE, WRITING, COMPLETE };
-enum { DNS_PORT = 53, TRACKED = 1024 };
+enum { TRACKED = 1024 };
 
 static struct page *page;
 static struct outbound *table;
@@ -46,7 +44,7 @@ static void add_own_port(uint16_t port) {
     if (port && !is_own_port(port)) table->own_ports[table->own_count++ % OWN_PORTS] = port;
 }
 
-APART static int is_stream(int file) {
+APART int is_stream(int file) {
     int type = 0;
     uint32_t size = sizeof type;
     return !kernel(SYS_getsockopt, file, SOL_SOCKET, SO_TYPE, (long)&type, (long)&size, 0) &&

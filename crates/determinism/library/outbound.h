@@ -7,7 +7,10 @@
 
 #include "page.h"
 
-enum { DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, NAME_BYTES = 216 };
+/// Keeps a function's variables out of its callers' frames, for the small stack of a goroutine.
+#define APART __attribute__((noinline))
+
+enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, NAME_BYTES = 216 };
 
 /// The bits of `policy`.
 enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4 };
@@ -59,6 +62,9 @@ long admit_connection(int file, const void *address, uint32_t length, const char
 /// After the app has read a request: ends the open connections if that request is a replay, which
 /// would otherwise reach other services through a pool.
 void cut_connections(void);
+
+/// Whether a socket is a stream, as with TCP.
+int is_stream(int file);
 
 /// Whether an IPv4 or IPv6 address belongs to one of this machine's network interfaces.
 int is_of_machine(const void *address);

@@ -7,6 +7,7 @@
 #include "outbound.h"
 #include "page.h"
 #include "python.h"
+#include "reader.h"
 #include "runtimes.h"
 #include "system.h"
 #include "timing.h"
@@ -24,6 +25,7 @@ struct page *shared(void) {
     struct page *found = map_page(path);
     if (!joins_app(found, path, role)) return NULL;
     watch_outbound(found, path);
+    watch_reader(path);
     watch_workers(path);
     return page = found;
 }

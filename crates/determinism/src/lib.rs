@@ -11,6 +11,8 @@ mod launcher;
 mod library;
 mod outbound;
 mod page;
+#[doc(hidden)]
+pub mod reader;
 mod secret;
 mod timing;
 #[doc(hidden)]

@@ -176,7 +176,7 @@ fn address(slot: &[u8; SLOT_BYTES]) -> String {
     SocketAddr::new(host.to_canonical(), port).to_string()
 }
 
-fn field<const BYTES: usize>(bytes: &[u8], at: usize) -> [u8; BYTES] {
+pub(crate) fn field<const BYTES: usize>(bytes: &[u8], at: usize) -> [u8; BYTES] {
     std::array::from_fn(|index| bytes[at + index])
 }
 
@@ -185,7 +185,7 @@ fn table_of(page: &Path) -> PathBuf {
 }
 
 /// The app could put a link to the keys there, or a pipe that nobody writes to.
-fn open(path: &Path, writes: bool) -> io::Result<File> {
+pub(crate) fn open(path: &Path, writes: bool) -> io::Result<File> {
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     let mut options = File::options();
     options.read(true).write(writes).custom_flags(flags.bits());

@@ -1,4 +1,4 @@
-//! Django with `SQLite` and readers, under restricted Pod Security.
+//! Readers under restricted Pod Security: Django with `SQLite`, and an app with a database server.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 const CLIENTS: u32 = 4;
 const ROUNDS: u32 = 5;
 
-fn apply(namespace: &Namespace) -> Service {
+fn apply(namespace: &Namespace, command: &str, readers: u8) -> Service {
     let code = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -23,6 +23,7 @@ fn apply(namespace: &Namespace) -> Service {
         "data": {
             "groups_settings.py": include_str!("readers/groups_settings.py"),
             "groups_urls.py": include_str!("readers/groups_urls.py"),
+            "store.py": include_str!("readers/store.py"),
         },
     });
     namespace.cluster().apply(&code.to_string());
@@ -36,7 +37,8 @@ fn apply(namespace: &Namespace) -> Service {
         "spec": {
             "app": {
                 "image": "registry.invalid/byzantine/django:dev",
-                "command": ["/usr/bin/python3", "start_django.py"],
+                "command": ["/usr/bin/python3", command],
+                "readers": readers,
                 "env": [
                     {"name": "DJANGO_SETTINGS_MODULE", "value": "groups_settings"},
                     {"name": "DJANGO_SUPERUSER_PASSWORD", "value": "admin-password"},
@@ -148,7 +150,7 @@ async fn has_two_readers(service: &Service, replica: u64) {
 #[ignore = "long"]
 async fn django_readers_show_every_acknowledged_write_and_fail_alone() {
     let namespace = Namespace::new("e2e-readers");
-    let service = apply(&namespace);
+    let service = apply(&namespace, "start_django.py", 0);
     let clients = Clients::of(&service, BTreeSet::new());
     clients.write("POST", "before".to_owned()).await;
 
@@ -173,4 +175,31 @@ async fn django_readers_show_every_acknowledged_write_and_fail_alone() {
     replicas::all_agree(&service).await;
     let count = clients.acknowledged().len();
     println!("    deleted pod: all replicas show the {count} writes");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn a_reader_cannot_write_through_the_database_server_or_keep_a_lock() {
+    let namespace = Namespace::new("e2e-reader-sockets");
+    let service = apply(&namespace, "/groups/store.py", 2);
+    let clients = Clients::of(&service, BTreeSet::new());
+    for (method, target, expected) in [
+        ("POST", "/socket", "added 1"),
+        ("POST", "/loopback", "added 2"),
+        ("GET", "/socket", "refused 2"),
+        ("GET", "/loopback", "refused 2"),
+        ("GET", "/lock", "read 2"),
+        ("POST", "/socket", "added 3"),
+        ("GET", "/", "read 3"),
+    ] {
+        let response = clients.send(method, target, 200).await;
+        assert_eq!(response.text(), expected, "{method} {target}");
+        println!("    {method} {target}: {expected}");
+    }
+    replicas::all_agree(&service).await;
+    let (_, status) = service.admin_page(0, "/status").await;
+    assert!(
+        status.contains("A reader was refused the use of"),
+        "{status}"
+    );
 }

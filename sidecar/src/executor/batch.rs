@@ -10,7 +10,7 @@ use byzantine_recovery::differences::Event;
 use byzantine_recovery::replay::MAX_ATTEMPTS;
 
 use super::Executor;
-use super::app::caller::{CallResult, OrderedCall, interposed};
+use super::app::caller::{CallResult, OrderedCall, interposed, may_have_lost_worker};
 use super::app::failure::CallFailure;
 use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
@@ -154,7 +154,7 @@ impl Executor {
             .await;
         let mut outcomes = Vec::with_capacity(sent.len());
         for (position, Sent { base, result }) in (first..).zip(sent) {
-            if result.is_err() {
+            if result.is_err() || may_have_lost_worker(&result) {
                 return (outcomes, Some((instance, result)));
             }
             let item = &execution.items[position];
@@ -222,6 +222,7 @@ impl Executor {
                 attempts += 1;
                 continue;
             }
+            let result = self.recovery.unless_unfinished(&self.app, result).await;
             let counts = !matches!(result, Err(CallFailure::BodyUnreadable(_)));
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,

@@ -8,6 +8,7 @@ use std::io;
 
 use byzantine_config::Config;
 use byzantine_consensus::Execution;
+use byzantine_determinism::reader::ReaderRecord;
 use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start};
 use byzantine_proof::Digest;
 
@@ -59,6 +60,8 @@ pub struct Inputs {
     page: Option<Page>,
     /// Absent where nothing watches the app's connections.
     outbound: Option<Outbound>,
+    /// Present for a reader with a page, from its first start on.
+    reader: Option<ReaderRecord>,
     /// The agreed time of the app's first start.
     first_start: u64,
     /// What it finds at its next start, or found at its last.
@@ -101,6 +104,7 @@ impl Inputs {
             starts_agreed: page.is_some() && app.state.kind == StateKind::Memory,
             page,
             outbound: None,
+            reader: None,
             first_start,
             start: Start::Fresh,
             behavior,
@@ -145,9 +149,24 @@ impl Inputs {
         Self::open_with(app, self.behavior)?.watching(app, &policy)
     }
 
-    /// Lets this process start as another one did.
-    pub(super) fn start_like(&mut self, other: &Self) {
+    /// Lets the reader with these settings start as another process did. If it `is_separate`, it
+    /// reaches only its own sockets.
+    pub(super) fn start_like(
+        &mut self,
+        other: &Self,
+        app: &App,
+        is_separate: bool,
+    ) -> io::Result<()> {
         self.write(|page| page.set_start(&other.start));
+        if let Some(provided) = &app.determinism {
+            self.reader = Some(ReaderRecord::create(&provided.page, is_separate)?);
+        }
+        Ok(())
+    }
+
+    /// Changes that for a running reader.
+    pub(super) fn separate(&self, is_separate: bool) -> io::Result<()> {
+        (self.reader.as_ref()).map_or(Ok(()), |it| it.set_blocks(is_separate))
     }
 
     fn set_start(&mut self, time: u64, key: Key) {
@@ -175,6 +194,7 @@ impl Inputs {
             starts_agreed: false,
             page: None,
             outbound: None,
+            reader: None,
             first_start: 0,
             start: Start::Fresh,
             behavior: Behavior::V1,

@@ -1,18 +1,22 @@
 //! Runs the reads of a `Directory` app on extra processes that see its files read-only.
 //!
-//! A reader starts and serves only within a call of this module, which returns when all are quiet
-//! again. So none holds a lock on the app's files, or reads them, while the main process writes.
+//! A reader serves only within a call of this module, which returns when all are quiet again. Its
+//! start goes on in the background, and is paused for the main process's calls. So none holds a lock on
+//! the app's files, or reads them, while the main process writes.
 
 mod blame;
 mod freshness;
+mod locks;
 mod process;
+mod warnings;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Outcome, Sequence};
+use byzantine_determinism::reader::Reach;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 
@@ -21,18 +25,20 @@ use super::app::stamp::summary;
 use crate::error::SidecarError;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::tasks::{lock, run_blocking};
-use crate::storage::directory_snapshots::{DirectorySnapshots, Topic, Transactions};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Topic, hot_journal};
 use crate::telemetry::Telemetry;
 use blame::{Blame, Remedy};
 use freshness::Freshness;
-use process::{Process, Served, Urgency};
+use process::{Process, START_LIMIT, Served};
 
 /// How often a read is sent at most.
 const MAX_ATTEMPTS: usize = 3;
 
-const OUTVOTED: &str = "This replica's readers are still outvoted after they were replaced, so their \
-    responses may depend on their memory. Next: see the differences in `byz status`, and remove the cache \
-    or the random numbers that the app keeps in memory, or exclude that path in readOnlyPaths.";
+/// The least time that reads wait for a start.
+const MIN_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The pause between two looks at the starts, while a read waits.
+const START_PAUSE: Duration = Duration::from_millis(2);
 
 /// The readers of one replica.
 pub(crate) struct Readers {
@@ -42,7 +48,13 @@ pub(crate) struct Readers {
     /// The last batch of which a reader has served a call.
     served: Sequence,
     blame: Blame,
-    transactions: Arc<Mutex<Transactions>>,
+    roots: Vec<PathBuf>,
+    /// Whether they reach only their own sockets.
+    is_separate: bool,
+    /// The longest time that a start of all of them is known to need.
+    usual_start: Duration,
+    /// How long reads have waited since a start last succeeded. All later calls wait with them.
+    waited: Duration,
     /// Whether one has started or served since the main process's last call.
     has_run: bool,
     store: Arc<DirectorySnapshots>,
@@ -79,7 +91,10 @@ impl Readers {
             outvoted: parts.outvoted,
             served: Sequence(0),
             blame: Blame::default(),
-            transactions: Arc::new(Mutex::new(Transactions::below(parts.roots))),
+            roots: parts.roots,
+            is_separate: main.separates_readers(Sequence(u64::MAX)),
+            usual_start: Duration::ZERO,
+            waited: Duration::ZERO,
             has_run: false,
             store: parts.store,
             telemetry: parts.telemetry,
@@ -93,15 +108,27 @@ impl Readers {
         self.telemetry.metrics().readers_ready.set(0);
     }
 
+    /// The main process has started in this time. Readers may have to share one core.
+    pub(super) fn expect_starts_like(&mut self, took: Duration) {
+        let count = u32::try_from(self.processes.len()).unwrap_or(u32::MAX);
+        self.usual_start = self.usual_start.max(took.saturating_mul(count));
+    }
+
     /// Fails if none of a new version's readers starts.
     pub(super) async fn prove(&mut self, main: &Caller) -> Result<(), String> {
-        for _ in 0..MAX_ATTEMPTS {
-            self.start(main, Urgency::Trial).await;
-            if self.ready() > 0 {
-                return Ok(());
+        self.processes.iter_mut().for_each(Process::forget_failures);
+        while self.ready() == 0 {
+            if self
+                .processes
+                .iter()
+                .all(|it| it.failures() >= MAX_ATTEMPTS)
+            {
+                return Err(self.start_trouble(main).unwrap_or_default());
             }
+            self.advance(main).await;
+            tokio::time::sleep(START_PAUSE).await;
         }
-        Err(self.start_trouble().unwrap_or_default())
+        Ok(())
     }
 
     /// While no call waits: starts those that are not running, and prepares a check if one is due.
@@ -111,24 +138,25 @@ impl Readers {
         {
             newest.kill().await;
         }
-        self.start(main, Urgency::Spare).await;
+        self.advance(main).await;
+        self.report_reach();
     }
 
     /// The main process is about to get a call. A read whose write was refused may have left its
     /// transaction open: its lock would fail that call, as in no replay, or its view would outlast it.
     pub(super) async fn before_write(&mut self) {
         self.freshness.note_write();
-        if !std::mem::take(&mut self.has_run) {
-            return;
+        if self.has_run {
+            self.report_reach();
+            join_all(self.processes.iter_mut().map(Process::give_way)).await;
+            self.has_run = false;
         }
-        let transactions = Arc::clone(&self.transactions);
-        if run_blocking(move || lock(&transactions).are_open()).await {
-            tracing::warn!(
-                "a database has an open transaction between calls, so the readers are replaced; \
-                 make the app end each transaction, also after an error"
-            );
-            self.stop().await;
-        }
+    }
+
+    /// A journal that was written after `since`, and keeps readers from its database.
+    pub(super) async fn hot_journal(&self, since: SystemTime) -> Option<PathBuf> {
+        let roots = self.roots.clone();
+        run_blocking(move || roots.iter().find_map(|it| hot_journal(it, since))).await
     }
 
     /// Acts on an outvoted response. Returns its batch if the app is to be rebuilt.
@@ -141,7 +169,9 @@ impl Readers {
                 tracing::warn!(%sequence, "a reader's response was outvoted; replacing the readers");
                 self.stop().await;
             }
-            Remedy::Warn => self.store.warn(Topic::ReaderVotes, OUTVOTED.to_owned()),
+            Remedy::Warn => self
+                .store
+                .warn(Topic::ReaderVotes, warnings::OUTVOTED.to_owned()),
         }
         None
     }
@@ -149,17 +179,19 @@ impl Readers {
     /// One outcome for each call. The main process must be idle, and have all earlier calls.
     pub(super) async fn serve(&mut self, main: &Caller, reads: Reads<'_>) -> Vec<Outcome> {
         (self.served, self.has_run) = (reads.batch.sequence, true);
+        let is_separate = main.separates_readers(self.served);
+        if std::mem::replace(&mut self.is_separate, is_separate) != is_separate {
+            // They may have connections open.
+            self.stop().await;
+            self.store.withdraw_warning(Topic::ReaderSockets);
+        }
         let mut outcomes = vec![None; reads.items.len()];
         let mut waiting: VecDeque<_> = (0..reads.items.len()).collect();
         let mut attempts = vec![0; reads.items.len()];
         let mut idle_rounds = 0;
         while !waiting.is_empty() && idle_rounds < MAX_ATTEMPTS {
-            let urgency = match self.ready() {
-                0 => Urgency::Needed,
-                _ => Urgency::Spare,
-            };
-            self.start(main, urgency).await;
             let is_repeat = waiting.iter().any(|it| attempts[*it] > 0);
+            self.await_reader(main, is_repeat).await;
             let results = self.round(reads, &mut waiting, is_repeat).await;
             idle_rounds += usize::from(results.is_empty());
             for (position, served) in results {
@@ -221,19 +253,51 @@ impl Readers {
             if let Served::Final(Some(again)) = newest.serve(reads, position).await
                 && differs(&again)
             {
-                let warning = stale_warning(&summary(&reads.items[position]));
+                let warning = warnings::stale(&summary(&reads.items[position]));
                 self.store.warn(Topic::ReaderMemory, warning);
             }
         }
     }
 
-    async fn start(&mut self, main: &Caller, urgency: Urgency) {
+    /// Waits for a reader, or for an unused one. Once reads have waited in vain, they fail at once until
+    /// a start has succeeded, so that a reader which hangs delays writes only once.
+    async fn await_reader(&mut self, main: &Caller, must_be_unused: bool) {
+        let fits = |it: &Process| it.is_ready() && !(must_be_unused && it.is_used());
+        loop {
+            let began = Instant::now();
+            self.advance(main).await;
+            let is_in_vain = self.waited >= self.patience(main)
+                || !self.processes.iter().any(Process::is_coming);
+            if is_in_vain || self.processes.iter().any(fits) {
+                return;
+            }
+            tokio::time::sleep(START_PAUSE).await;
+            self.waited += began.elapsed();
+        }
+    }
+
+    /// How long reads wait for a start.
+    fn patience(&self, main: &Caller) -> Duration {
+        let expected = self.usual_start.saturating_mul(4);
+        expected
+            .clamp(MIN_PATIENCE, START_LIMIT)
+            .max(main.timeout())
+    }
+
+    /// Takes the next step of each start, without waiting for any.
+    async fn advance(&mut self, main: &Caller) {
         if self.ready() < self.processes.len() {
             self.has_run = true;
             main.wait_until_idle().await;
-            let starts = self.processes.iter_mut().map(|it| it.start(main, urgency));
-            join_all(starts).await;
-            match self.start_trouble() {
+            let is_separate = self.is_separate;
+            let steps = self
+                .processes
+                .iter_mut()
+                .map(|it| it.advance(main, is_separate));
+            for took in join_all(steps).await.into_iter().flatten() {
+                (self.usual_start, self.waited) = (self.usual_start.max(took), Duration::ZERO);
+            }
+            match self.start_trouble(main) {
                 Some(warning) => self.store.warn(Topic::ReaderStart, warning),
                 None => self.store.withdraw_warning(Topic::ReaderStart),
             }
@@ -246,23 +310,24 @@ impl Readers {
         self.processes.iter().filter(|it| it.is_ready()).count()
     }
 
-    fn start_trouble(&self) -> Option<String> {
-        let why = self.processes.iter().find_map(Process::failure)?;
-        let effect = match self.ready() {
-            0 => "No reader runs, so this replica answers no read that is meant for one",
-            _ => "Not all readers run",
-        };
-        Some(format!(
-            "{effect}: a reader {why}. Next: see the reader's log. The app must start on read-only \
-             files, beside its main process; if it cannot, turn the readers off."
-        ))
+    fn start_trouble(&self, main: &Caller) -> Option<String> {
+        let patience = self.patience(main);
+        let why = self.processes.iter().find_map(|it| it.trouble(patience))?;
+        Some(warnings::unready(self.ready() > 0, why))
     }
-}
 
-fn stale_warning(call: &str) -> String {
-    format!(
-        "A new reader and an older one gave different responses to {call}, so a stale response may \
-         have been certified. Next: remove the cache or the random numbers that the app keeps in \
-         memory for it, or exclude its path in readOnlyPaths."
-    )
+    /// The first such warning stays.
+    fn report_reach(&self) {
+        if self.store.has_warning(Topic::ReaderSockets) {
+            return;
+        }
+        let warning = self.processes.iter().find_map(|it| match it.reach()? {
+            Reach::Watched => None,
+            Reach::Unwatched => Some(warnings::unwatched()),
+            Reach::Foreign(address) => Some(warnings::foreign(&address, self.is_separate)),
+        });
+        if let Some(warning) = warning {
+            self.store.warn(Topic::ReaderSockets, warning);
+        }
+    }
 }

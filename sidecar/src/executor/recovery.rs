@@ -29,7 +29,7 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::replay::Event;
 
 use super::app::app_state::AppState;
-use super::app::caller::Caller;
+use super::app::caller::{CallResult, Caller, may_have_lost_worker};
 use super::app::failure::CallFailure;
 use super::app::health::Health;
 use super::app::instance::Instance;
@@ -111,6 +111,23 @@ impl Recovery {
         if let Some(readers) = self.readers() {
             readers.before_write().await;
         }
+    }
+
+    /// The result of the main process's last call, unless that has left files which readers cannot read
+    /// until the next write. It then counts as a crash, which a rebuild undoes.
+    pub(super) async fn unless_unfinished(
+        &mut self,
+        app: &Caller,
+        result: CallResult,
+    ) -> CallResult {
+        if may_have_lost_worker(&result)
+            && app.separates_readers(self.tracker.executing)
+            && let Some(readers) = self.readers()
+            && let Some(journal) = readers.hot_journal(app.last_sent()).await
+        {
+            return Err(CallFailure::Unfinished(journal));
+        }
+        result
     }
 
     pub(super) fn set_replay_check(&mut self, mode: ReplayCheck) {
@@ -252,7 +269,7 @@ impl Recovery {
             return;
         };
         let ordinal = late.ordinal;
-        match late.result {
+        match self.unless_unfinished(app, late.result).await {
             Err(failure) if !failure.is_final() => {
                 tracing::warn!(
                     target: "byzantine_sidecar::executor::late",
@@ -260,6 +277,10 @@ impl Recovery {
                     %failure,
                     "the app did not finish a call that exceeded app.timeout"
                 );
+                if matches!(failure, CallFailure::Unfinished(_)) {
+                    // Only a replay would send it again, and leave the same files.
+                    self.tracker.replayer.observe(Event::Abandoned(ordinal));
+                }
                 let harmless = matches!(failure, CallFailure::Late);
                 self.call_failed(app, late.instance, ordinal, harmless, &failure)
                     .await;

@@ -578,6 +578,7 @@ impl Replayer {
             failure,
             CallFailure::Broken(_)
                 | CallFailure::Dropped
+                | CallFailure::Unfinished(_)
                 | CallFailure::TimedOut
                 | CallFailure::Hung
         ) {

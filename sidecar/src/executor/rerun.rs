@@ -153,7 +153,9 @@ impl Rerun {
     pub async fn started(&mut self) -> Result<(), String> {
         self.instance = Some(up(&self.app).await?);
         if let Some((reader, _)) = &mut self.reader {
-            reader.start_like(&self.app);
+            // Each call sets what applies to it.
+            let started = reader.start_like(&self.app, false);
+            started.map_err(|error| format!("cannot prepare its reader: {error}"))?;
         }
         Ok(())
     }
@@ -211,7 +213,12 @@ impl Rerun {
         item: &ExecutionItem,
     ) -> Result<Answer, String> {
         let (app, instance) = match &mut self.reader {
-            Some((reader, instance)) if self.app.is_for_reader(item) => (reader, &*instance),
+            Some((reader, instance)) if self.app.is_for_reader(item) => {
+                let is_separate = self.app.separates_readers(batch.sequence);
+                let prepared = reader.inputs().separate(is_separate);
+                prepared.map_err(|error| format!("cannot prepare the reader: {error}"))?;
+                (reader, &*instance)
+            }
             _ => (&mut self.app, &self.instance),
         };
         let both = ordinal(item).zip(instance.clone());

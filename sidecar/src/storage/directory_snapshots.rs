@@ -21,6 +21,7 @@ mod export;
 mod files;
 mod handover;
 mod hashes;
+mod hot_journals;
 mod interval;
 mod kept;
 mod listing;
@@ -37,7 +38,6 @@ mod summary;
 #[cfg(test)]
 pub(crate) mod tests;
 mod times;
-mod transactions;
 mod unchosen;
 mod warnings;
 
@@ -74,13 +74,13 @@ pub(crate) use chunks::intact_chunk;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
 pub use exclude::Exclude;
+pub(crate) use hot_journals::hot_journal;
 pub(crate) use kept::{Ended, Kept};
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
 pub(crate) use skipped::SkippedPoints;
 pub(crate) use stance::{Peers, Stance};
 pub use summary::{Offer, RestartPoint, Summary};
-pub(crate) use transactions::Transactions;
 pub(crate) use warnings::Topic;
 
 /// The name of the store in the data directory.

@@ -280,6 +280,12 @@ impl Diagnosis {
         if settings.readers.is_asked() {
             let problems = ReaderTest::problems(self.readers.as_ref(), &settings.exchanges[0]);
             self.findings.extend(problems);
+            let unwatched = self
+                .readers
+                .as_ref()
+                .filter(|it| it.is_unwatched && it.findings.is_empty());
+            self.warnings
+                .extend(unwatched.map(|_| Warning::unwatched_readers()));
         }
     }
 

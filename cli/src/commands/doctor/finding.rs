@@ -321,9 +321,10 @@ const WAIT_FOR_HEALTH: &str = "a replica would certify these errors, and no repl
     them: add --health-path, here and in `byz run`, with a path that returns 2xx only once the app \
     is ready";
 
-const NO_CACHE: &str = "a reader never sees a write, so what it keeps in memory gets stale, and is \
-    certified: read the data for each request, and turn off caches such as functools.cache and \
-    Django's LocMemCache. Or exclude the path with --read-only-path '!PATH', here and in `byz run`";
+const NO_CACHE: &str = "a reader never sees a write, so what it keeps in memory or in temporary \
+    files gets stale, and is certified: read the data for each request, and turn off caches such as \
+    functools.cache and Django's LocMemCache and FileBasedCache. Or exclude the path with \
+    --read-only-path '!PATH', here and in `byz run`";
 
 const NO_HISTORY: &str = "replicas give a read to any of their readers, so it must not depend on \
     earlier reads: use no counter or cache in memory, and no random numbers that are drawn in \

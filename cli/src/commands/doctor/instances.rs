@@ -12,6 +12,8 @@ use http::HeaderValue;
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep};
 
+use byzantine_determinism::reader::ReaderRecord;
+
 use super::linkage::Unreached;
 use super::outcome::{Outcome, Response};
 use super::private_files::listing;
@@ -20,6 +22,7 @@ use super::written::Listing;
 use super::{outbound, sidecar};
 use crate::error::CliError;
 use crate::files::paths::ReplicaDirectory;
+use crate::files::write_error;
 use crate::host::app::control::Control;
 use crate::host::app::instance::{Instance, free_port};
 use crate::host::app::launch::{AppLaunch, Workspace};
@@ -185,6 +188,10 @@ impl<'a> Subject<'a> {
             policy.blocks_replays = true;
         }
         let mut solo = sidecar::open(settings, determinism, (&home.0, port), &policy)?;
+        if matches!(purpose, Purpose::Reader(_)) {
+            let page = home.page();
+            ReaderRecord::create(&page, true).map_err(write_error(&page))?;
+        }
         if let Purpose::Resuming(point) = purpose {
             solo.start_at(point);
         }

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use byzantine_config::ReaderPaths;
+use byzantine_determinism::reader::Reach;
 
 use super::crash_safety::is_in_wal_mode;
 use super::finding::{Finding, Kind, cause};
@@ -25,6 +26,7 @@ use crate::host::app::AppError;
 use crate::host::app::reader::ReaderFiles;
 use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
+use crate::output::summary;
 
 /// A cache may keep only successes, so that only the second write to a place makes it stale.
 const ROUNDS: usize = 2;
@@ -40,6 +42,9 @@ const START_READ_ONLY: &str = "a reader runs the app's command on read-only file
 
 const KEEP_OPEN: &str = "SQLite in WAL mode is readable only while the main process has it open: \
     make the app open a connection as it starts and keep it, or use PRAGMA journal_mode=DELETE";
+
+const OWN_SOCKETS: &str = "a reader may use no socket of the main process, because a GET could \
+    write through it. An app that starts a database server cannot have readers";
 
 const MAIN_ONLY: &str = "the main process no longer gets the reads, and readers may hold locks: \
     exclude the GET that prepares this request with --read-only-path '!PATH', here and in `byz run`";
@@ -59,6 +64,8 @@ struct Trial<'a> {
     alone: Alone,
     /// The requests that readers serve, each once.
     reads: Vec<&'a Exchange>,
+    /// Of the reader that lives through the trial.
+    old: ReaderFiles,
     test: ReaderTest,
 }
 
@@ -101,12 +108,14 @@ async fn examine(
 ) -> Result<ReaderTest, CliError> {
     check_support(copy)?;
     progress.next("looking for reads that write");
-    let mut trial = Trial::new(settings, copy, Alone::run(settings, copy).await?);
+    let old = ReaderFiles::create(copy.directory(), 0)?;
+    let mut trial = Trial::new(settings, copy, old, Alone::run(settings, copy).await?);
     if !trial.reads.is_empty() {
         progress.next("comparing readers after each write");
         let mut main = Subject::start_for_trial(settings, copy).await?;
         trial.beside(&mut main, progress).await?;
         main.stop().await;
+        trial.explain();
     }
     Ok(trial.test)
 }
@@ -137,7 +146,7 @@ impl Alone {
 
 impl<'a> Trial<'a> {
     /// A read that writes is reported, and then treated as if it were excluded.
-    fn new(settings: &'a Settings, copy: &'a ProjectCopy, alone: Alone) -> Self {
+    fn new(settings: &'a Settings, copy: &'a ProjectCopy, old: ReaderFiles, alone: Alone) -> Self {
         let (paths, mut reads) = (settings.readers.paths(), Vec::new());
         let mut test = ReaderTest {
             is_asked: settings.readers.is_asked(),
@@ -167,6 +176,7 @@ impl<'a> Trial<'a> {
             copy,
             alone,
             reads,
+            old,
             test,
         }
     }
@@ -208,6 +218,24 @@ impl<'a> Trial<'a> {
         old.kill_reader().await;
         self.compare_with_alone(&outcomes);
         Ok(())
+    }
+
+    /// Adds the causes that the old reader has left evidence of.
+    fn explain(&mut self) {
+        let (reach, files) = (self.old.reach(), self.old.temporary_files());
+        self.test.is_unwatched = reach == Reach::Unwatched;
+        for finding in &mut self.test.findings {
+            match (finding.kind, &reach) {
+                (Kind::ReaderStart | Kind::WithReaders, Reach::Foreign(address)) => {
+                    finding.remark(&format!("it was refused the use of {address}"));
+                    OWN_SOCKETS.clone_into(&mut finding.advice);
+                }
+                (Kind::StaleReader, _) if !files.is_empty() => {
+                    finding.remark(&format!("its own TMPDIR has {}", summary(&files)));
+                }
+                _ => {}
+            }
+        }
     }
 
     /// `None`, with a finding, if it does not come up.

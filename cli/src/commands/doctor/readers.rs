@@ -41,6 +41,8 @@ pub(super) struct ReaderTest {
     pub(super) reads: BTreeSet<String>,
     /// The reads whose responses changed with a write, in an old reader as in a new one.
     pub(super) followed: BTreeSet<String>,
+    /// Whether nothing would block their connections.
+    pub(super) is_unwatched: bool,
     /// Why a test that the user did not ask for was not completed.
     pub(super) obstacle: Option<String>,
 }
@@ -123,7 +125,7 @@ impl ReaderTest {
         let offer = ". If it has none, --readers 4 in `byz run` serves reads in parallel";
         format!(
             "yes for {}, where they followed each write. Not covered: {unchanged}all other \
-             requests. A cache in the app's memory would get stale responses certified there{}",
+             requests. A cache in the app's memory or temporary files would get stale responses certified there{}",
             summary(&Vec::from_iter(&self.followed)),
             if self.is_asked { "" } else { offer }
         )

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use byzantine_determinism::workers;
+use byzantine_determinism::{reader, workers};
 use serde::Serialize;
 
 use super::finding::{FINISH_FIRST, NO_TIMERS};
@@ -40,6 +40,11 @@ impl Warning {
     pub(super) fn shared_file(path: &Path) -> Self {
         let message = format!("all instances write to {}", path.display());
         Self::new("shared-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn unwatched_readers() -> Self {
+        let message = reader::UNWATCHED.to_owned();
+        Self::new("unwatched-readers", message, reader::UNWATCHED_ADVICE)
     }
 
     pub(super) fn outside_file(path: &Path) -> Self {

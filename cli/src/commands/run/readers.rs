@@ -156,10 +156,11 @@ impl ReaderMonitor {
         session: &mut Session,
     ) -> (Option<String>, bool) {
         let mut has_listened = false;
+        let mut attending = std::pin::pin!(session.attend_reader(process.id()));
         loop {
             tokio::select! {
                 status = process.ended() => return (Some(describe_exit(&status)), has_listened),
-                _ = session.stop_wanted() => return (None, has_listened),
+                _ = &mut attending => return (None, has_listened),
                 () = listening(self.place.port), if !has_listened => {
                     // What it says at its start is what the main process has said.
                     process.show_further_output();

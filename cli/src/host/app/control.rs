@@ -5,6 +5,7 @@
 //! app's files. To know that, every process of the app inherits one locked file as its standard
 //! input. This also finds the processes that an earlier, killed `byz run` left behind.
 
+use std::convert::Infallible;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
@@ -14,14 +15,18 @@ use std::process::ExitStatus;
 use std::sync::Once;
 use std::time::Duration;
 
-use byzantine_sidecar::executor::{APP_FAILED, START_APP, TERMINATE_APP};
+use byzantine_sidecar::executor::{
+    APP_FAILED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, START_APP, TERMINATE_APP,
+};
 use byzantine_sidecar::runtime::unix_socket;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
+use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use super::descendants;
 use crate::files::paths::ReplicaDirectory;
 use crate::host::project::home;
 use crate::output;
@@ -182,6 +187,21 @@ impl Session {
                     return Stop::Terminate(Duration::from_millis(self.grace.into()));
                 }
                 _ => return Stop::Kill,
+            }
+        }
+    }
+
+    /// Does what the sidecar asks of the reader below `guard`. Returns when that is to be killed.
+    pub(crate) async fn attend_reader(&mut self, guard: Pid) -> Option<Infallible> {
+        loop {
+            match self.stream.read_u8().await.ok()? {
+                PAUSE_READER => block_in_place(|| descendants::pause(guard)).then_some(())?,
+                RESUME_READER => block_in_place(|| descendants::resume(guard)),
+                REPORT_LOCKS => {
+                    let report = block_in_place(|| descendants::locks(guard)).ok()?;
+                    self.stream.write_all(&report).await.ok()?;
+                }
+                _ => return None,
             }
         }
     }

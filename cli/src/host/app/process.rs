@@ -143,6 +143,11 @@ impl Process {
         lock(&self.sink).withheld = None;
     }
 
+    /// Its process id.
+    pub(crate) const fn id(&self) -> Pid {
+        self.group
+    }
+
     /// The processor time that its process group has used.
     pub(super) fn processor_time(&self) -> Duration {
         let members = process_table::all().filter(|it| it.group == self.group);

@@ -9,14 +9,22 @@ use nix::unistd::Pid;
 const STATE: usize = 3;
 const PARENT: usize = 4;
 const GROUP: usize = 5;
+const FLAGS: usize = 9;
 const TIMES: [usize; 4] = [14, 15, 16, 17];
 const SIGNAL_MASKS: [usize; 3] = [32, 33, 34];
 
+/// The flag of a process that has begun to exit.
+const EXITING: u64 = 4;
+
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Entry {
     pub(crate) id: Pid,
     pub(crate) parent: Pid,
     pub(super) group: Pid,
     pub(super) is_running: bool,
+    /// Whether it runs, or sleeps until a signal or an event. Any other notices SIGSTOP before it goes on.
+    pub(super) is_awake: bool,
+    pub(super) has_ended: bool,
     /// Whether it blocks, ignores or catches SIGTERM.
     pub(super) handles_sigterm: bool,
     /// The processor time of it and of the children that it has collected, in hundredths of a second.
@@ -38,6 +46,8 @@ impl Entry {
             parent: process(PARENT)?,
             group: process(GROUP)?,
             is_running: matches!(field(STATE)?, "R" | "D"),
+            is_awake: matches!(field(STATE)?, "R" | "S"),
+            has_ended: count(FLAGS)? & EXITING != 0,
             handles_sigterm: masks.fold(0, |all, it| all | it) >> (Signal::SIGTERM as i32 - 1) & 1
                 == 1,
             ticks: TIMES.into_iter().filter_map(count).sum(),

@@ -5,8 +5,10 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_determinism::reader::Reach;
+
 use super::AppError;
-use super::renewal::renew_instance;
+use super::renewal::{TEMPORARY, renew_instance};
 use crate::files::paths::ReplicaDirectory;
 use crate::files::write_error;
 use crate::host::project::ReadOnlyView;
@@ -49,6 +51,22 @@ impl ReaderFiles {
     /// Before each start: empties its temporary directory.
     pub(crate) fn renew(&self) -> Result<(), AppError> {
         renew_instance(&self.own.instance())
+    }
+
+    /// What it has reached since its start.
+    pub(crate) fn reach(&self) -> Reach {
+        Reach::of(&self.own.page())
+    }
+
+    /// The names of what it has put into its temporary directory.
+    pub(crate) fn temporary_files(&self) -> Vec<String> {
+        let entries = fs::read_dir(self.own.0.join(TEMPORARY))
+            .into_iter()
+            .flatten();
+        let name = |it: fs::DirEntry| it.file_name().to_string_lossy().into_owned();
+        let mut names: Vec<_> = entries.flatten().map(name).collect();
+        names.sort();
+        names
     }
 
     /// Fails if this machine cannot run readers.

@@ -85,3 +85,49 @@ fn a_lock_a_closed_wal_and_a_lack_of_evidence_each_get_their_advice() {
         assert_eq!(code, Some(1));
     }
 }
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_cache_in_temporary_files_and_a_server_of_the_main_process_are_named() {
+    for (variant, read, expected, cause) in [
+        (
+            "plain",
+            "GET /filed",
+            "stale-reader",
+            "TMPDIR has count.cache",
+        ),
+        (
+            "server",
+            "GET /books",
+            "reader-start",
+            "the use of store.sock",
+        ),
+    ] {
+        let (code, report) = report("--readers=1", &["POST /books", read], variant);
+        let finding = &report["findings"][0];
+        assert_eq!(
+            (code, finding["kind"].as_str()),
+            (Some(1), Some(expected)),
+            "{report:#}"
+        );
+        assert!(finding.to_string().contains(cause), "{finding:#}");
+    }
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn readers_whose_connections_nothing_blocks_pass_with_a_warning() {
+    for (options, is_warned) in [
+        ("--readers=1 --determinism=own", true),
+        ("--readers=1", false),
+    ] {
+        let (code, report) = report(options, &BOOKS, "plain");
+        assert_eq!(code, Some(0), "{report:#}");
+        let warnings = report["warnings"].to_string();
+        assert_eq!(
+            warnings.contains("unwatched-readers"),
+            is_warned,
+            "{report:#}"
+        );
+    }
+}

@@ -5,11 +5,14 @@ import fcntl
 import functools
 import os
 import random
+import socket
 import sqlite3
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 
 VARIANT = sys.argv[1]
 
@@ -33,6 +36,24 @@ if "BYZANTINE_READER" not in os.environ:
 if VARIANT == "lock":
     fcntl.flock(os.open(".", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
 
+if VARIANT == "server":
+    store = socket.socket(socket.AF_UNIX)
+    if "BYZANTINE_READER" in os.environ:
+        store.connect("store.sock")
+    else:
+        Path("store.sock").unlink(missing_ok=True)
+        store.bind("store.sock")
+        store.listen()
+
+FILE_CACHE = Path(tempfile.gettempdir(), "count.cache")
+
+
+def filed() -> str:
+    if not FILE_CACHE.exists():
+        FILE_CACHE.write_text(str(count()))
+    return FILE_CACHE.read_text()
+
+
 cached = functools.cache(count)
 brief = functools.cache(lambda _second: count())
 memory = {"loaded": count() if VARIANT == "plain" else None}
@@ -43,6 +64,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         query("INSERT INTO books VALUES (1)")
         cached.cache_clear()
+        FILE_CACHE.unlink(missing_ok=True)
         memory["loaded"] = count()
         self.respond("ok")
 
@@ -53,6 +75,7 @@ class Handler(BaseHTTPRequestHandler):
         views: dict[str, Callable[[], object]] = {
             "/books": count,
             "/cached": cached,
+            "/filed": filed,
             "/brief": lambda: brief(int(time.time())),
             "/loaded": lambda: memory["loaded"],
             "/lucky": lambda: f"{numbers.getrandbits(64):x}",

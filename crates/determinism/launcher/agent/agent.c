@@ -7,6 +7,7 @@
 
 #include "../../library/identity.h"
 #include "../../library/outbound.h"
+#include "../../library/reader.h"
 
 struct agent agent;
 
@@ -27,6 +28,7 @@ uintptr_t prepare_app(long *stack) {
             **word = 'L';
     agent.page = map_page(variable("BYZANTINE_PAGE"));
     watch_outbound(agent.page, variable("BYZANTINE_PAGE"));
+    watch_reader(variable("BYZANTINE_PAGE"));
     find_machine();
     if (agent.compares_times) prepare_waits();
     // The loader leaves gaps where it removes variables.

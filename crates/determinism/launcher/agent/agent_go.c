@@ -8,6 +8,7 @@
 #include "../../library/chacha.h"
 #include "../../library/marker.h"
 #include "../../library/outbound.h"
+#include "../../library/reader.h"
 #include "agent.h"
 
 static _Atomic uintptr_t handler, main_goroutine;
@@ -149,17 +150,31 @@ static int is_on_machine(long number) {
 /// Go resolves names by itself, so they are unknown here.
 static long admit(int file, const void *address, uint32_t length) {
     int is_app = has_port(address, length, agent.ports.seen) && is_local(address);
-    return is_app ? 0 : admit_connection(file, address, length, "");
+    long refusal = is_app ? 0 : admit_connection(file, address, length, "");
+    return is_app || refusal ? refusal : admit_destination(file, address, length);
+}
+
+/// 0, or the error that a call must fail with.
+static long refusal_of(const long call[7]) {
+    switch (call[0]) {
+    case SYS_connect: return admit(call[1], (const void *)call[2], call[3]);
+    case SYS_sendto: return admit_destination(call[1], (const void *)call[5], call[6]);
+    case SYS_sendmsg:
+    case SYS_sendmmsg: return admit_message(call[1], (const void *)call[2]);
+    case SYS_openat: return admit_path(call[1], (const char *)call[2]);
+    default: return 0;
+    }
 }
 
 /// `call` has the number and the arguments. The kernel makes every call, and so validates it.
 long go_syscall(const struct goroutine *self, const uintptr_t *frame,
                                       const long call[7]) {
-    long refusal = call[0] == SYS_connect ? admit(call[1], (const void *)call[2], call[3]) : 0;
+    long refusal = refusal_of(call);
     if (refusal) return refusal;
-    if (is_on_machine(call[0])) return call_on_machine(call);
-    long result = kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
+    long result = is_on_machine(call[0]) ? call_on_machine(call)
+                                         : kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
     unsigned file = call[1];
+    if ((call[0] == SYS_bind || call[0] == SYS_listen) && !result) note_own_socket(file);
     if (call[0] == SYS_listen && !result) note_listener(file);
     if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)
         maybe_device[result] = after((const char *)call[2], "/dev/") != NULL;

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
+use byzantine_determinism::reader::{Reach, ReaderRecord};
 use byzantine_determinism::{
     Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support_with,
 };
@@ -377,6 +378,26 @@ fn the_port_of_a_reader_is_translated_in_the_first_behavior_version() {
         let mut app = Process::start(command.env("BYZANTINE_READER", "1"));
         let machine = app.ask("machine");
         assert!(machine.ends_with(&format!(" {seen} {seen}")), "{machine}");
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn a_reader_connects_only_to_its_own_sockets() {
+    let main = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = main.local_addr().unwrap().to_string();
+    for program in APPS.iter() {
+        let replica = Replica::new(served(Behavior::V3));
+        let record = ReaderRecord::create(&replica.path("page"), true).unwrap();
+        let mut command = launched(&replica, program);
+        let mut app = Process::start(command.env("PROVIDER", &address).env("PORT", "0"));
+        assert!(app.ask("machine").starts_with("localhost "));
+        assert_eq!(Reach::of(&replica.path("page")), Reach::Watched);
+        assert_eq!(app.ask("dial"), "blocked: true");
+        let refused = Reach::Foreign(address.clone());
+        assert_eq!(Reach::of(&replica.path("page")), refused);
+        record.set_blocks(false).unwrap();
+        assert_eq!(app.ask("dial"), "connected");
     }
 }
 

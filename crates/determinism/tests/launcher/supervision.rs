@@ -280,6 +280,63 @@ fn the_supervisor_of_a_reader_outlives_crashes_and_failed_starts() {
     }
 }
 
+fn is_paused(process: &str) -> bool {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    stat.contains(") T ")
+}
+
+/// The supervisor's report of locks, without its final byte.
+fn locks(stream: &mut UnixStream, commands: &str) -> String {
+    stream.write_all(commands.as_bytes()).unwrap();
+    let (mut report, mut byte) = (Vec::new(), [0]);
+    while report != [0] && !report.ends_with(&[0, 0]) {
+        stream.read_exact(&mut byte).unwrap();
+        report.extend(byte);
+    }
+    String::from_utf8(report[..report.len() - 1].to_vec()).unwrap()
+}
+
+#[test]
+fn a_reader_is_paused_with_its_daemons_and_continues() {
+    let pod = Pod::with(
+        "--reader",
+        &format!("{DAEMON}; echo $$ > app; exec sleep 600"),
+    );
+    let mut stream = pod.start();
+    let processes = [pod.take("app"), pod.take("daemon")];
+    for _ in 0..3 {
+        assert_eq!(locks(&mut stream, "PL"), "");
+        for process in &processes {
+            eventually("a pause", || is_paused(process).then_some(()));
+        }
+        assert_eq!(locks(&mut stream, "CL"), "");
+        assert!(!processes.iter().any(|it| is_paused(it)));
+    }
+    locks(&mut stream, "PL");
+    drop(stream);
+    drop(pod.accept());
+    assert!(!processes.iter().any(|id| exists(id)));
+}
+
+#[test]
+fn only_the_locks_of_a_reader_on_read_only_mounts_are_reported() {
+    let inner = "mount --bind state state && mount -o remount,bind,ro state && \
+        exec flock -s state/locked flock own sh -c 'echo > app; exec sleep 600' 7<state/open";
+    let script = "mkdir state; touch state/locked state/open; exec unshare -rm sh -c";
+    let pod = Pod::with("--reader", &format!("{script} \"{inner}\""));
+    let mut stream = pod.start();
+    pod.take("app");
+    let report = locks(&mut stream, "L");
+    let texts: Vec<_> = report.split('\0').collect();
+    assert!(texts.len() > 2, "{report}");
+    for [path, info] in texts.as_chunks().0 {
+        assert!(
+            path.ends_with("/state/locked") && info.contains("FLOCK"),
+            "{report}"
+        );
+    }
+}
+
 #[test]
 fn after_sigterm_a_reader_serves_and_is_replaced_until_the_sidecar_is_gone() {
     let script = "echo $$ > app; sleep 600";

@@ -5,11 +5,12 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_behavior::Feature;
 use byzantine_config::{Reader, ReaderPaths};
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place, Sequence};
+use byzantine_determinism::reader::Reach;
 use byzantine_determinism::{Drift, Page};
 use byzantine_proof::RequestBase;
 use byzantine_status::{Cause, RequestPosition};
@@ -92,6 +93,7 @@ pub(in crate::executor) struct Caller {
     observer: Box<dyn Fn(Duration) + Send + Sync>,
     late_timeout: Duration,
     late: Option<LateCall>,
+    last_sent: SystemTime,
     /// The last call, if the app dropped its connection and has responded to none since.
     dropped: Option<u64>,
     /// Whether the last call failed on a reused connection, which may have been the cause.
@@ -141,6 +143,15 @@ pub(in crate::executor) struct OrderedCall<'a> {
     pub(in crate::executor) ordinal: u64,
 }
 
+/// Whether the process that had the call may have died, although the app runs: the connection has
+/// ended early, or the status is that of a proxy in front of that process.
+pub(in crate::executor) fn may_have_lost_worker(result: &CallResult) -> bool {
+    match result {
+        Ok(received) => matches!(received.response.status.as_u16(), 502..=504),
+        Err(failure) => matches!(failure, CallFailure::Dropped | CallFailure::Cut(_)),
+    }
+}
+
 /// A response as the replica reports it, which is another only in tests.
 pub(in crate::executor) fn interposed(mut received: Received, by: &dyn Interposer) -> Received {
     let response = &mut received.response;
@@ -173,6 +184,7 @@ impl Caller {
             observer: parts.observer,
             late_timeout: parts.late_timeout,
             late: None,
+            last_sent: SystemTime::now(),
             dropped: None,
             has_failed_on_reuse: false,
             unanswered: Vec::new(),
@@ -205,8 +217,28 @@ impl Caller {
     }
 
     /// Lets a reader find at its next start what the main process found at its last.
-    pub(in crate::executor) fn start_like(&mut self, main: &Self) {
-        self.inputs.start_like(&main.inputs);
+    pub(in crate::executor) fn start_like(
+        &mut self,
+        main: &Self,
+        is_separate: bool,
+    ) -> io::Result<()> {
+        self.inputs.start_like(&main.inputs, &self.app, is_separate)
+    }
+
+    /// Whether the calls of this batch have [`Feature::SeparateReaders`].
+    pub(in crate::executor) fn separates_readers(&self, batch: Sequence) -> bool {
+        let rules = self.client.rules_at(batch);
+        self.reader_paths.is_some() && rules.responder.rules().has(Feature::SeparateReaders)
+    }
+
+    /// What this reader has reached since its last start.
+    pub(in crate::executor) fn reach(&self) -> Reach {
+        (self.app.determinism.as_ref()).map_or(Reach::Unwatched, |it| Reach::of(&it.page))
+    }
+
+    /// When the last call was sent.
+    pub(in crate::executor) const fn last_sent(&self) -> SystemTime {
+        self.last_sent
     }
 
     pub(in crate::executor) fn leave_to_readers(&mut self, paths: ReaderPaths) {
@@ -404,6 +436,7 @@ impl Caller {
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
         let could_reuse = self.client.reuses();
+        self.last_sent = SystemTime::now();
         if harmless {
             self.serving.begin_read(ordinal);
         } else {

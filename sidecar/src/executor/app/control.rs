@@ -11,6 +11,20 @@ pub const START_APP: u8 = b'S';
 /// precedes it in decimal milliseconds, which the launchers of earlier releases ignore.
 pub const TERMINATE_APP: u8 = b'T';
 
+/// Asks the supervisor of a reader for the locks that its processes hold on read-only mounts. For each
+/// descriptor with one, the reply has the path and the text of `/proc/PID/fdinfo`. A zero byte ends each
+/// of these, and one more ends the reply. A supervisor that cannot tell kills the reader.
+#[doc(hidden)]
+pub const REPORT_LOCKS: u8 = b'L';
+
+/// Tells it to stop all of those processes before it reads on, or else to kill them.
+#[doc(hidden)]
+pub const PAUSE_READER: u8 = b'P';
+
+/// Tells it to let them continue.
+#[doc(hidden)]
+pub const RESUME_READER: u8 = b'C';
+
 /// The supervisor's reply when the app has shut down. It is not sent if something else killed the
 /// app meanwhile, because the files may then lack what the app had acknowledged.
 pub const APP_TERMINATED: u8 = b'D';

@@ -38,6 +38,9 @@ pub(in crate::executor) enum CallFailure {
     /// what has not arrived yet, so another replica may have got the whole response.
     #[error("{CutOff}")]
     Cut(#[source] hyper::Error),
+    /// A worker of an app with readers has died within a transaction, which no reader can roll back.
+    #[error("a process of the app ended within a transaction, and left {}", .0.display())]
+    Unfinished(std::path::PathBuf),
     /// The response is an event stream without an end, which was closed: it was executed.
     #[error("the app responded with an event stream")]
     EventStream,

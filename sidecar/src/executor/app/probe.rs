@@ -32,6 +32,7 @@ struct Applied {
 }
 
 /// Probes the app.
+#[derive(Clone)]
 pub(in crate::executor) struct Prober {
     client: Arc<AppClient>,
     instances: Arc<Instances>,

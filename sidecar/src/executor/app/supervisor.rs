@@ -13,9 +13,10 @@ use std::time::Duration;
 use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::control::{LOG_TARGET, LONGEST_REPLY, START_APP, termination};
+use super::control::{LOG_TARGET, LONGEST_REPLY, REPORT_LOCKS, START_APP, termination};
 use super::custody::Custody;
 use super::instance::{Instance, Instances};
 use crate::runtime::unix_socket;
@@ -25,10 +26,14 @@ pub(in crate::executor) use super::control::Ending;
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
 
+/// The most bytes of a reader's report of its locks, enough for 30,000 open databases.
+const MAX_REPORT_BYTES: usize = 16 << 20;
+
 /// The sidecar's end of the control socket.
 pub(in crate::executor) struct Supervisor {
     listener: UnixListener,
     running: Option<Running>,
+    is_reader: bool,
 }
 
 /// Evidence that no process of the app is alive.
@@ -41,6 +46,8 @@ struct Running {
     custody: Option<Arc<Custody>>,
     /// Ends with the connection; `None` if the app crashed.
     exit: JoinHandle<Option<Ending>>,
+    /// Those of a reader's locks.
+    reports: mpsc::Receiver<Vec<u8>>,
 }
 
 impl Drop for Running {
@@ -54,7 +61,14 @@ impl Supervisor {
         Ok(Self {
             listener: unix_socket::listen(path)?,
             running: None,
+            is_reader: false,
         })
+    }
+
+    /// Makes it that of a reader.
+    pub(in crate::executor) fn of_reader(self) -> Self {
+        let is_reader = true;
+        Self { is_reader, ..self }
     }
 
     /// Lets the app shut down, and waits until it has. `None` if it crashed instead.
@@ -71,6 +85,19 @@ impl Supervisor {
         self.disconnect();
         let ending = ending.ok()??;
         Some((self.kill().await, ending))
+    }
+
+    /// Sends the supervisor of a running reader a command that has no reply.
+    pub(in crate::executor) fn tell(&self, command: u8) {
+        if let Some(running) = &self.running {
+            send(&running.connection, &[command]);
+        }
+    }
+
+    /// The reply to [`REPORT_LOCKS`]; `None` if the reader has ended. After a cancellation it must be killed.
+    pub(in crate::executor) async fn locks(&mut self) -> Option<Vec<u8>> {
+        self.tell(REPORT_LOCKS);
+        self.running.as_mut()?.reports.recv().await
     }
 
     /// Whether a start has been asked for since the last kill.
@@ -123,16 +150,27 @@ impl Supervisor {
         instances: Arc<Instances>,
     ) -> Instance {
         let (connection, custody) = (Arc::new(stopped.0), instances.custody().cloned());
+        let (reporter, reports) = mpsc::channel(1);
         let instance = instances.advance();
         if let Some(custody) = &custody {
             custody.begin(&connection);
         }
         send(&connection, &[START_APP]);
-        let exit = await_exit(Arc::clone(&connection), instances, instance.clone());
+        let (watched, started) = (Arc::clone(&connection), instance.clone());
+        let exit = if self.is_reader {
+            tokio::spawn(async move {
+                pass_reports(&watched, &reporter).await;
+                instances.retire(&started);
+                None
+            })
+        } else {
+            tokio::spawn(await_exit(watched, instances, started))
+        };
         self.running = Some(Running {
             connection,
             custody,
-            exit: tokio::spawn(exit),
+            exit,
+            reports,
         });
         instance
     }
@@ -142,6 +180,22 @@ impl Supervisor {
 fn send(connection: &UnixStream, command: &[u8]) {
     // If the supervisor is gone, the wait for its reply ends at once.
     let _ = nix::unistd::write(connection, command);
+}
+
+/// Returns when the connection ends, or a report is too long.
+async fn pass_reports(connection: &UnixStream, reporter: &mpsc::Sender<Vec<u8>>) {
+    let mut report = Vec::new();
+    while report.len() < MAX_REPORT_BYTES && connection.readable().await.is_ok() {
+        match connection.try_read_buf(&mut report) {
+            Ok(1..) if report == [0] || report.ends_with(&[0, 0]) => {
+                // Only one is asked for at a time.
+                let _ = reporter.try_send(std::mem::take(&mut report));
+            }
+            Ok(1..) => {}
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            _ => return,
+        }
+    }
 }
 
 async fn await_exit(

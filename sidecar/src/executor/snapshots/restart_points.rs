@@ -458,8 +458,12 @@ impl RestartPoints {
         self.compare_after = self.store.board().member().compare_after(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
+        let began = std::time::Instant::now();
         let up = app.prober().wait_for_start(&instance, health, silent_for);
         if up.await {
+            if let Some(readers) = &mut self.readers {
+                readers.expect_starts_like(began.elapsed());
+            }
             Ok(instance)
         } else {
             Err(app.instances().current().unwrap_or(instance))

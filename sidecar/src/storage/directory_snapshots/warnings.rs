@@ -12,6 +12,7 @@ pub(crate) enum Topic {
     OtherFiles,
     RestartRule,
     ReaderStart,
+    ReaderSockets,
     ReaderMemory,
     ReaderVotes,
     Unchosen,

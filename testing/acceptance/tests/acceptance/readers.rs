@@ -4,9 +4,13 @@
 mod audit;
 mod changes;
 mod django;
+mod locks;
+mod sockets;
+mod starts;
 mod transactions;
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use byzantine_harness::comeback::caught_up;
@@ -47,6 +51,22 @@ impl Lookup {
     async fn start(&self, options: &[&str]) -> Service {
         self.launch(&READERS).with_options(options).start().await
     }
+}
+
+/// Writes a manifest into `directory`, and returns its path.
+fn manifest(directory: &Path, spec: &Value) -> String {
+    let manifest = json!({
+        "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
+        "metadata": {"name": "lookup"}, "spec": spec,
+    });
+    let file = directory.join("service.json");
+    std::fs::write(&file, manifest.to_string()).unwrap();
+    file.to_str().unwrap().to_owned()
+}
+
+async fn warnings(service: &Service, replica: u8) -> String {
+    let all = async || Some(service.status(replica).await?.directory?.warnings.concat());
+    eventually("the status", all).await
 }
 
 fn new_key() -> String {
@@ -216,13 +236,10 @@ async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_an
     let app = Lookup::new();
     let state = json!({"type": "Directory", "crashSafe": true});
     let container = json!({"image": "unused", "state": state, "readers": 2});
-    let manifest = json!({
-        "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
-        "metadata": {"name": "lookup"}, "spec": {"app": container, "http": {"behavior": 7}},
-    });
-    let file = app.0.path().join("service.json");
-    std::fs::write(&file, manifest.to_string()).unwrap();
-    let launch = app.command().with_options(&["-f", file.to_str().unwrap()]);
+    let spec = json!({"app": container, "http": {"behavior": 7}});
+    let launch = app
+        .command()
+        .with_options(&["-f", &manifest(app.0.path(), &spec)]);
     let mut service = launch.start().await;
     write_and_read_with_victim(&service, 0..1).await;
     let (main, first) = (
@@ -267,12 +284,13 @@ async fn a_cache_in_a_reader_is_reported_in_service() {
     let is_new = |now: &[Pid; 2]| *now != first;
     until("a new reader", async || readers(&service, 0).await, is_new).await;
     page(&client, read("/cached")).await;
-    let warnings = async || Some(service.status(0).await?.directory?.warnings.concat());
-    let is_reported = |it: &Option<String>| {
-        it.as_ref()
-            .is_some_and(|it| it.contains("GET /cached") && it.contains("stale"))
-    };
-    until("the warning", warnings, is_reported).await;
+    let is_reported = |it: &String| it.contains("GET /cached") && it.contains("stale");
+    until(
+        "the warning",
+        async || warnings(&service, 0).await,
+        is_reported,
+    )
+    .await;
     service.printed("a stale response").await;
     service.stop().await;
 }

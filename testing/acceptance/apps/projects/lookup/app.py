@@ -15,6 +15,7 @@ from pathlib import Path
 ROWS = Path("rows.json")
 OUTSIDE = Path(sys.argv[1])
 REPLICA = os.environ["BYZANTINE_REPLICA"]
+BEATS = OUTSIDE / f"beats-{REPLICA}"
 IS_READER = "BYZANTINE_READER" in os.environ
 
 # Each draw changes it, so a replay differs if the main process has seen a read that it skips.
@@ -50,6 +51,13 @@ def wait_for_another_read(ordinal: str) -> None:
     own.unlink()
 
 
+def beats_within_a_moment() -> int:
+    """How often the hanging readers of this replica show that they run."""
+    before = BEATS.stat().st_size
+    time.sleep(0.2)
+    return BEATS.stat().st_size - before
+
+
 class Lookup(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         GENERATOR.random()
@@ -68,10 +76,16 @@ class Lookup(BaseHTTPRequestHandler):
         page = {"rows": found, "reader": IS_READER, "drawn": os.urandom(4).hex()}
         if self.path == f"/differ/{REPLICA}":
             page["differs"] = True
+        elif self.path == "/watch":
+            page["beats"] = beats_within_a_moment()
         body = json.dumps(page).encode()
         self.wfile.write(b"HTTP/1.0 200 OK\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
 
 
 if IS_READER and (OUTSIDE / "write-at-start").exists():
     append("start")
+while IS_READER and (OUTSIDE / "hang-at-start").exists():
+    with BEATS.open("a") as beats:
+        beats.write(".")
+    time.sleep(0.02)
 HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Lookup).serve_forever()

@@ -1,0 +1,82 @@
+//! What a reader can reach besides files.
+
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::repository;
+use byzantine_harness::reconfigure::all_in;
+use byzantine_harness::{Launch, Service};
+use serde_json::json;
+
+use super::{READERS, manifest, page, read, warnings, write};
+
+const WAYS: [&str; 6] = ["path", "abstract", "datagram", "tcp", "udp", "pipe"];
+
+const DIRECTORY: [&str; 2] = ["--state", "directory"];
+
+fn command(options: &[&str]) -> Launch {
+    let project = repository().join("testing/acceptance/apps/projects/outlets");
+    let launch = Launch::command(&["python3", "-S", "app.py"]).in_project(&project);
+    launch.with_options(options)
+}
+
+fn launch(options: &[&str]) -> Launch {
+    command(&[&DIRECTORY, &READERS[..], options].concat())
+}
+
+async fn assert_all_ways(service: &Service, whose: &str, outcome: &str) {
+    for way in WAYS {
+        let path = format!("/{whose}/{way}");
+        assert_eq!(
+            page(&service.following(None), read(&path)).await,
+            outcome,
+            "{path}"
+        );
+    }
+}
+
+async fn warns(service: &Service, text: &str) {
+    let has_it = |it: &String| it.contains(text);
+    until(text, async || warnings(service, 0).await, has_it).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_reaches_its_own_sockets_and_none_of_the_main_process() {
+    let mut service = launch(&[]).start().await;
+    assert_all_ways(&service, "own", "sent").await;
+    assert_eq!(page(&service.client(), write()).await, 0);
+    assert_eq!(warnings(&service, 0).await, "");
+    assert_all_ways(&service, "main", "refused").await;
+    assert_eq!(page(&service.client(), write()).await, 0);
+    warns(&service, "was refused the use of stream").await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_of_version_7_keeps_serving_with_a_warning_until_it_adopts_the_next() {
+    let files = tempfile::tempdir().unwrap();
+    let version = |behavior: u32| {
+        let state = json!({"type": "Directory", "crashSafe": true});
+        let app = json!({"image": "unused", "state": state, "readers": 2});
+        manifest(
+            files.path(),
+            &json!({"app": app, "http": {"behavior": behavior}}),
+        )
+    };
+    let mut service = command(&["-f", &version(7)]).start().await;
+    assert_all_ways(&service, "main", "sent").await;
+    warns(&service, "has used stream").await;
+    service.stop().await;
+
+    service.reconfigure(command(&["-f", &version(8), "--reconfigure"]));
+    service.spawn();
+    all_in(&mut service, 1, 0).await;
+    assert_all_ways(&service, "main", "refused").await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_without_the_library_serve_with_a_warning() {
+    let mut service = launch(&["--determinism", "own"]).start().await;
+    assert_all_ways(&service, "own", "sent").await;
+    warns(&service, "nothing blocks the connections of readers").await;
+    service.stop().await;
+}
