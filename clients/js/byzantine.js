@@ -2530,7 +2530,8 @@ const prepared = async (client, request, signal) =>
       : request
 
 /**
- * Makes a call, and detects that a faulty gateway ordered another request under its random key.
+ * Makes a call, and detects that a faulty gateway ordered another request under its random key, or
+ * used its derived key before the redirect that it follows.
  * @param {Context} client
  * @param {Outgoing} request
  * @param {AbortSignal} signal
@@ -2540,12 +2541,16 @@ async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
+    const key = request.firstKey ?? answer.key
+    const early =
+      "a gateway ran this request before the one that redirects to it. Check the service's state"
+    demand(!request.key || answer.position > (request.after ?? -1), 'E_KEY_TAKEN', early, { key })
     if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
+    demand(again, 'E_KEY_TAKEN', message, { key })
     lap.push(...lap.splice(0, 1))
   }
 }
@@ -2816,20 +2821,19 @@ function nextTarget({ settings, policy }, url) {
 }
 
 /**
- * Builds the next request. Its key is derived from the last one, so a repeated chain runs once.
- * A read gets a random key unless the caller chose one: a gateway could use a derived key in
- * advance, and then deliver what was read before the redirect.
+ * Builds the next request. The key of a write is derived from the last one, so a repeated chain
+ * runs it once. A read gets a random key, which no gateway can use in advance.
  * @param {Outgoing} request
  * @param {Result} answer
  * @param {string} url
  * @returns {Promise<Outgoing>}
  */
-async function redirect(request, { status, key: sent }, url) {
+async function redirect(request, { status, key: sent, position }, url) {
   const { method, firstKey = sent, drawn = !request.key } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
   const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
-  const key = drawn && (becomesGet || SAFE.includes(method)) ? undefined : derived
-  const next = { ...request, url, key, firstKey, drawn }
+  const key = becomesGet || SAFE.includes(method) ? undefined : derived
+  const next = { ...request, url, key, firstKey, drawn, after: position }
   if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))
   return { ...next, method: 'GET', headers, body: EMPTY }

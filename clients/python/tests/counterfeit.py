@@ -71,9 +71,9 @@ class Log:
             headers.append(("byzantine-consistency", " ".join(map(to_base64, path))))
         return httpx.Response(status, headers=headers, content=CONTENT)
 
-    def read(self, request):
+    def read(self, request, status=200, fields=()):
         """The answer to an unordered read, which leaves the log as it is."""
-        leaf, block = leaf_and_block(request, "app", 200, ())
+        leaf, block = leaf_and_block(request, "app", status, fields)
         origin, extra = self.policy.origin, to_base64(f"{leaf}\n{block}".encode())
         leaf_hash = to_base64(sha256("\0" + leaf))
         proof = f"byzantine-read/v1\norigin {origin}\nextra {extra}\n"
@@ -82,8 +82,8 @@ class Log:
             statement = f"byzantine-read/v1\n{origin}\n{leaf_hash}\n".encode()
             made = Ed25519PrivateKey.from_private_bytes(seed).sign(statement)
             proof += f"signature {replica} {to_base64(made)}\n"
-        headers = {"x-certified": "yes", "byzantine-read-proof": to_header(proof)}
-        return httpx.Response(200, headers=headers, content=CONTENT)
+        headers = [*fields, ("x-certified", "yes"), ("byzantine-read-proof", to_header(proof))]
+        return httpx.Response(status, headers=headers, content=CONTENT)
 
     def _append(self, leaf, block):
         self.hashes.append(sha256("\0" + leaf))

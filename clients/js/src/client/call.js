@@ -240,7 +240,8 @@ const prepared = async (client, request, signal) =>
       : request
 
 /**
- * Makes a call, and detects that a faulty gateway ordered another request under its random key.
+ * Makes a call, and detects that a faulty gateway ordered another request under its random key, or
+ * used its derived key before the redirect that it follows.
  * @param {Context} client
  * @param {Outgoing} request
  * @param {AbortSignal} signal
@@ -250,12 +251,16 @@ export async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
+    const key = request.firstKey ?? answer.key
+    const early =
+      "a gateway ran this request before the one that redirects to it. Check the service's state"
+    demand(!request.key || answer.position > (request.after ?? -1), 'E_KEY_TAKEN', early, { key })
     if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key: request.firstKey ?? answer.key })
+    demand(again, 'E_KEY_TAKEN', message, { key })
     lap.push(...lap.splice(0, 1))
   }
 }

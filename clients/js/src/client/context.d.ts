@@ -27,6 +27,8 @@ export interface Outgoing {
   firstKey?: string
   /** After a redirect: whether the client chose that key. */
   drawn?: boolean
+  /** After a redirect: its position in the log. */
+  after?: number
   /** The start of that key in a signed call, kept across redirects. */
   expiry?: string
   /** Finds the proof of a read (§17). */

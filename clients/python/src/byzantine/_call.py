@@ -74,7 +74,9 @@ class Call:
         if signer:
             self.request = signer.sign(self.request, key)
         self.suspects: dict[str, Lie] = {}
-        self._is_key_fresh = hop.is_key_fresh if hop else given is None
+        self._is_key_fresh = given is None or (hop is not None and hop.is_key_fresh)
+        # A gateway can compute a derived key, and use it before the redirect that leads here.
+        self._after = hop.position if hop and given else None
 
     def is_read(self, response: ReceivedResponse) -> bool:
         """Whether the response must be verified as an unordered read."""
@@ -96,6 +98,12 @@ class Call:
 
     def response(self, receipt: Receipt) -> httpx.Response:
         verified = receipt.verified
+        if self._after is not None and verified.position <= self._after:
+            message = (
+                "a gateway ran this request before the one that redirects to it; check the "
+                "service's state before you send the request again"
+            )
+            raise KeyTaken(message, self.key)
         if verified.leaf.kind == "reused" and self._is_key_fresh:
             message = (
                 "a gateway or proxy submitted an altered request with this call's idempotency key; "

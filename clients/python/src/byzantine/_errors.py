@@ -52,7 +52,7 @@ class CheckpointExpired(CallError):
 
 
 class KeyTaken(CallError):
-    """Another request was ordered under a key that only this call's gateways knew."""
+    """A gateway used this call's key for another request, or ahead of a redirect."""
 
 
 class Forked(CallError):

@@ -29,6 +29,8 @@ class Hop:
     fields: list[tuple[bytes, bytes]]
     first_key: str
     is_key_fresh: bool
+    position: int
+    """That of the redirect in the log."""
 
 
 def hop_to(request: httpx.Request) -> Hop | None:
@@ -42,6 +44,7 @@ def headers_of(request: httpx.Request) -> httpx.Headers:
     """A copy of the request's fields, corrected if it follows a redirect."""
     headers = request.headers.copy()
     if hop := hop_to(request):
+        headers.pop("idempotency-key", None)
         headers.update(hop.fields)
     return headers
 
@@ -51,6 +54,7 @@ def prepare_next(
     response: httpx.Response,
     is_own: Callable[[httpx.URL], bool],
     key: str,
+    position: int,
     *,
     signed: bool = False,
 ) -> None:
@@ -67,15 +71,15 @@ def prepare_next(
     is_key_fresh = last.is_key_fresh if last else "idempotency-key" not in sent
     method = _next_method(request.method, response.status_code)
     fields = [field for field in sent.raw if field[0].lower() == b"authorization"]
-    # Derived, so that a repeated chain runs once. A read gets a random key unless the caller chose
-    # one: a gateway could use a derived key in advance, and deliver what was read before the write.
-    if not (is_key_fresh and method in SAFE_METHODS):
+    # A read gets a random key, which no gateway can use in advance. The key of a write is derived,
+    # so that a repeated chain runs it once.
+    if method not in SAFE_METHODS:
         derived = sha256(f"byzantine-redirect/v1\n{key}\n").hex()
         if signed:
             derived = expiry_of(key) + derived
         fields.append((b"idempotency-key", quote_key(derived).encode()))
     first_key = last.first_key if last else key
-    hop = Hop(weakref.ref(request), _name(method, url), fields, first_key, is_key_fresh)
+    hop = Hop(weakref.ref(request), _name(method, url), fields, first_key, is_key_fresh, position)
     request.extensions = {**request.extensions, EXTENSION: [last, hop] if last else [hop]}
 
 

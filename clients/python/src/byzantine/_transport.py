@@ -135,9 +135,8 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         finally:
             self._history.calls -= 1
         response = call.response(receipt)
-        prepare_next(
-            request, response, self._is_own, call.sent_key, signed=self._signer is not None
-        )
+        position, signed = receipt.verified.position, self._signer is not None
+        prepare_next(request, response, self._is_own, call.sent_key, position, signed=signed)
         return response
 
     def _is_own(self, url: httpx.URL) -> bool:
