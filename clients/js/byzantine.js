@@ -59,6 +59,25 @@ function amended(error, details, notes = []) {
   return new ByzantineError(error.code, message, { ...error, ...details })
 }
 
+/**
+ * Gives any error a `key`. Calls can share an error, as the reason of their signal, so one that
+ * has another key or is frozen is replaced by a copy of the same class.
+ * @param {any} error
+ * @param {string | undefined} key
+ * @returns {unknown}
+ */
+function withKey(error, key) {
+  if (Object(error) !== error) return error
+  const property = { value: key, enumerable: !!key, configurable: true, writable: true }
+  if (!('key' in error)) Reflect.defineProperty(error, 'key', property)
+  if (error.key === key) return error
+  const copy =
+    error instanceof DOMException
+      ? new DOMException(error.message, error.name)
+      : Object.create(error)
+  return Object.defineProperties(copy, { key: property, cause: { value: error } })
+}
+
 // ---- src/bytes.js ----
 // Conversions between bytes, byte strings and text (§2).
 
@@ -2341,6 +2360,7 @@ class Call {
     const key = request.key ?? randomKey()
     /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
+    if (!request.redirect) request.first.key = key
     this.#client = client
     this.#request = { ...request, key, headers, partial: client.settings.partial }
   }
@@ -2507,7 +2527,7 @@ class Call {
    * @returns {ByzantineError}
    */
   #failure(error) {
-    const key = this.#request.firstKey ?? this.#request.key
+    const key = this.#request.first.key ?? this.#request.key
     const attempts = [...this.#errors.values()]
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
@@ -2541,16 +2561,16 @@ async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
-    const key = request.firstKey ?? answer.key
     const early =
       "a gateway ran this request before the one that redirects to it. Check the service's state"
-    demand(!request.key || answer.position > (request.after ?? -1), 'E_KEY_TAKEN', early, { key })
+    const inOrder = !request.key || !request.redirect || answer.position > request.redirect.position
+    demand(inOrder, 'E_KEY_TAKEN', early)
     if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key })
+    demand(again, 'E_KEY_TAKEN', message)
     lap.push(...lap.splice(0, 1))
   }
 }
@@ -2750,9 +2770,10 @@ function targetAt(servers, url) {
  * Builds a request that can be resent, and that is identical for every gateway.
  * @param {Settings} settings
  * @param {Request} request
+ * @param {Outgoing['first']} first
  * @returns {Promise<Outgoing>}
  */
-async function repeatable({ servers, partial }, request) {
+async function repeatable({ servers, partial }, request, first) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
   // Only the client asks for an unordered read, since it must expect that kind of proof.
@@ -2770,6 +2791,8 @@ async function repeatable({ servers, partial }, request) {
     url: targetAt(servers, request.url),
     headers: [...headers],
     key,
+    first,
+    drawn: !key,
     credentials: uneven ? 'omit' : request.credentials,
     body: new Uint8Array(await within(Infinity, request.signal, () => request.arrayBuffer())),
   }
@@ -2794,7 +2817,23 @@ function takeKey(headers) {
  * @returns {Promise<VerifiedResponse>}
  */
 async function verifiedFetch(client, original) {
-  let request = await repeatable(client.settings, original)
+  /** @type {Outgoing['first']} */
+  const first = {}
+  try {
+    return await follow(client, original, await repeatable(client.settings, original, first))
+  } catch (error) {
+    throw withKey(error, first.key)
+  }
+}
+
+/**
+ * Sends a request, and those to which it is redirected.
+ * @param {Context} client
+ * @param {Request} original
+ * @param {Outgoing} request
+ * @returns {Promise<VerifiedResponse>}
+ */
+async function follow(client, original, request) {
   for (let redirects = 0; ; redirects++) {
     const answer = await callWithOwnKey(client, request, original.signal)
     const url = answer.gateway + request.url
@@ -2829,11 +2868,11 @@ function nextTarget({ settings, policy }, url) {
  * @returns {Promise<Outgoing>}
  */
 async function redirect(request, { status, key: sent, position }, url) {
-  const { method, firstKey = sent, drawn = !request.key } = request
+  const { method } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
   const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
   const key = becomesGet || SAFE.includes(method) ? undefined : derived
-  const next = { ...request, url, key, firstKey, drawn, after: position }
+  const next = { ...request, url, key, redirect: { position } }
   if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))
   return { ...next, method: 'GET', headers, body: EMPTY }

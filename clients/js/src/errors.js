@@ -50,3 +50,22 @@ export function amended(error, details, notes = []) {
   const message = [error.message.slice(`${error.code}: `.length), ...notes].join('\n')
   return new ByzantineError(error.code, message, { ...error, ...details })
 }
+
+/**
+ * Gives any error a `key`. Calls can share an error, as the reason of their signal, so one that
+ * has another key or is frozen is replaced by a copy of the same class.
+ * @param {any} error
+ * @param {string | undefined} key
+ * @returns {unknown}
+ */
+export function withKey(error, key) {
+  if (Object(error) !== error) return error
+  const property = { value: key, enumerable: !!key, configurable: true, writable: true }
+  if (!('key' in error)) Reflect.defineProperty(error, 'key', property)
+  if (error.key === key) return error
+  const copy =
+    error instanceof DOMException
+      ? new DOMException(error.message, error.name)
+      : Object.create(error)
+  return Object.defineProperties(copy, { key: property, cause: { value: error } })
+}

@@ -51,6 +51,7 @@ class Call {
     const key = request.key ?? randomKey()
     /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
+    if (!request.redirect) request.first.key = key
     this.#client = client
     this.#request = { ...request, key, headers, partial: client.settings.partial }
   }
@@ -217,7 +218,7 @@ class Call {
    * @returns {ByzantineError}
    */
   #failure(error) {
-    const key = this.#request.firstKey ?? this.#request.key
+    const key = this.#request.first.key ?? this.#request.key
     const attempts = [...this.#errors.values()]
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
@@ -251,16 +252,16 @@ export async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
-    const key = request.firstKey ?? answer.key
     const early =
       "a gateway ran this request before the one that redirects to it. Check the service's state"
-    demand(!request.key || answer.position > (request.after ?? -1), 'E_KEY_TAKEN', early, { key })
+    const inOrder = !request.key || !request.redirect || answer.position > request.redirect.position
+    demand(inOrder, 'E_KEY_TAKEN', early)
     if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state first"
     const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message, { key })
+    demand(again, 'E_KEY_TAKEN', message)
     lap.push(...lap.splice(0, 1))
   }
 }

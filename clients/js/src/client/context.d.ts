@@ -23,12 +23,12 @@ export interface Outgoing {
   credentials: RequestCredentials
   /** The caller's idempotency key, or the one that a redirect derived. */
   key?: string
-  /** After a redirect: the key of the first request, with which a retry must begin. */
-  firstKey?: string
-  /** After a redirect: whether the client chose that key. */
-  drawn?: boolean
-  /** After a redirect: its position in the log. */
-  after?: number
+  /** Shared by a chain of redirects: the key of its first request, with which a retry must begin. */
+  first: { key?: string }
+  /** Whether the client chose that key. */
+  drawn: boolean
+  /** The redirect that led to this request. */
+  redirect?: { position: number }
   /** The start of that key in a signed call, kept across redirects. */
   expiry?: string
   /** Finds the proof of a read (§17). */

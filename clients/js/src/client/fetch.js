@@ -2,6 +2,7 @@
 
 import { EMPTY, hex } from '../bytes.js'
 import { digest, sha256 } from '../crypto.js'
+import { withKey } from '../errors.js'
 import { textOf } from '../grammar.js'
 import { valuesOf } from '../headers.js'
 import { SAFE } from '../reads/verify.js'
@@ -36,9 +37,10 @@ function targetAt(servers, url) {
  * Builds a request that can be resent, and that is identical for every gateway.
  * @param {Settings} settings
  * @param {Request} request
+ * @param {Outgoing['first']} first
  * @returns {Promise<Outgoing>}
  */
-async function repeatable({ servers, partial }, request) {
+async function repeatable({ servers, partial }, request, first) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
   // Only the client asks for an unordered read, since it must expect that kind of proof.
@@ -56,6 +58,8 @@ async function repeatable({ servers, partial }, request) {
     url: targetAt(servers, request.url),
     headers: [...headers],
     key,
+    first,
+    drawn: !key,
     credentials: uneven ? 'omit' : request.credentials,
     body: new Uint8Array(await within(Infinity, request.signal, () => request.arrayBuffer())),
   }
@@ -80,7 +84,23 @@ function takeKey(headers) {
  * @returns {Promise<VerifiedResponse>}
  */
 export async function verifiedFetch(client, original) {
-  let request = await repeatable(client.settings, original)
+  /** @type {Outgoing['first']} */
+  const first = {}
+  try {
+    return await follow(client, original, await repeatable(client.settings, original, first))
+  } catch (error) {
+    throw withKey(error, first.key)
+  }
+}
+
+/**
+ * Sends a request, and those to which it is redirected.
+ * @param {Context} client
+ * @param {Request} original
+ * @param {Outgoing} request
+ * @returns {Promise<VerifiedResponse>}
+ */
+async function follow(client, original, request) {
   for (let redirects = 0; ; redirects++) {
     const answer = await callWithOwnKey(client, request, original.signal)
     const url = answer.gateway + request.url
@@ -115,11 +135,11 @@ function nextTarget({ settings, policy }, url) {
  * @returns {Promise<Outgoing>}
  */
 async function redirect(request, { status, key: sent, position }, url) {
-  const { method, firstKey = sent, drawn = !request.key } = request
+  const { method } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
   const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
   const key = becomesGet || SAFE.includes(method) ? undefined : derived
-  const next = { ...request, url, key, firstKey, drawn, after: position }
+  const next = { ...request, url, key, redirect: { position } }
   if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))
   return { ...next, method: 'GET', headers, body: EMPTY }

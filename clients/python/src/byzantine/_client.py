@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from ._blocking import Transport
 from ._epochs import Epochs
+from ._errors import reporting_key
 from ._gateways import Lie
 from ._policy import Policy
 from ._pools import Pools
@@ -115,6 +116,11 @@ class Client(Verifying, httpx.Client):
 
     _verifier_type = Transport
 
+    def send(self, request: httpx.Request, **options: Any) -> httpx.Response:
+        """As in httpx. Once the request was sent, any exception has the `key` for a retry."""
+        with reporting_key(request):
+            return super().send(request, **options)
+
     def _transport_for_url(self, url: httpx.URL) -> httpx.BaseTransport:
         return self._only_verifier(super()._transport_for_url(url))
 
@@ -123,6 +129,11 @@ class AsyncClient(Verifying, httpx.AsyncClient):
     """An `httpx.AsyncClient` that returns only verified responses. See `Client` for arguments."""
 
     _verifier_type = AsyncTransport
+
+    async def send(self, request: httpx.Request, **options: Any) -> httpx.Response:
+        """As in httpx. Once the request was sent, any exception has the `key` for a retry."""
+        with reporting_key(request):
+            return await super().send(request, **options)
 
     def _transport_for_url(self, url: httpx.URL) -> httpx.AsyncBaseTransport:
         return self._only_verifier(super()._transport_for_url(url))

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from ._agreed_time import AgreedTime
 from ._call import Call, Receipt
 from ._epochs import Epochs
-from ._errors import KeyTaken, VerificationError
+from ._errors import KEY_EXTENSION, KeyTaken, VerificationError, reporting_key
 from ._fields import Fields
 from ._gateways import Gateways, Lie
 from ._history import History
@@ -102,6 +102,13 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         return self._history.largest
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        with reporting_key(request):
+            return await self._handle(request)
+
+    async def aclose(self) -> None:
+        await self._wire.aclose()
+
+    async def _handle(self, request: httpx.Request) -> httpx.Response:
         if not self._is_own(request.url):
             where = request.url.netloc.decode()
             raise httpx.UnsupportedProtocol(f"{where!r} is not in `servers`; use one as `base_url`")
@@ -115,9 +122,6 @@ class AsyncTransport(httpx.AsyncBaseTransport):
             servers.append(servers.pop(0))
         return await self._call(request, servers, deadline)
 
-    async def aclose(self) -> None:
-        await self._wire.aclose()
-
     async def _call(
         self, request: httpx.Request, servers: list[str], deadline: float
     ) -> httpx.Response:
@@ -125,6 +129,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         if self._signer and "idempotency-key" not in headers_of(request):
             now_ms = await self._agreed_time.now_ms(servers, patience)
         call = Call(request, self._signer, unordered=self._unordered_reads, now_ms=now_ms)
+        request.extensions = {**request.extensions, KEY_EXTENSION: call.key}
         self._history.calls += 1
         try:
             receipt, headers = await self._answer(call, servers, patience, deadline)
