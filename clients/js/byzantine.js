@@ -1916,6 +1916,9 @@ function parseField(line) {
 // ---- src/response.js ----
 // Comparison of the response with the certified one (steps 12 to 15).
 
+/** The flags of a gzip header that announce an extra field, a file name and a comment. */
+const GZIP_FIELDS = 0b11100
+
 /**
  * @param {Leaf} leaf
  * @param {Received} response
@@ -1986,7 +1989,8 @@ async function checkBody(leaf, { headers, body, bodyHidden }) {
 }
 
 /**
- * Removes a content coding. Returns `undefined` if that fails or exceeds `limit` bytes.
+ * Removes a content coding. Returns `undefined` if that fails or exceeds `limit` bytes, or if the
+ * body is more than one bare stream.
  * @param {string} coding
  * @param {Uint8Array} body
  * @param {number} limit
@@ -1995,9 +1999,21 @@ async function checkBody(leaf, { headers, body, bodyHidden }) {
 async function undo(coding, body, limit) {
   if (coding === 'identity') return body
   if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
-  const inflater = new DecompressionStream(coding === 'deflate' ? 'deflate' : 'gzip')
-  const stream = new Response(/** @type {BufferSource} */ (body)).body
-  return readUpTo(stream?.pipeThrough(inflater), limit).catch(() => undefined)
+  const isZlib = body[0] % 16 === 8 && (body[0] * 256 + body[1]) % 31 === 0
+  /** @type {[CompressionFormat, header: number, trailer: number]} */
+  const [format, header, trailer] =
+    coding !== 'deflate' ? ['gzip', 10, 8] : isZlib ? ['deflate', 2, 4] : ['deflate-raw', 0, 0]
+  if (format === 'gzip' && body[3] & GZIP_FIELDS) return undefined
+  /** @type {(format: CompressionFormat, bytes: Uint8Array) => Promise<Uint8Array>} */
+  const inflate = async (format, bytes) => {
+    const stream = new Response(/** @type {BufferSource} */ (bytes)).body
+    return readUpTo(stream?.pipeThrough(new DecompressionStream(format)), limit)
+  }
+  // Some runtimes read on after a stream. It is the only one if its blocks reach the last trailer.
+  return inflate('deflate-raw', body.subarray(header, -trailer - 1)).then(
+    () => undefined,
+    () => inflate(format, body).catch(() => undefined),
+  )
 }
 
 /**

@@ -10,7 +10,10 @@ MAY_DIFFER = {"content-encoding", "vary"}
 MAX_CODINGS = 3
 
 # How zlib is told the container.
-GZIP, ZLIB = 16 + zlib.MAX_WBITS, zlib.MAX_WBITS
+GZIP, ZLIB, NONE = 16 + zlib.MAX_WBITS, zlib.MAX_WBITS, -zlib.MAX_WBITS
+
+# The flags of a gzip header that announce an extra field, a file name and a comment.
+GZIP_FIELDS = 0b11100
 
 
 @dataclass(frozen=True)
@@ -60,11 +63,15 @@ def _decode(coding: str, body: bytes, limit: int) -> bytes:
     if coding == "identity":
         return body
     require(coding in ("gzip", "x-gzip", "deflate"), f"the coding {coding!a:.40} is unknown")
-    inflater = zlib.decompressobj(ZLIB if coding == "deflate" else GZIP)
+    start = int.from_bytes(body[:2])
+    # A zlib header names method 8 and is a multiple of 31 (RFC 1950 §2.2).
+    is_zlib = start & 0x0F00 == 0x0800 and start % 31 == 0
+    inflater = zlib.decompressobj(GZIP if coding != "deflate" else ZLIB if is_zlib else NONE)
     try:
         plain = inflater.decompress(body, limit + 1)
     except zlib.error as error:
         raise ValueError(f"the body is not valid {coding}: {error}") from None
     require(len(plain) <= limit, "the decoded body is longer than certified")
     require(inflater.eof and not inflater.unused_data, f"the body is not a single {coding} stream")
+    require(coding == "deflate" or not body[3] & GZIP_FIELDS, "the gzip header has optional fields")
     return plain
