@@ -275,7 +275,10 @@ export type ClientCode =
 export class ByzantineError extends Error {
   private constructor()
   readonly code: VerificationCode | ClientCode
-  /** For a failed call: the idempotency key with which to retry it, also after a redirect. */
+  /**
+   * For a failed call: the idempotency key with which to retry it, also after a redirect. Once a
+   * request was sent, errors of other classes have it too.
+   */
   readonly key?: string
   /** For a failed call: the last error of each gateway. */
   readonly attempts?: ByzantineError[]
