@@ -9,10 +9,9 @@ use super::{Gateway, Served};
 use crate::config::ProofTransport;
 use crate::runtime::tasks::run_blocking;
 
-/// The size of the largest tree that the client has seen.
-const SEEN_HEADER: &str = "byzantine-seen";
+mod seen;
 
-/// The path between that tree and the one in the response's proof.
+/// The path between the client's tree and the one in the response's proof.
 const CONSISTENCY_HEADER: &str = "byzantine-consistency";
 
 /// Common proxies buffer 4 KiB of a head. The rest is for the status line, `Date` and the length.
@@ -32,14 +31,13 @@ impl Gateway {
             return;
         };
         let wanted = self.transport != ProofTransport::Link;
-        let Some(seen) = seen(&head.headers).filter(|seen| wanted && *seen != size) else {
+        let Some((old, new)) = seen::asked_sizes(&head.headers, size).filter(|_| wanted) else {
             return;
         };
         // Nobody closes the semaphore.
         let _turn = self.lookups.acquire().await;
         let driver = front.driver.clone();
-        let path =
-            run_blocking(move || driver.ledger().consistency(seen.min(size), seen.max(size)));
+        let path = run_blocking(move || driver.ledger().consistency(old, new));
         let Some(value) = path.await.ok().flatten().as_deref().and_then(encode) else {
             return;
         };
@@ -50,10 +48,6 @@ impl Gateway {
             reply.headers_mut().insert(CONSISTENCY_HEADER, value);
         }
     }
-}
-
-fn seen(request: &HeaderMap) -> Option<u64> {
-    request.get(SEEN_HEADER)?.to_str().ok()?.parse().ok()
 }
 
 /// Like a proof, it is never indexed in HPACK.
