@@ -28,6 +28,7 @@ mod request;
 mod response;
 mod saved;
 mod schedule;
+mod seen;
 mod signature;
 mod wire;
 
@@ -36,7 +37,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 30] = [
+pub const DECODERS: [(&str, Check); 31] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -65,6 +66,7 @@ pub const DECODERS: [(&str, Check); 30] = [
     ("response", response::check),
     ("saved", saved::check),
     ("schedule", schedule::check),
+    ("seen", seen::check),
     ("signature", signature::check),
     ("wire", wire::check),
 ];
