@@ -34,6 +34,11 @@ const MAX_FILE_BYTES: u64 = MAX_BODY_BYTES + MAX_BODY_BYTES / 8;
 /// The longest file that is held in memory, where what editors did to it can be recognized.
 const EXAMINED_BYTES: usize = 20 << 20;
 
+/// Notes on a file that verifies.
+const UTF16: &str = "the file is UTF-16; its text was verified as UTF-8";
+const COMPRESSED: &str =
+    "the body in the file is compressed; only what it decompresses to is certified";
+
 /// The outcome of a verification, with the certified body.
 type Outcome = Result<(VerifiedSaved, Body), VerifyError>;
 
@@ -127,16 +132,23 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
         None => whole.skip((start.len() - saved.body.len()) as u64),
     };
     let is_examined = body.len() == saved.body.len() as u64;
-    let (mut result, mut notes) = (inputs.verify(&saved, body)?, Vec::new());
+    let (mut result, mut notes) = (inputs.verify(&saved, body.clone(), "")?, Vec::new());
     let epoch = epoch::note(&epochs.get(), &inputs.policy);
     notes.extend(epoch.as_deref());
-    if file.is_utf16() {
-        notes.push("the file is UTF-16; its text was verified as UTF-8");
+    notes.extend(file.is_utf16().then_some(UTF16));
+    let codings = saved.received().codings();
+    if let (Err(error @ VerifyError::Body { .. }), false) = (&result, codings.is_empty()) {
+        // Programs open a body file as it is, and any compressed stream has room for other data.
+        if separate.is_some() {
+            return Ok(rejection::coded_body(format, error));
+        }
+        notes.push(COMPRESSED);
+        result = inputs.verify(&saved, body, &codings)?;
     }
     if let (Err(VerifyError::Body { .. }), None, true) = (&result, &separate, is_examined)
         && let Some(delimited) = saved.without_added_line_ends()
         && let Ok(verified) =
-            inputs.verify(&saved, Bytes::copy_from_slice(delimited.body).into())?
+            inputs.verify(&saved, Bytes::copy_from_slice(delimited.body).into(), "")?
     {
         notes.push("a line end follows the body in the file; it is not part of the response");
         result = Ok(verified);
@@ -147,10 +159,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
             Ok(rejection::refused(format, &error, None))
         }
         Err(error) => {
-            let advice = rejection::preceded(&saved, &error);
-            let advice = advice.or_else(|| file.diagnose(&saved, &error).map(rejection::advice));
-            let advice = advice.or_else(|| inputs.missing_type(&saved, &error));
-            let advice = advice.or_else(|| inputs.missing_client(&error));
+            let advice = inputs.advice(&file, &saved, &error);
             let advice = advice.or_else(|| epoch::advice(&epochs.get(), &error));
             Ok(rejection::refused(format, &error, advice))
         }
@@ -266,10 +275,14 @@ impl<'a> Inputs<'a> {
         })
     }
 
-    fn verify(&self, saved: &SavedResponse<'_>, body: Body) -> Result<Outcome, SpoolError> {
-        let codings = saved.received().codings();
+    fn verify(
+        &self,
+        saved: &SavedResponse<'_>,
+        body: Body,
+        codings: &str,
+    ) -> Result<Outcome, SpoolError> {
         match self.verify_head(saved) {
-            Ok(pending) => spool::complete(pending, body, &codings, &Quota::unlimited()),
+            Ok(pending) => spool::complete(pending, body, codings, &Quota::unlimited()),
             Err(error) => Ok(Err(error)),
         }
     }
@@ -286,6 +299,19 @@ impl<'a> Inputs<'a> {
             }
             result => result,
         }
+    }
+
+    /// The most specific advice that the file and the command line suggest.
+    fn advice(
+        &self,
+        file: &SavedFile<'_>,
+        saved: &SavedResponse<'_>,
+        error: &VerifyError,
+    ) -> Option<Advice> {
+        rejection::preceded(saved, error)
+            .or_else(|| file.diagnose(saved, error).map(rejection::advice))
+            .or_else(|| self.missing_type(saved, error))
+            .or_else(|| self.missing_client(error))
     }
 
     /// Advice for a request that differs only by the content type that `byz call` would add.

@@ -261,8 +261,7 @@ async def test_a_redirect_keeps_credentials_and_gets_its_own_key(status: int, or
     for _ in range(2):
         assert (await stage.client.send(request, follow_redirects=True)).status_code == 200
     keys = [asked.headers["idempotency-key"] for asked in stage.asked]
-    assert keys[0] == keys[2] == '"once"' != keys[1]
-    assert (keys[1] == keys[3]) == (status == 307)
+    assert keys[:2] == keys[2:] and keys[0] == '"once"' != keys[1]
     assert [asked.headers["authorization"] for asked in stage.asked] == ["Bearer x"] * 4
     assert stage.asked[0].headers["x-forwarded-host"] == "r0"
 

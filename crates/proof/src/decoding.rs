@@ -1,11 +1,12 @@
-//! Undoing content codings: those that an app applied unasked, or a proxy on the way.
+//! Undoing the content codings that an app applied unasked. What these functions accept decides
+//! what replicas certify, so verifiers have their own, stricter rule in `bare_stream`.
 
 use std::io::{Cursor, Read};
 
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
 /// Codings applied on top of each other that are undone.
-const MAX_CODINGS: usize = 3;
+pub(crate) const MAX_CODINGS: usize = 3;
 
 /// Undoes the codings that `Content-Encoding` lists, the last one first. `None` when one is unknown,
 /// the bytes are malformed, or more than `limit` come out.
@@ -49,8 +50,7 @@ fn decoder<'a>(coding: &str, mut body: Box<dyn Read + 'a>) -> Option<Box<dyn Rea
             let mut start = [0; 2];
             body.read_exact(&mut start).ok()?;
             let body = Cursor::new(start).chain(body);
-            // A zlib header names method 8 and is a multiple of 31 (RFC 1950 §2.2).
-            if start[0] & 0x0f == 8 && u16::from_be_bytes(start).is_multiple_of(31) {
+            if is_zlib(start) {
                 Some(Box::new(ZlibDecoder::new(body)))
             } else {
                 Some(Box::new(DeflateDecoder::new(body)))
@@ -59,6 +59,11 @@ fn decoder<'a>(coding: &str, mut body: Box<dyn Read + 'a>) -> Option<Box<dyn Rea
         "identity" => Some(body),
         _ => None,
     }
+}
+
+/// A zlib header names method 8 and is a multiple of 31 (RFC 1950 §2.2).
+pub(crate) fn is_zlib(start: [u8; 2]) -> bool {
+    start[0] & 0x0f == 8 && u16::from_be_bytes(start).is_multiple_of(31)
 }
 
 fn decode_one(coding: &str, body: &[u8], limit: u64) -> Option<Vec<u8>> {
@@ -72,7 +77,7 @@ fn decode_one(coding: &str, body: &[u8], limit: u64) -> Option<Vec<u8>> {
     }
 }
 
-fn read_up_to(decoder: impl Read, limit: u64) -> Option<Vec<u8>> {
+pub(crate) fn read_up_to(decoder: impl Read, limit: u64) -> Option<Vec<u8>> {
     let mut plain = Vec::new();
     decoder
         .take(limit.saturating_add(1))

@@ -5,6 +5,7 @@
 //! The formats are specified in `docs/proof-format.md`; most are the transparency-log
 //! community's (<https://c2sp.org>), so that stock verifiers accept them.
 
+mod bare_stream;
 mod base64_text;
 mod batch_leaf;
 mod chain;

@@ -1,5 +1,8 @@
 //! A verification that still needs the response's body.
 
+use std::io::Read;
+
+use crate::bare_stream;
 use crate::content::Content;
 use crate::verify_error::VerifyError;
 
@@ -21,10 +24,23 @@ impl<T> Pending<T> {
         self.certified
     }
 
+    /// Undoes the codings of a body as [`verify`](crate::verify()) does. `None` if one is unknown,
+    /// or the start of the body is unacceptable.
+    ///
+    /// The reader fails unless each coding is one stream with nothing around it, and yields at most
+    /// the certified length. Use what it yields: only that is certified, not `body`.
+    pub fn decoder<'a>(
+        &self,
+        content_encoding: &str,
+        body: impl Read + 'a,
+    ) -> Option<Box<dyn Read + 'a>> {
+        bare_stream::undo(content_encoding, body, self.certified.length)
+    }
+
     /// Completes the verification. The `body` field of the result is empty.
     ///
     /// If a body differs from [`Pending::certified`] and has a `Content-Encoding`, decode it with
-    /// [`content_decoder`](crate::content_decoder) first.
+    /// [`Pending::decoder`] first.
     ///
     /// # Errors
     /// [`VerifyError::Body`], or the first of the later checks that fails.

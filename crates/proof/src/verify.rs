@@ -3,10 +3,11 @@
 //! The checks run in the order of `docs/proof-format.md`, and the first that fails gives the
 //! error. What comes out is the certified response; the wire's is never handed on.
 
+use crate::bare_stream;
 use crate::checkpoint::Checkpoint;
 use crate::content::Content;
 use crate::cosignature::Cosignature;
-use crate::decoding::decode_content;
+use crate::decoding::read_up_to;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::fields::{Field, FieldBlock, trim};
@@ -542,7 +543,8 @@ pub(crate) fn check_body(
     if raw == certified {
         return Ok(received.body.to_vec());
     }
-    let decoded = decode_content(&received.codings(), received.body, certified.length);
+    let reader = bare_stream::undo(&received.codings(), received.body, certified.length);
+    let decoded = reader.and_then(|it| read_up_to(it, certified.length));
     let decoded = decoded.filter(|body| Content::of(body) == certified);
     decoded.ok_or_else(|| certified.mismatch(raw))
 }

@@ -71,6 +71,14 @@ pub(super) fn refused(
     ExitCode::from(CANNOT_DECIDE)
 }
 
+/// A body file that is not the certified content, and whose headers have a `Content-Encoding`.
+pub(super) fn coded_body(format: OutputFormat, error: &VerifyError) -> ExitCode {
+    let cause = "the body file is not the certified content; the headers say that it is \
+                 compressed, and a body file is compared as it is";
+    let next = "save it with curl --compressed, or decompress the file; verify and use the result";
+    refused(format, error, Some((cause.to_owned(), next.to_owned())))
+}
+
 /// Only the start of such a file is decoded, and the rest must not go unchecked.
 pub(super) fn long_utf16(format: OutputFormat, path: &Path) -> ExitCode {
     let cause = format!("it is UTF-16 and larger than {} MiB", EXAMINED_BYTES >> 20);

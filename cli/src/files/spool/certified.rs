@@ -1,8 +1,8 @@
 //! Compares a received body with the certified one, and undoes content codings if necessary.
 
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 
-use byzantine_proof::{Content, Pending, VerifyError, content_decoder};
+use byzantine_proof::{Pending, VerifyError};
 use tokio::task::block_in_place;
 
 use super::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
@@ -25,7 +25,8 @@ pub(crate) fn complete<T>(
 ) -> Result<Result<(T, Body), VerifyError>, SpoolError> {
     let (certified, content) = (pending.certified(), received.content()?);
     if content != certified
-        && let Some(decoded) = block_in_place(|| decode(&received, codings, certified, quota))?
+        && let Some(reader) = block_in_place(|| pending.decoder(codings, received.clone()))
+        && let Some(decoded) = block_in_place(|| decode(reader, certified.length, quota))?
         && decoded.content()? == certified
     {
         return Ok(pending.finish(certified).map(|it| (it, decoded)));
@@ -34,16 +35,8 @@ pub(crate) fn complete<T>(
 }
 
 /// `None` if the body is malformed, or decodes to more than was certified.
-fn decode(
-    body: &Body,
-    codings: &str,
-    certified: Content,
-    quota: &Quota,
-) -> Result<Option<Body>, SpoolError> {
-    let Some(mut decoder) = content_decoder(codings, body.clone(), certified.length) else {
-        return Ok(None);
-    };
-    let (mut spool, mut buffer) = (Spool::new(certified.length, quota), vec![0; 64 << 10]);
+fn decode(mut decoder: impl Read, length: u64, quota: &Quota) -> Result<Option<Body>, SpoolError> {
+    let (mut spool, mut buffer) = (Spool::new(length, quota), vec![0; 64 << 10]);
     loop {
         let pushed = match decoder.read(&mut buffer).map_err(io::Error::downcast) {
             Ok(0) => return spool.finish().map(Some),
