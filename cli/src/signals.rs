@@ -1,6 +1,7 @@
 //! Requests to stop, on any platform.
 
 use std::io;
+use std::sync::OnceLock;
 
 #[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -9,11 +10,15 @@ use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl;
+use crate::output;
 use crate::output::hangup::Hangup;
 
 /// The exit codes that shells report for SIGINT and SIGTERM.
 pub(crate) const INTERRUPTED: i32 = 130;
 const TERMINATED: i32 = 143;
+
+/// What a stop request prints before it ends the process.
+static WARNING: OnceLock<String> = OnceLock::new();
 
 /// Ctrl-C and a request to terminate. Once caught, they no longer end the process.
 pub(crate) struct StopRequests(
@@ -75,8 +80,46 @@ impl Interruptions {
 /// Makes a stop request end every `kubectl` before it ends the process.
 pub(crate) fn exit_with_kubectl() -> Result<(), CliError> {
     let mut requests = StopRequests::catch()?;
-    tokio::spawn(async move { kubectl::exit(requests.next().await).await });
+    tokio::spawn(async move {
+        let code = requests.next().await;
+        print_warning();
+        kubectl::exit(code).await;
+    });
     Ok(())
+}
+
+/// Like [`exit_with_kubectl`], for a command that starts no `kubectl`. The signal itself ends the
+/// process: after an exit code, a shell would go on with its script.
+#[cfg(unix)]
+pub(crate) fn exit_by_signal() -> Result<(), CliError> {
+    let kinds = [SignalKind::interrupt(), SignalKind::terminate()];
+    for kind in kinds
+        .into_iter()
+        .filter(|it| !output::hangup::is_ignored(*it))
+    {
+        let mut requests = caught(signal(kind))?;
+        tokio::spawn(async move {
+            if requests.recv().await.is_some() {
+                print_warning();
+                let _ = signal_hook::low_level::emulate_default_handler(kind.as_raw_value());
+            }
+        });
+    }
+    Ok(())
+}
+
+#[cfg(windows)]
+pub(crate) use exit_with_kubectl as exit_by_signal;
+
+/// Sets what [`exit_with_kubectl`] and [`exit_by_signal`] print from now on.
+pub(crate) fn warn_at_exit(text: String) {
+    WARNING.get_or_init(|| text);
+}
+
+fn print_warning() {
+    if let Some(text) = WARNING.get() {
+        output::warn(text);
+    }
 }
 
 fn caught<T>(signal: io::Result<T>) -> Result<T, CliError> {

@@ -91,6 +91,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
         } else {
             let (named, urls) = method_and_urls(&arguments.words)?;
             cluster::check_unused(&arguments.kubectl)?;
+            signals::exit_by_signal()?;
             let method = arguments.method(named)?;
             (
                 method,
@@ -111,6 +112,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     warn_of_readers(request.headers(), &direct);
     let call = async {
         client.check_size(request.body().len()).await?;
+        signals::warn_at_exit(repeat_with(&key.value));
         client.call(&request, &mut key).await
     };
     let response = match tokio::time::timeout(left, call).await {
