@@ -99,6 +99,30 @@ def outcomes(site, server, line):
     return [client(site, server, *line.split()) for client in (by_python, by_byz_call)]
 
 
+def saved_by_curl(site, home, url, *options):
+    """The exit codes of `byz verify` for a whole response, and for its headers and body."""
+    curl = [tool("curl"), "-sS", "--noproxy", "*", *options, url]
+    for files in (["-i", "-o", "whole"], ["-D", "head", "-o", "body"]):
+        subprocess.run(curl + files, cwd=home, check=True, timeout=PATIENCE)
+    verify = [program("byz"), "verify", "--policy", site.data / "policy"]
+    return [
+        subprocess.run(verify + files, cwd=home, timeout=PATIENCE).returncode
+        for files in (["whole"], ["head", "body"])
+    ]
+
+
+@pytest.mark.parametrize("path", ["/", "/compressed"])
+@pytest.mark.parametrize("options", ["--compressed", "--raw", "--compressed --raw"])
+def test_what_curl_saves_from_a_gateway_verifies(site, tmp_path, path, options):
+    assert saved_by_curl(site, tmp_path, site.servers[0] + path, *options.split()) == [0, 0]
+    assert (tmp_path / "body").read_bytes() == TEXT
+
+
+def test_a_body_file_from_nginx_verifies_only_decompressed(site, nginx, tmp_path):
+    assert saved_by_curl(site, tmp_path, nginx, "--compressed") == [0, 0]
+    assert saved_by_curl(site, tmp_path, nginx, "-H", "Accept-Encoding: gzip") == [0, 1]
+
+
 def by_python(site, server, method, target):
     with httpx.Client(transport=byzantine.Transport([server], site.policy)) as client:
         try:

@@ -1,5 +1,6 @@
 """An app whose answers tempt proxies: text to compress, an ETag, cookies, a page to cache."""
 
+import gzip
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -25,6 +26,13 @@ class Pages(BaseHTTPRequestHandler):
         self.end_headers()
 
     def do_GET(self):
+        if self.path == "/compressed":
+            self.send_response_only(200)
+            self.send_header("Content-Encoding", "gzip")
+            self.end_headers()
+            with gzip.GzipFile("named.txt", "wb", fileobj=self.wfile) as body:
+                body.write(TEXT)
+            return
         self.do_HEAD()
         self.wfile.write(TEXT)
 

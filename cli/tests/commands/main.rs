@@ -59,6 +59,8 @@ mod restart;
 mod running_proxy;
 mod saved_responses;
 #[cfg(target_os = "linux")]
+mod shared_cases;
+#[cfg(target_os = "linux")]
 mod shared_port;
 #[cfg(target_os = "linux")]
 mod stand_in;

@@ -29,9 +29,17 @@ impl Proxy {
     /// The whole response.
     #[track_caller]
     pub(crate) fn post(&self) -> String {
+        self.send("POST", "/pay", None)
+    }
+
+    /// The whole response to a request without a body.
+    #[track_caller]
+    pub(crate) fn send(&self, method: &str, path: &str, key: Option<&str>) -> String {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
-        let head = "POST /pay HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
+        let key = key.map(|it| format!("idempotency-key: {it}\r\n"));
+        let fields = key.unwrap_or_default() + "host: localhost\r\nconnection: close\r\n";
+        let head = format!("{method} {path} HTTP/1.1\r\n{fields}\r\n");
         stream.write_all(head.as_bytes()).unwrap();
         io::read_to_string(stream).unwrap()
     }
