@@ -31,13 +31,11 @@ for (const { method, path, signed, then, javascript = then } of CASES.redirects)
     service.app = redirecting
     service.act = (request) => {
       if (request.url.endsWith('/checkpoint')) return { status: 404 }
-      if (request.headers['idempotency-key']) sent.at(-1).push([request.method, keyOf(request)])
+      if (request.headers['idempotency-key']) sent.push(`${request.method} ${keyOf(request)}`)
       return service.honest(request)
     }
-    while (sent.push([]) <= 2) await fetch(path, { method, headers: KEYED })
-    const [first, retry] = sent
-    const found = first.map(([how, key], i) => `${how} ${key === retry[i][1] ? key : 'random'}`)
-    assert.deepEqual(found, [`${method} ${CASES.key}`, ...javascript])
+    await fetch(path, { method, headers: KEYED })
+    assert.deepEqual(sent, [`${method} ${CASES.key}`, ...javascript])
   })
 }
 

@@ -33,9 +33,9 @@ class Service:
     def __init__(self, app):
         self.log, self.app, self.sent, self.responses = Log(), app, [], {}
 
-    def client(self, kind=byzantine.Client, **options):
+    def client(self, kind=byzantine.Client, servers=SERVERS, **options):
         wire = httpx.MockTransport(self.gateway)
-        return kind(SERVERS, POLICY, wire=wire, follow_redirects=True, deadline=600, **options)
+        return kind(servers, POLICY, wire=wire, follow_redirects=True, deadline=600, **options)
 
     async def gateway(self, request):
         if request.url.path.endswith(("/checkpoint", "/refused")):
@@ -62,14 +62,9 @@ def test_the_keys_after_a_redirect(case):
     service = Service(redirecting)
     identity = Ed25519PrivateKey.generate() if case.get("signed") else None
     with service.client(identity=identity) as client:
-        for _ in range(2):
-            client.request(case["method"], case["path"], headers=KEYED)
-    keys = [key_of(request) for request in service.sent]
-    found = [
-        f"{request.method} {key if keys.count(key) == 2 else 'random'}"
-        for request, key in zip(service.sent, keys, strict=True)
-    ]
-    assert found == [f"{case['method']} {CASES['key']}", *case.get("python", case["then"])] * 2
+        client.request(case["method"], case["path"], headers=KEYED)
+    sent = [f"{request.method} {key_of(request)}" for request in service.sent]
+    assert sent == [f"{case['method']} {CASES['key']}", *case.get("python", case["then"])]
 
 
 @each("failures")
@@ -125,7 +120,7 @@ def test_a_bare_transport_reports_the_key_for_another_host():
 
 
 class Chain(Service):
-    """Redirects from /0 to /1 and on. Before /0, the gateway runs some hops under derived keys."""
+    """Redirects from /0 to /1 and on. The gateway runs some hops early, under derived keys."""
 
     def __init__(self, seed):
         super().__init__(self.run)
@@ -151,20 +146,21 @@ class Chain(Service):
         return 200, [("phase", "fresh" if is_fresh else "stale")]
 
     async def gateway(self, request):
-        if not self.sent:
-            key = key_of(request)
-            for hop, method in list(enumerate(self.methods))[1:]:
+        if not is_page(request) and (not self.sent or "byzantine-read" in request.headers):
+            key, now = key_of(request), int(request.url.path[1:])
+            for hop, method in list(enumerate(self.methods))[now + 1 :]:
                 key = sha256(f"byzantine-redirect/v1\n{key}\n").hex()
                 headers = {**request.headers, "idempotency-key": f'"{key}"'}
+                headers.pop("byzantine-read", None)
                 if hop in self.early:
                     await self.order(httpx.Request(method, f"http://r0/{hop}", headers=headers))
-        if request.url.path == f"/{len(self.statuses)}":
-            if self.end == "cancel":
-                self.end = "cancelled"
-                self.task.cancel()
-                await asyncio.Event().wait()
-            if "byzantine-read" in request.headers:
-                return self.log.read(request, *self.run(request.url.path))
+        if request.url.path == f"/{len(self.statuses)}" and self.end == "cancel":
+            self.end = "cancelled"
+            self.task.cancel()
+            await asyncio.Event().wait()
+        if "byzantine-read" in request.headers:
+            self.sent.append(request)
+            return self.log.read(request, *self.run(request.url.path))
         return await super().gateway(request)
 
     async def outcome(self, client, key):
@@ -182,7 +178,8 @@ async def test_no_response_is_older_than_the_redirect_to_it_and_errors_have_the_
     outcomes = set()
     for seed in range(150):
         chain = Chain(seed)
-        client = chain.client(byzantine.AsyncClient, unordered_reads=chain.choose([True, False]))
+        servers, unordered = SERVERS[: chain.choose([1, 4])], chain.choose([True, False])
+        client = chain.client(byzantine.AsyncClient, servers, unordered_reads=unordered)
         first = await chain.outcome(client, chain.choose([None, "order"]))
         if chain.end == "page" and all(chain.methods[hop] == "GET" for hop in chain.early):
             assert first == "fresh", seed

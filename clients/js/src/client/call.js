@@ -242,7 +242,7 @@ const prepared = async (client, request, signal) =>
 
 /**
  * Makes a call, and detects that a faulty gateway ordered another request under its random key, or
- * used its derived key before the redirect that it follows.
+ * used its derived key before the redirect that it follows. A read then gets a new random key.
  * @param {Context} client
  * @param {Outgoing} request
  * @param {AbortSignal} signal
@@ -252,16 +252,16 @@ export async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
-    const early =
-      "a gateway ran this request before the one that redirects to it. Check the service's state"
-    const inOrder = !request.key || !request.redirect || answer.position > request.redirect.position
-    demand(inOrder, 'E_KEY_TAKEN', early)
-    if (answer.kind !== 'reused' || (request.key && !request.drawn)) return answer
-    const message =
-      'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
-      "Check the service's state first"
+    const { key, drawn, redirect } = request
+    const isEarly = key && redirect && answer.position <= redirect.position
+    if (!isEarly && (answer.kind !== 'reused' || (key && !drawn))) return answer
+    const what = isEarly
+      ? 'a gateway ran this request before the one that redirects to it'
+      : 'a different request ran with this idempotency key, perhaps a copy that a gateway altered'
     const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
-    demand(again, 'E_KEY_TAKEN', message)
+    demand(again, 'E_KEY_TAKEN', `${what}. Check the service's state first`)
+    // Later reads get random keys too: this one may now be unordered, and so in no log.
+    Object.assign(request, { key: undefined, drawn: true })
     lap.push(...lap.splice(0, 1))
   }
 }

@@ -25,7 +25,7 @@ export interface Outgoing {
   key?: string
   /** Shared by a chain of redirects: the key of its first request, with which a retry must begin. */
   first: { key?: string }
-  /** Whether the client chose that key. */
+  /** Whether the client chose that key, or a later one. */
   drawn: boolean
   /** The redirect that led to this request. */
   redirect?: { position: number }

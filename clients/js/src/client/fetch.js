@@ -127,18 +127,18 @@ function nextTarget({ settings, policy }, url) {
 }
 
 /**
- * Builds the next request. The key of a write is derived from the last one, so a repeated chain
- * runs it once. A read gets a random key, which no gateway can use in advance.
+ * Builds the next request. Its key is derived from the last one, so a repeated chain runs once.
+ * A read gets a random key unless the caller chose one.
  * @param {Outgoing} request
  * @param {Result} answer
  * @param {string} url
  * @returns {Promise<Outgoing>}
  */
 async function redirect(request, { status, key: sent, position }, url) {
-  const { method } = request
+  const { method, drawn } = request
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST'
   const derived = hex(await sha256(textOf(['byzantine-redirect/v1', request.key ?? sent])))
-  const key = becomesGet || SAFE.includes(method) ? undefined : derived
+  const key = drawn && (becomesGet || SAFE.includes(method)) ? undefined : derived
   const next = { ...request, url, key, redirect: { position } }
   if (!becomesGet) return next
   const headers = request.headers.filter(([name]) => !name.startsWith('content-'))

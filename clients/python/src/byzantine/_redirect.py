@@ -7,7 +7,7 @@ although all gateways are one service.
 
 import weakref
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import httpx
 
@@ -49,6 +49,14 @@ def headers_of(request: httpx.Request) -> httpx.Headers:
     return headers
 
 
+def drop_derived_key(request: httpx.Request) -> None:
+    """Gives a read after a redirect a random key, and all later ones too: it may be in no log."""
+    if hop := hop_to(request):
+        fields = [field for field in hop.fields if field[0] != b"idempotency-key"]
+        hop = replace(hop, fields=fields, is_key_fresh=True)
+        request.extensions = {**request.extensions, EXTENSION: [hop]}
+
+
 def prepare_next(
     request: httpx.Request,
     response: httpx.Response,
@@ -71,9 +79,9 @@ def prepare_next(
     is_key_fresh = last.is_key_fresh if last else "idempotency-key" not in sent
     method = _next_method(request.method, response.status_code)
     fields = [field for field in sent.raw if field[0].lower() == b"authorization"]
-    # A read gets a random key, which no gateway can use in advance. The key of a write is derived,
-    # so that a repeated chain runs it once.
-    if method not in SAFE_METHODS:
+    # Derived, so that a repeated chain runs once. A read gets a random key unless the caller chose
+    # one.
+    if not (is_key_fresh and method in SAFE_METHODS):
         derived = sha256(f"byzantine-redirect/v1\n{key}\n").hex()
         if signed:
             derived = expiry_of(key) + derived

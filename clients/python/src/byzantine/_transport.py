@@ -20,7 +20,7 @@ from ._pools import Pools
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._read import SAFE_METHODS
-from ._redirect import headers_of, prepare_next
+from ._redirect import drop_derived_key, headers_of, prepare_next
 from ._refusal import agreed, is_final, is_recovered, size_refusal
 from ._response import ReceivedResponse
 from ._signing import Signer
@@ -116,9 +116,10 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         now = anyio.current_time()
         servers, deadline = self._gateways.next_order(now), now + self._deadline
         # A safe request may run twice: if its key is taken, it begins elsewhere under a new one.
-        for _ in range(len(servers) - 1 if request.method in SAFE_METHODS else 0):
+        for _ in range(max(len(servers) - 1, 1) if request.method in SAFE_METHODS else 0):
             with suppress(KeyTaken):
                 return await self._call(request, servers, deadline)
+            drop_derived_key(request)
             servers.append(servers.pop(0))
         return await self._call(request, servers, deadline)
 
