@@ -142,6 +142,8 @@ features! {
     CutResponses: 8, Adoptable;
     /// The response to a git push has one framing.
     GitPushFraming: 8, Adoptable;
+    /// Only the response to git's own POST is cut anew, and no rewritten content keeps a digest.
+    TrueDigests: 8, Adoptable;
 }
 
 impl Feature {

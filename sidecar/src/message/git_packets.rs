@@ -15,6 +15,24 @@ use messages::Messages;
 const FETCH: &[u8] = b"application/x-git-upload-pack-result";
 const PUSH: &[u8] = b"application/x-git-receive-pack-result";
 
+/// What a git client asks for. Any other response with git's media types is a file like any other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GitRequest {
+    Fetch,
+    Push,
+}
+
+impl GitRequest {
+    /// From the method and the first `Content-Type` of a request.
+    pub(crate) fn of(method: &str, media_type: Option<&[u8]>) -> Option<Self> {
+        match (method, media_type?) {
+            ("POST", b"application/x-git-upload-pack-request") => Some(Self::Fetch),
+            ("POST", b"application/x-git-receive-pack-request") => Some(Self::Push),
+            _ => None,
+        }
+    }
+}
+
 /// A packet begins with its whole length in so many hexadecimal digits.
 const DIGITS: usize = 4;
 /// The first byte after those names the band.
@@ -41,13 +59,18 @@ pub struct GitPackets {
 
 impl GitPackets {
     /// Present if a response with these fields is to be rewritten.
-    pub(crate) fn of(headers: &HeaderMap, behavior: Behavior) -> Option<Self> {
-        let packets = match headers.get(header::CONTENT_TYPE)?.as_bytes() {
-            FETCH if behavior.has(Feature::GitFetchFraming) => Self::default(),
-            PUSH if behavior.has(Feature::GitPushFraming) => Self::for_push(),
+    pub(crate) fn of(
+        asked: Option<GitRequest>,
+        headers: &HeaderMap,
+        behavior: Behavior,
+    ) -> Option<Self> {
+        let (answered, packets) = match headers.get(header::CONTENT_TYPE)?.as_bytes() {
+            FETCH if behavior.has(Feature::GitFetchFraming) => (GitRequest::Fetch, Self::default()),
+            PUSH if behavior.has(Feature::GitPushFraming) => (GitRequest::Push, Self::for_push()),
             _ => return None,
         };
-        (!headers.contains_key(header::CONTENT_ENCODING)).then_some(packets)
+        let is_for_git = asked == Some(answered) || !behavior.has(Feature::TrueDigests);
+        (is_for_git && !headers.contains_key(header::CONTENT_ENCODING)).then_some(packets)
     }
 
     /// For the response to a push. Its messages come first, however the bands were interleaved.
@@ -264,8 +287,9 @@ mod tests {
         let report = b"000eunpack ok\n0014ok refs/heads/a\n0000";
         assert_eq!(in_pieces(report, 3), report);
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, PUSH.try_into().unwrap())]);
-        assert!(GitPackets::of(&headers, Behavior::V7).is_none());
-        assert!(GitPackets::of(&headers, Behavior::V8).is_some());
+        let push = Some(GitRequest::Push);
+        assert!(GitPackets::of(push, &headers, Behavior::V7).is_none());
+        assert!(GitPackets::of(push, &headers, Behavior::V8).is_some());
     }
 
     #[test]
@@ -284,12 +308,12 @@ mod tests {
 
     #[test]
     fn only_an_uncompressed_fetch_is_rewritten_and_only_from_version_6() {
-        let mut headers = HeaderMap::new();
-        assert!(GitPackets::of(&headers, Behavior::V6).is_none());
+        let (fetch, mut headers) = (Some(GitRequest::Fetch), HeaderMap::new());
+        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_none());
         headers.insert(header::CONTENT_TYPE, FETCH.try_into().unwrap());
-        assert!(GitPackets::of(&headers, Behavior::V6).is_some());
-        assert!(GitPackets::of(&headers, Behavior::V5).is_none());
+        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_some());
+        assert!(GitPackets::of(fetch, &headers, Behavior::V5).is_none());
         headers.insert(header::CONTENT_ENCODING, "gzip".parse().unwrap());
-        assert!(GitPackets::of(&headers, Behavior::V6).is_none());
+        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_none());
     }
 }

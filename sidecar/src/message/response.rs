@@ -9,6 +9,8 @@ mod fields;
 mod golden_v2;
 #[cfg(test)]
 mod golden_v4;
+#[cfg(test)]
+mod golden_v8;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -23,7 +25,7 @@ use byzantine_proof::{
 };
 use http::{HeaderMap, StatusCode, header};
 
-use crate::message::git_packets::GitPackets;
+use crate::message::git_packets::{GitPackets, GitRequest};
 use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::message::request::{RequestRules, is_safe};
 
@@ -287,8 +289,14 @@ impl Responder {
         let body = whole(response.body, limit)?;
         let body = if bodiless { Bytes::new() } else { body };
         let codings = fields.codings();
+        let git = git_request(&self.rules, request);
+        let packets = GitPackets::of(git, &response.headers, self.rules.behavior());
         if codings.is_some() {
             fields.forget_coding();
+        }
+        // Whether the packets change depends on this replica's speed, so the fields must not.
+        if packets.is_some() && self.rules.has(Feature::TrueDigests) {
+            fields.forget_content();
         }
         let content = match (codings, spooled.filter(|_| !bodiless)) {
             (Some(_), _) if status == StatusCode::PARTIAL_CONTENT => {
@@ -301,7 +309,7 @@ impl Responder {
                 return Err(undecodable(&codings.unwrap_or_default(), limit));
             }
             (Some(codings), None) => Body::Inline(decoded(&codings, &body, limit)?),
-            (None, None) => match GitPackets::of(&response.headers, self.rules.behavior()) {
+            (None, None) => match packets {
                 Some(packets) => Body::Inline(packets.finish(&body).into()),
                 None => Body::Inline(body),
             },
@@ -349,6 +357,12 @@ impl Responder {
             content,
         }
     }
+}
+
+fn git_request(rules: &RequestRules, request: &Request) -> Option<GitRequest> {
+    let mut fields = rules.app_fields(request);
+    let media_type = fields.find(|(name, _)| name == header::CONTENT_TYPE.as_str());
+    GitRequest::of(&request.method, media_type.map(|(_, value)| &value[..]))
 }
 
 /// Names a request by its ordered bytes, which no verifier computes.

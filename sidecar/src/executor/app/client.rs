@@ -31,6 +31,7 @@ use super::response_body::{CallProgress, receive};
 use super::stream::AppStream;
 use super::unread_body::{self, SKIPPED_BYTES};
 use crate::config::Behavior;
+use crate::message::git_packets::GitRequest;
 use crate::message::legacy::migrated::MigratedCall;
 use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::{HttpRules, RulesHistory};
@@ -458,6 +459,8 @@ impl AppClient {
         last: bool,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
+        let media_type = request.headers().get(header::CONTENT_TYPE);
+        let git = GitRequest::of(request.method().as_str(), media_type.map(AsRef::as_ref));
         let is_get = request.method() == Method::GET;
         let is_head = request.method() == Method::HEAD;
         if last && may_ask_to_close(&request) {
@@ -479,7 +482,7 @@ impl AppClient {
             match sender.try_send_request(request).await {
                 Ok(response) => {
                     let is_stream = self.is_stream(&response);
-                    let response = self.read_response(response, is_get, call).await?;
+                    let response = self.read_response(response, is_get, git, call).await?;
                     if let Some(ended) = shared
                         && response.response.body != AppBody::TooLarge
                     {
@@ -522,10 +525,11 @@ impl AppClient {
         &self,
         response: hyper::Response<Incoming>,
         is_get: bool,
+        git: Option<GitRequest>,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
         let (rules, is_stream) = (self.rules(), self.is_stream(&response));
-        let read = receive(response, &rules.responder, call);
+        let read = receive(response, git, &rules.responder, call);
         if !is_stream {
             return read.await;
         }

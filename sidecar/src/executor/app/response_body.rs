@@ -12,7 +12,7 @@ use hyper::body::{Body as _, Incoming};
 
 use super::failure::CallFailure;
 use crate::config::limits::{CHUNK_BYTES, buffered_bytes};
-use crate::message::git_packets::GitPackets;
+use crate::message::git_packets::{GitPackets, GitRequest};
 use crate::message::response::{AppBody, AppResponse, Received, Responder, Spooled};
 use crate::runtime::progress::Progress;
 use crate::runtime::tasks::run_blocking;
@@ -52,12 +52,13 @@ enum Collected {
 /// Reads a response to its end, or to the service's limit.
 pub(in crate::executor) async fn receive(
     response: hyper::Response<Incoming>,
+    git: Option<GitRequest>,
     responder: &Responder,
     call: &CallProgress,
 ) -> Result<Received, CallFailure> {
     let limit = responder.rules().max_body_bytes();
     let (head, body) = response.into_parts();
-    let packets = GitPackets::of(&head.headers, responder.rules().behavior());
+    let packets = GitPackets::of(git, &head.headers, responder.rules().behavior());
     let collected = collect(body, packets, limit, call).await?;
     // A small body can decode to a large one.
     let streams = buffered_bytes(limit) < limit;

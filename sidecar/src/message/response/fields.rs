@@ -39,6 +39,9 @@ const OF_CODED_BYTES: [&str; 6] = [
     "repr-digest",
 ];
 
+/// Digests that decoding leaves true, and any other change of the bytes does not.
+const OF_CONTENT: [&str; 2] = ["identity-digest", "unencoded-digest"];
+
 /// The fields on their way into the field block.
 pub(super) struct ResponseFields {
     fields: Vec<(String, Vec<u8>)>,
@@ -91,6 +94,13 @@ impl ResponseFields {
                 value.splice(..0, *b"W/");
             }
         }
+    }
+
+    /// Takes out what was true only of the content as the app sent it.
+    pub(super) fn forget_content(&mut self) {
+        self.forget_coding();
+        self.fields
+            .retain(|(name, _)| !OF_CONTENT.contains(&name.as_str()));
     }
 
     /// What the app said its state is.

@@ -6,10 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use byzantine_harness::Launch;
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::programs::repository;
 use byzantine_harness::servers::Proxy;
+use byzantine_harness::{Call, Launch};
+use byzantine_proof::Digest;
 
 /// The shell's process id makes the meter and the pauses differ between replicas.
 const HOOK: &str = r#"#!/bin/sh
@@ -96,5 +97,25 @@ async fn replicas_and_replays_agree_on_pushes_and_the_pusher_sees_the_hook() {
     }
     let (_, branches) = git(work, &format!("ls-remote --heads {url}"));
     assert_eq!(branches.lines().count(), 4, "{branches}");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_file_of_gits_type_is_certified_as_it_is() {
+    let app = repository().join("testing/acceptance/apps/recording.py");
+    let launch = Launch::command(&["python3", app.to_str().unwrap()]);
+    let mut service = launch.start().await;
+    // One that is read at once, one that is held in memory, and one that is streamed.
+    for messages in [1, 10_000, 200_000] {
+        let call = Call::get(format!("/{messages}"), messages.to_string());
+        let response = service.client().call(&call, 0).await.verified;
+        assert_eq!(response.body.len(), 27 + 9 * messages);
+        let digest = format!("sha-256=:{}:", Digest::of(&response.body).to_base64());
+        let stated = response
+            .fields
+            .iter()
+            .find(|it| it.name == "content-digest");
+        assert_eq!(stated.unwrap().value, digest.as_bytes());
+    }
     service.stop().await;
 }
