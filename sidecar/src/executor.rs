@@ -10,6 +10,7 @@
 mod acknowledged;
 mod app;
 mod batch;
+mod contents;
 pub mod determinism;
 mod history_notice;
 mod outcome_log;

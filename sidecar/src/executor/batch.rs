@@ -3,7 +3,6 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome};
 use byzantine_proof::{RequestBase, ResponseLeaf};
 use byzantine_recovery::differences::Event;
@@ -15,14 +14,14 @@ use super::app::failure::CallFailure;
 use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
 use super::app::stamp::ordinal;
+use super::contents::set_apart;
 use super::determinism::Occasion;
 use super::outcome_log::OutcomeLog;
 use super::replay::check::{is_failure, is_write};
 use super::tentative::Tentative;
 use crate::config::StateKind;
 use crate::message::request::is_safe;
-use crate::storage::blobs::BlobStore;
-use crate::storage::disk_space::{DiskMonitor, is_full, when_it_fits};
+use crate::storage::disk_space::when_it_fits;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
@@ -86,7 +85,7 @@ impl Executor {
             let mut has_write = false;
             for (outcome, item) in next.into_iter().zip(rest) {
                 let is_read = is_safe(&item.request.method);
-                let outcome = Self::set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
+                let outcome = set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
                 // A large content is not in its answer.
                 was_large |= outcome.as_ref().is_none_or(|it| it.content.is_empty());
                 has_write |= !is_read;
@@ -314,38 +313,5 @@ impl Executor {
             });
         }
         outcomes
-    }
-
-    /// Puts a long content where it takes no memory; the answer names it.
-    ///
-    /// The response to a write waits for space. That to a read is lost instead, since nothing of a
-    /// batch can be pruned before its end, and its responses may exceed the disk.
-    async fn set_apart(
-        blobs: &BlobStore,
-        disk: &DiskMonitor,
-        outcome: Outcome,
-        is_read: bool,
-    ) -> io::Result<Outcome> {
-        let Some(mut answer) = outcome else {
-            return Ok(outcome);
-        };
-        if answer.content.len() > INLINE_BYTES
-            && let Some(blob) = answer.blob()
-        {
-            let content = std::mem::take(&mut answer.content);
-            let kept = if !is_read {
-                when_it_fits(|| blobs.keep(&blob, &content)).await
-            } else if disk.admits_read() || blobs.contains(&blob) {
-                blobs.keep(&blob, &content)
-            } else {
-                Err(io::ErrorKind::StorageFull.into())
-            };
-            if kept.as_ref().is_err_and(is_full) {
-                tracing::warn!(target: LOG_TARGET, "dropped a large response to a read; free disk space");
-                return Ok(None);
-            }
-            kept?;
-        }
-        Ok(Some(answer))
     }
 }
