@@ -32,6 +32,9 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 /// What a request in progress takes besides its head: buffers, a small body and a small response.
 pub(crate) const REQUEST_OVERHEAD: usize = 32 << 10;
 
+/// What a parsed field takes besides its text.
+pub(crate) const FIELD_OVERHEAD: usize = 128;
+
 /// The pool for what was read of requests that wait for admission.
 pub(crate) const QUEUED_BYTES: usize = 16 << 20;
 
@@ -65,9 +68,15 @@ pub(crate) const fn buffered_bytes(max_body_bytes: usize) -> usize {
     if max_body_bytes <= BLOB_BYTES {
         max_body_bytes
     } else {
-        1 << 20
+        SHARED_BYTES
     }
 }
+
+/// The longest body that is held in memory while many others may be.
+pub(crate) const SHARED_BYTES: usize = 1 << 20;
+
+/// The most reads that are sent to the app at once.
+pub(crate) const CONCURRENT_READS: usize = 16;
 
 /// What is read or written of a streamed body at a time.
 pub(crate) const CHUNK_BYTES: usize = 128 << 10;

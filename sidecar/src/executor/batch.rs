@@ -14,7 +14,7 @@ use super::app::failure::CallFailure;
 use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
 use super::app::stamp::ordinal;
-use super::contents::set_apart;
+use super::contents::{set_apart, set_read_apart};
 use super::determinism::Occasion;
 use super::outcome_log::OutcomeLog;
 use super::replay::check::{is_failure, is_write};
@@ -307,10 +307,11 @@ impl Executor {
                 }
                 _ => None,
             };
-            outcomes.push(match concluded {
+            let outcome = match concluded {
                 Some(outcome) => outcome,
                 None => self.perform(execution, item, None).await,
-            });
+            };
+            outcomes.push(set_read_apart(&self.blobs, &self.disk, outcome).await);
         }
         outcomes
     }

@@ -43,3 +43,17 @@ pub(super) async fn set_apart(
     }
     Ok(Some(answer))
 }
+
+/// [`set_apart`] for one of several reads that run at once, so that their contents do not gather in
+/// memory. One that cannot be stored is lost, as it is if it was streamed.
+pub(super) async fn set_read_apart(
+    blobs: &BlobStore,
+    disk: &DiskMonitor,
+    outcome: Outcome,
+) -> Outcome {
+    let stored = set_apart(blobs, disk, outcome, true).await;
+    stored.unwrap_or_else(|error| {
+        tracing::warn!(target: LOG_TARGET, %error, "cannot store the response to a read; check the disk");
+        None
+    })
+}

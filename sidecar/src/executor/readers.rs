@@ -25,7 +25,9 @@ use super::app::stamp::summary;
 use crate::error::SidecarError;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::tasks::{lock, run_blocking};
+use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Topic, hot_journal};
+use crate::storage::disk_space::DiskMonitor;
 use crate::telemetry::Telemetry;
 use blame::{Blame, Remedy};
 use freshness::Freshness;
@@ -78,6 +80,8 @@ pub(super) struct Reads<'a> {
     pub(super) batch: &'a Execution,
     pub(super) items: &'a [ExecutionItem],
     pub(super) interposer: &'a dyn Interposer,
+    pub(super) blobs: &'a BlobStore,
+    pub(super) disk: &'a DiskMonitor,
 }
 
 impl Readers {

@@ -8,7 +8,7 @@ use super::determinism::Occasion;
 use super::readers::{ReaderParts, Readers, Reads};
 use crate::error::SidecarError;
 
-/// The most reads whose responses are in memory at once, each up to the size from which it is streamed.
+/// The most reads whose outcomes are noted together. Their long contents are in the store by then.
 const MAX_READS: usize = 64;
 
 impl Executor {
@@ -49,6 +49,8 @@ impl Executor {
                 batch,
                 items,
                 interposer,
+                blobs: &self.blobs,
+                disk: &self.disk,
             };
             outcomes = readers.serve(&self.app, reads).await;
         }

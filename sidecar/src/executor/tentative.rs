@@ -164,11 +164,12 @@ impl Executor {
     }
 }
 
-/// What the body of a response takes of memory, or of the disk.
+/// What a response takes of memory, or of the disk.
 fn size(received: &Received) -> usize {
-    match (&received.spooled, &received.response.body) {
+    let body = match (&received.spooled, &received.response.body) {
         (Some(Spooled::Content(body)), _) => usize::try_from(body.length()).unwrap_or(usize::MAX),
         (_, AppBody::Whole(body)) => body.len(),
         (_, AppBody::TooLarge) => 0,
-    }
+    };
+    body.saturating_add(received.head_bytes())
 }

@@ -11,14 +11,11 @@ use byzantine_consensus::limits::INLINE_BYTES;
 
 use super::budget::{Budget, Charge, Exhausted};
 use crate::config::limits::{
-    ADMITTED_BYTES, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, STREAMED_BYTES, STREAMED_WAIT,
-    TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES,
+    ADMITTED_BYTES, FIELD_OVERHEAD, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, STREAMED_BYTES,
+    STREAMED_WAIT, TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES,
 };
 use crate::message::problem::{Problem, ProblemKind};
 use crate::runtime::connection_limit::{Exchange, Visitor};
-
-/// What a parsed field takes besides its text.
-const FIELD_OVERHEAD: usize = 128;
 
 /// A head exists as received, in canonical form, and encoded.
 const HEAD_COPIES: usize = 3;

@@ -25,6 +25,7 @@ use byzantine_proof::{
 };
 use http::{HeaderMap, StatusCode, header};
 
+use crate::config::limits::FIELD_OVERHEAD;
 use crate::message::git_packets::{GitPackets, GitRequest};
 use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::message::request::{RequestRules, is_safe};
@@ -59,6 +60,15 @@ pub(crate) struct Received {
     pub(crate) response: AppResponse,
     /// Takes the place of the response's body.
     pub(crate) spooled: Option<Spooled>,
+}
+
+impl Received {
+    /// What its head takes of memory, with the fields that will not be certified.
+    pub(crate) fn head_bytes(&self) -> usize {
+        let fields = self.response.headers.iter();
+        let lengths = fields.map(|(name, value)| name.as_str().len() + value.len());
+        lengths.map(|length| length + FIELD_OVERHEAD).sum()
+    }
 }
 
 /// A body that was streamed, and whose content codings were undone on the way.

@@ -106,6 +106,11 @@ impl Space {
             .ok_or_else(|| ErrorKind::StorageFull.into())
     }
 
+    /// Whether the large response to a read may be stored.
+    pub(crate) fn admits_read(self) -> bool {
+        self.free >= self.low() / READS
+    }
+
     /// Whether so many bytes may be copied to free a pack. That must work where bodies have filled the disk.
     pub(crate) fn admits_move(self, bytes: u64) -> bool {
         self.free >= self.low() / MOVES + bytes

@@ -25,7 +25,7 @@ use super::outgoing::Outgoing;
 use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal, summary};
-use crate::config::limits::buffered_bytes;
+use crate::config::limits::{CONCURRENT_READS, buffered_bytes};
 use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 use crate::executor::determinism::{Inputs, Occasion};
@@ -47,10 +47,6 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor";
 /// How long an app may take for one call before its state counts as unknown, and so how long one
 /// call can keep all others waiting. It is long because rebuilding an app costs more.
 pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
-
-/// The most reads that are sent to the app at once. As many responses are then in memory,
-/// each up to the size from which it is streamed.
-const MAX_CONCURRENT: usize = 16;
 
 /// The pause before an app that is busy with a late call is probed again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -107,6 +103,8 @@ pub(in crate::executor) struct Caller {
     drifts: Drifts<u64>,
     /// The requests that this process never gets.
     reader_paths: Option<ReaderPaths>,
+    /// Whether it calls a reader, beside which others run.
+    is_reader: bool,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -192,6 +190,7 @@ impl Caller {
             serving: ServingRecord::default(),
             drifts: Drifts::default(),
             reader_paths: None,
+            is_reader: false,
         }
     }
 
@@ -213,6 +212,7 @@ impl Caller {
             app,
         });
         caller.prober.await_loading();
+        caller.is_reader = true;
         Ok(caller)
     }
 
@@ -422,7 +422,7 @@ impl Caller {
         let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
         let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
-        let call = CallProgress::new(&self.blobs);
+        let call = CallProgress::new(&self.blobs, self.is_reader);
         let progress = call.progress.clone();
         let exchange = async move {
             client
@@ -491,7 +491,7 @@ impl Caller {
                     .admit(item.place, request)
                     .is_ok()
         };
-        items.iter().take(MAX_CONCURRENT).take_while(safe).count()
+        items.iter().take(CONCURRENT_READS).take_while(safe).count()
     }
 
     /// Sends reads at once. A result is `None` if its call could not be made.
@@ -509,7 +509,7 @@ impl Caller {
             let Some(request) = request else { continue };
             let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
             let (instance, limit) = (instance.clone(), self.app.timeout);
-            let progress = CallProgress::new(&self.blobs);
+            let progress = CallProgress::new(&self.blobs, items.len() > 1);
             let call = async move {
                 let callee = Callee::new(&instances, &instance);
                 client.call(request, callee, progress, limit).await

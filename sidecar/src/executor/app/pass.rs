@@ -138,10 +138,12 @@ impl PreparedCall {
     }
 }
 
-/// Whether the answer will hold its content itself, so that nothing needs storing.
+/// Whether the answer will hold its content itself, so that nothing needs storing, and the head is short
+/// enough to wait in memory beside a batch of others.
 fn is_short(received: &Received) -> bool {
     let response = &received.response;
     received.spooled.is_none()
+        && received.head_bytes() <= INLINE_BYTES
         && !response
             .headers
             .contains_key(http::header::CONTENT_ENCODING)

@@ -4,19 +4,20 @@ use std::io::{self, Read};
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use byzantine_consensus::Body;
 use byzantine_consensus::limits::INLINE_BYTES;
-use byzantine_proof::content_decoder;
+use byzantine_consensus::{Blob, Body};
+use byzantine_proof::{content_decoder, decode_content};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 
 use super::failure::CallFailure;
-use crate::config::limits::{CHUNK_BYTES, buffered_bytes};
+use crate::config::limits::{CHUNK_BYTES, SHARED_BYTES, buffered_bytes};
 use crate::message::git_packets::{GitPackets, GitRequest};
 use crate::message::response::{AppBody, AppResponse, Received, Responder, Spooled};
 use crate::runtime::progress::Progress;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::{BlobStore, PartFile, Spool};
+use crate::storage::disk_space::Space;
 
 /// The lowest average rate between a sidecar and its app, in bytes per second.
 const SLOWEST: u64 = 1 << 20;
@@ -26,19 +27,38 @@ const SLOWEST: u64 = 1 << 20;
 pub(in crate::executor) struct CallProgress {
     pub(in crate::executor) progress: Progress,
     blobs: Arc<BlobStore>,
+    /// Whether it is one of several reads that run at once, and so share memory and disk.
+    is_shared: bool,
 }
 
 impl CallProgress {
-    pub(in crate::executor) fn new(blobs: &Arc<BlobStore>) -> Self {
+    pub(in crate::executor) fn new(blobs: &Arc<BlobStore>, is_shared: bool) -> Self {
         Self {
             progress: Progress::new(SLOWEST),
             blobs: Arc::clone(blobs),
+            is_shared,
         }
     }
 
     pub(in crate::executor) fn advance(&self, bytes: usize) {
         self.progress.advance(bytes);
         self.blobs.note_executed(bytes);
+    }
+
+    /// The longest response body that stays in memory under this limit.
+    fn held_bytes(&self, limit: usize) -> usize {
+        if self.is_shared {
+            limit.min(SHARED_BYTES)
+        } else {
+            buffered_bytes(limit)
+        }
+    }
+
+    /// Reads that run at once must leave the space without which no later call is made.
+    fn check_space(&self) -> io::Result<()> {
+        let fits = !self.is_shared || Space::of(self.blobs.directory()).admits_read();
+        fits.then_some(())
+            .ok_or_else(|| io::ErrorKind::StorageFull.into())
     }
 }
 
@@ -62,7 +82,7 @@ pub(in crate::executor) async fn receive(
     let collected = collect(body, packets, limit, call).await?;
     // A small body can decode to a large one.
     let streams = buffered_bytes(limit) < limit;
-    let codings = streams.then(|| responder.codings(&head.headers)).flatten();
+    let codings = responder.codings(&head.headers);
     let (call, limit) = (call.clone(), limit as u64);
     let stored = |spooled: io::Result<Spooled>| {
         let spooled = spooled.map_err(CallFailure::Unstored)?;
@@ -70,10 +90,13 @@ pub(in crate::executor) async fn receive(
     };
     let (body, spooled) = match (collected, codings) {
         (Collected::TooLarge, _) => (AppBody::TooLarge, None),
-        (Collected::Memory(bytes), Some(codings)) if !bytes.is_empty() => {
+        (Collected::Memory(bytes), Some(codings)) if streams && !bytes.is_empty() => {
             stored(run_blocking(move || decode(&bytes[..], &codings, limit, &call)).await)?
         }
         (Collected::Memory(bytes), _) => (AppBody::Whole(bytes), None),
+        (Collected::File(file), Some(codings)) if !streams => {
+            stored(decode_whole(*file, &codings, limit, &call))?
+        }
         (Collected::File(mut file), Some(codings)) => {
             stored(run_blocking(move || decode(file.rewound()?, &codings, limit, &call)).await)?
         }
@@ -93,8 +116,7 @@ async fn collect(
     limit: usize,
     call: &CallProgress,
 ) -> Result<Collected, CallFailure> {
-    let buffered = buffered_bytes(limit);
-    if buffered < limit && body.size_hint().lower() > limit as u64 {
+    if buffered_bytes(limit) < limit && body.size_hint().lower() > limit as u64 {
         return Ok(Collected::TooLarge);
     }
     let (mut content, mut spool, mut length) = (BytesMut::new(), None, 0);
@@ -103,10 +125,11 @@ async fn collect(
         if length > limit {
             return Ok(Collected::TooLarge);
         }
-        if length <= buffered {
+        if length <= call.held_bytes(limit) {
             content.extend_from_slice(&data);
             continue;
         }
+        call.check_space().map_err(CallFailure::Unstored)?;
         let spool = spool.get_or_insert_with(|| Spool::new(&call.blobs));
         for bytes in [&std::mem::take(&mut content)[..], &data] {
             Box::pin(spool.write(bytes))
@@ -148,6 +171,27 @@ fn decode(body: impl Read, codings: &str, limit: u64, call: &CallProgress) -> io
         None => Spooled::Undecodable,
     };
     source.error.map_or(Ok(decoded), Err)
+}
+
+/// Undoes content codings as for a body in memory, so that malformed ones get the same verdict
+/// wherever the call ran. It does not yield, so the executor holds one such body at a time.
+fn decode_whole(
+    mut file: PartFile,
+    codings: &str,
+    limit: u64,
+    call: &CallProgress,
+) -> io::Result<Spooled> {
+    let mut coded = Vec::new();
+    file.rewound()?.read_to_end(&mut coded)?;
+    let Some(content) = decode_content(codings, &coded, limit) else {
+        return Ok(Spooled::Undecodable);
+    };
+    if content.len() <= INLINE_BYTES {
+        return Ok(Spooled::Content(Body::Inline(content.into())));
+    }
+    let blob = Blob::of(&content);
+    call.blobs.keep(&blob, &content)?;
+    Ok(Spooled::Content(Body::Blob(blob)))
 }
 
 fn store(mut decoder: impl Read, limit: u64, call: &CallProgress) -> io::Result<Spooled> {

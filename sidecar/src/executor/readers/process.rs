@@ -20,6 +20,7 @@ use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::stamp::{ordinal, summary};
 use crate::executor::app::supervisor::{Stopped, Supervisor};
+use crate::executor::contents::set_read_apart;
 use crate::executor::determinism::Occasion;
 use crate::message::response::AppBody;
 use crate::runtime::backoff::Backoff;
@@ -297,7 +298,7 @@ impl Process {
             // Its handler may still run.
             self.kill().await;
         }
-        let outcome = answer.ok();
+        let outcome = set_read_apart(reads.blobs, reads.disk, answer.ok()).await;
         if is_doubtful {
             Served::Doubtful(outcome)
         } else {
