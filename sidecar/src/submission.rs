@@ -22,7 +22,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::config::limits::DISPATCH_WAIT;
 use crate::message::request::{ClientSignatures, is_safe};
-use crate::runtime::tasks::run_blocking;
+use crate::runtime::tasks::{in_turn, run_blocking};
 use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
@@ -318,11 +318,12 @@ impl Driver {
         let Some((blob, bytes)) = long else {
             return true;
         };
-        // Nobody closes the semaphore.
-        let _permit = self.writes.acquire().await;
-        self.blobs.expect_call(blob, &bytes);
         let blobs = Arc::clone(&self.blobs);
-        let kept = tokio::task::spawn_blocking(move || blobs.keep(&blob, &bytes)).await;
+        let write = move || {
+            blobs.expect_call(blob, &bytes);
+            blobs.keep(&blob, &bytes)
+        };
+        let kept = tokio::task::spawn_blocking(in_turn(&self.writes, write).await).await;
         let told = |error| tracing::warn!(%error, "cannot store the large body of a request");
         kept.is_ok_and(|kept| kept.map_err(told).is_ok())
     }
@@ -335,8 +336,6 @@ impl Driver {
         id: RequestId,
         otherwise: SubmitError,
     ) -> Result<Proved, SubmitError> {
-        // Nobody closes the semaphore.
-        let _permit = self.lookups.acquire().await;
         let ledger = Arc::clone(&self.ledger);
         let read = move || {
             let leaf = ledger
@@ -349,7 +348,7 @@ impl Driver {
                 .or(Err(otherwise))?
                 .ok_or(SubmitError::NotKept)
         };
-        run_blocking(read).await
+        run_blocking(in_turn(&self.lookups, read).await).await
     }
 
     /// This replica's clock or the agreed time, whichever is later.
@@ -371,10 +370,8 @@ impl Driver {
         let Some(blob) = answer.blob().filter(|it| it.length > SHORT_CONTENT_BYTES) else {
             return self.content(answer);
         };
-        // Nobody closes the semaphore.
-        let _permit = self.reads.acquire().await;
         let blobs = Arc::clone(&self.blobs);
-        run_blocking(move || blobs.read(&blob)).await
+        run_blocking(in_turn(&self.reads, move || blobs.read(&blob)).await).await
     }
 
     /// Who the replicas are.

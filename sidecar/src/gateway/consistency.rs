@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderValue};
 use super::front::Front;
 use super::{Gateway, Served};
 use crate::config::ProofTransport;
-use crate::runtime::tasks::run_blocking;
+use crate::runtime::tasks::{in_turn, run_blocking};
 
 mod seen;
 
@@ -34,10 +34,9 @@ impl Gateway {
         let Some((old, new)) = seen::asked_sizes(&head.headers, size).filter(|_| wanted) else {
             return;
         };
-        // Nobody closes the semaphore.
-        let _turn = self.lookups.acquire().await;
         let driver = front.driver.clone();
-        let path = run_blocking(move || driver.ledger().consistency(old, new));
+        let read = move || driver.ledger().consistency(old, new);
+        let path = run_blocking(in_turn(&self.lookups, read).await);
         let Some(value) = path.await.ok().flatten().as_deref().and_then(encode) else {
             return;
         };
