@@ -15,6 +15,7 @@ mod http1;
 mod http2;
 mod http2_body;
 mod http2_response;
+mod lookups;
 mod ordering;
 mod origin_check;
 mod public_ledger;
@@ -118,7 +119,9 @@ pub struct Gateway {
     telemetry: Arc<Telemetry>,
     unordered: Option<Unordered>,
     memory: Pools,
-    lookups: Semaphore,
+    lookups: Arc<Semaphore>,
+    /// Pieces of the ledger are read one at a time, because one entry may have a batch of responses.
+    pieces: Arc<Semaphore>,
     stopping: AtomicBool,
     health: Option<(watch::Receiver<AppHealth>, Arc<ConductBoard>)>,
 }
@@ -169,7 +172,8 @@ impl Gateway {
             unordered: None,
             health: None,
             memory: Pools::new(),
-            lookups: Semaphore::new(LOOKUPS),
+            lookups: Arc::new(Semaphore::new(LOOKUPS)),
+            pieces: Arc::new(Semaphore::new(1)),
             stopping: AtomicBool::new(false),
         }
     }
@@ -305,7 +309,7 @@ impl Gateway {
             return served.unwrap_or_else(|problem| Served::Whole(reply::problem(&problem)));
         }
         if is_well_known(head.uri.path()) {
-            return Served::Whole(self.well_known(front, head).await);
+            return Served::Whole(self.well_known(front, head, charge).await);
         }
         let mut upload = front.bodies.open(visitor);
         let (request, stored) = match self.accept(front, head, body, visitor, &mut upload).await {
@@ -355,18 +359,11 @@ impl Gateway {
         ))
     }
 
-    async fn well_known(&self, front: &Front, head: &Parts) -> Reply {
-        // Nobody closes the semaphore.
-        let _turn = self.lookups.acquire().await;
+    async fn well_known(&self, front: &Front, head: &Parts, charge: &mut Charge) -> Reply {
         let (driver, method) = (front.driver.clone(), head.method.clone());
         let (about, path) = (Arc::clone(&front.about), head.uri.path().to_owned());
         let read = move || well_known::respond(&driver, &about, &method, &path);
-        tokio::task::spawn_blocking(read)
-            .await
-            .unwrap_or_else(|error| {
-                let detail = format!("Reading the ledger failed: {error}.");
-                reply::problem(&Problem::new(ProblemKind::NotAccepted, detail))
-            })
+        lookups::look_up(&self.lookups, charge, 0, read).await
     }
 
     /// Reads the body and puts the request into canonical form.

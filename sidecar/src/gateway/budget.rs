@@ -108,8 +108,7 @@ impl Budget {
         bytes: usize,
     ) -> Result<Charge, Exhausted> {
         let charge = self.open(visitor);
-        let granted = lock(&self.state).grant(charge.step(bytes, bytes));
-        granted.then_some(charge).ok_or(Exhausted)
+        charge.try_grow(bytes).map(|()| charge)
     }
 
     /// Ends all waits, now and in the future. What fits at once is still granted.
@@ -145,6 +144,12 @@ impl Charge {
         let granted = tokio::time::timeout(left, granted).await;
         self.waited += started.elapsed();
         granted.ok().and_then(Result::ok).ok_or(Exhausted)
+    }
+
+    /// Takes `bytes` more without waiting. Memory that is already in use must not wait uncharged.
+    pub(super) fn try_grow(&self, bytes: usize) -> Result<(), Exhausted> {
+        let granted = lock(&self.budget.state).grant(self.step(bytes, bytes));
+        granted.then_some(()).ok_or(Exhausted)
     }
 
     /// Whose it is.

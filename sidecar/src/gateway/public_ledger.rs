@@ -7,12 +7,14 @@ use http::request::Parts;
 use http::{HeaderValue, Method, header};
 
 use super::budget::Charge;
+use super::lookups::look_up;
+use super::reply::Reply;
 use super::well_known::{PREFIX, missing, unreadable};
 use super::{Front, Gateway, Served, overloaded, reply};
 use crate::config::limits::TRANSFER_BYTES;
 use crate::message::problem::Problem;
 use crate::runtime::connection_limit::Visitor;
-use crate::runtime::tasks::run_blocking;
+use crate::runtime::tasks::{in_turn, run_blocking};
 use crate::storage::replay_settings::LedgerDescription;
 
 const BINARY: &str = "application/octet-stream";
@@ -44,7 +46,9 @@ impl Gateway {
             }
             ["", "entries", first] => {
                 let first = first.parse().map_err(|_| no_entry())?;
-                self.entries(front, Sequence(first), charge).await
+                Ok(Served::Whole(
+                    self.entries(front, Sequence(first), charge).await,
+                ))
             }
             ["", "bodies", digest, length] => {
                 let named = Digest::from_hex(digest).zip(length.parse().ok());
@@ -55,31 +59,24 @@ impl Gateway {
         }
     }
 
-    async fn entries(
-        &self,
-        front: &Front,
-        first: Sequence,
-        charge: &mut Charge,
-    ) -> Result<Served, Problem> {
-        // Only a piece of one large entry is longer, and it is charged once it has been read.
-        let reserved = charge.grow(GIVE_BYTES, GIVE_BYTES).await;
-        reserved.map_err(|_| overloaded())?;
-        // Nobody closes the semaphore.
-        let _turn = self.lookups.acquire().await;
+    /// Only a piece of one large entry is longer than expected.
+    async fn entries(&self, front: &Front, first: Sequence, charge: &mut Charge) -> Reply {
         let driver = front.driver.clone();
-        let piece = run_blocking(move || driver.ledger().entries(first)).await;
-        let piece = piece.map_err(|it| unreadable(&it))?.ok_or_else(no_entry)?;
-        let bytes = Frame::Give(Give::Entries(Box::new(piece))).encode();
-        charge.set(bytes.len());
-        Ok(Served::Whole(reply::document(bytes, BINARY)))
+        let read = move || match driver.ledger().entries(first) {
+            Ok(Some(piece)) => {
+                reply::document(Frame::Give(Give::Entries(Box::new(piece))).encode(), BINARY)
+            }
+            Ok(None) => reply::problem(&no_entry()),
+            Err(error) => reply::problem(&unreadable(&error)),
+        };
+        look_up(&self.pieces, charge, GIVE_BYTES, read).await
     }
 
     /// The store also has the bodies of requests that were never ordered, and those are not public.
     async fn body(&self, front: &Front, blob: Blob, visitor: &Visitor) -> Result<Served, Problem> {
-        let named = {
-            let (_turn, driver) = (self.lookups.acquire().await, front.driver.clone());
-            run_blocking(move || driver.ledger().names_blob(&blob.digest)).await
-        };
+        let driver = front.driver.clone();
+        let read = move || driver.ledger().names_blob(&blob.digest);
+        let named = run_blocking(in_turn(&self.lookups, read).await).await;
         // The length is the client's, so a wrong one must not be reported as damage.
         if !named.map_err(|it| unreadable(&it))? || !front.driver.blobs().contains(&blob) {
             return Err(no_body());

@@ -23,7 +23,7 @@ impl Gateway {
         front: &Front,
         head: &Parts,
         request: &Request,
-        charge: &mut Charge,
+        charge: &Charge,
     ) -> Option<Reply> {
         if !head.headers.get_all(READ_HEADER).iter().eq(["1"]) {
             return None;
@@ -41,19 +41,16 @@ impl Gateway {
         front: &Front,
         head: &Parts,
         request: &Request,
-        charge: &mut Charge,
+        charge: &Charge,
     ) -> Result<Reply, Fallback> {
         let possible =
             head.headers.contains_key(KEY_HEADER) && self.transport != ProofTransport::Link;
         let reader = front.reader.as_ref().filter(|_| possible);
         let read = reader.ok_or(Fallback::Ineligible)?.read(request).await?;
         let bytes = read.answer.content.len() + FIELD_COPIES * read.answer.fields.len();
-        // Admission covers a small response.
+        // Admission covers a small response. That of an ordered request waits for memory on the disk.
         if bytes > INLINE_BYTES {
-            charge
-                .grow(bytes, bytes)
-                .await
-                .map_err(|_| Fallback::Busy)?;
+            charge.try_grow(bytes).map_err(|_| Fallback::Busy)?;
         }
         let asked = Asked {
             method: head.method.clone(),
