@@ -20,6 +20,7 @@ mod ordering;
 mod origin_check;
 mod public_ledger;
 mod reads;
+mod relay;
 pub mod reply;
 mod server;
 mod strict_http1;
@@ -142,7 +143,7 @@ enum Served {
     Streamed(http::Response<StreamedBody>, (Work, Charge)),
 }
 
-/// What the body of a request occupies until the request is ordered.
+/// What the body of a request occupies until the request is ordered, or the app has the body.
 struct HeldBody {
     charge: Charge,
     _stored: Option<Stored>,
@@ -317,9 +318,13 @@ impl Gateway {
             Err(problem) => return Served::Whole(reply::problem(&problem)),
         };
         let work = visitor.work();
+        let upload = HeldBody {
+            charge: upload,
+            _stored: stored,
+        };
         let unordered = self.unordered.as_ref();
         if let Some(unordered) = unordered.filter(|paths| paths.serves(&request.target)) {
-            return match self.pass(front, unordered, &request, visitor).await {
+            return match self.pass(front, unordered, &request, upload, visitor).await {
                 Ok((response, charge)) => Served::Streamed(response, (work, charge)),
                 Err(problem) => Served::Whole(reply::problem(&problem)),
             };
@@ -327,18 +332,8 @@ impl Gateway {
         if let Some(reply) = self.read(front, head, &request, charge).await {
             return Served::Whole(reply);
         }
-        self.order(
-            front,
-            head,
-            visitor,
-            request,
-            HeldBody {
-                charge: upload,
-                _stored: stored,
-            },
-            charge,
-        )
-        .await
+        self.order(front, head, visitor, request, upload, charge)
+            .await
     }
 
     /// Sends a request on an unordered path to the app.
@@ -347,16 +342,17 @@ impl Gateway {
         front: &Front,
         unordered: &Unordered,
         request: &Request,
+        upload: HeldBody,
         visitor: &Visitor,
     ) -> Result<(http::Response<StreamedBody>, Charge), Problem> {
-        let charge = self.memory.streamed.charge(visitor, REQUEST_OVERHEAD).await;
+        // The buffers of both connections keep the size that the head gave them.
+        let fields = request.headers.iter();
+        let fields: usize = fields.map(|(name, value)| name.len() + value.len()).sum();
+        let bytes = REQUEST_OVERHEAD.max(FIELD_COPIES * (request.target.len() + fields));
+        let charge = self.memory.streamed.charge(visitor, bytes).await;
         let charge = charge.map_err(|_| overloaded())?;
-        Ok((
-            unordered
-                .pass(request, &front.rules, front.driver.blobs())
-                .await?,
-            charge,
-        ))
+        let passed = unordered.pass(request, upload, &front.rules, front.driver.blobs());
+        Ok((passed.await?, charge))
     }
 
     async fn well_known(&self, front: &Front, head: &Parts, charge: &mut Charge) -> Reply {

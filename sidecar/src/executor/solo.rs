@@ -195,7 +195,7 @@ impl SoloApp {
     {
         let (request, body) = self.canonical(request)?;
         let rules = self.responder.rules();
-        let sent = rules.unordered(&request, "", &request.target, Full::new(body));
+        let sent = rules.unordered(&request, "", Full::new(body));
         let connected = self.caller.client().connect().await;
         let mut sender = connected.map_err(|failure| self.explain(&failure))?;
         Ok(sender.send_request(sent.ok_or_else(malformed)?))

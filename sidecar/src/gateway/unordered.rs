@@ -5,8 +5,6 @@
 //! one app alone.
 
 use std::collections::BTreeSet;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,11 +12,15 @@ use byzantine_consensus::{Body, Request};
 use byzantine_proof::is_hop_by_hop;
 use http::{HeaderMap, HeaderName, Response, header};
 use http_body_util::{BodyExt as _, Either, Full};
-use hyper::body::{Body as _, Frame, Incoming};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper::body::{Body as _, Incoming};
+use hyper::client::conn::http1;
+use hyper::rt::Executor as _;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
 
 use super::StreamedBody;
+use super::admission::until_sent;
+use super::relay::{Relayed, ShortReads};
 use crate::config::limits::SLOWEST_CLIENT;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::RequestRules;
@@ -37,7 +39,6 @@ type SentBody = Either<Full<Bytes>, BlobReader>;
 
 /// The way past the agreement.
 pub(super) struct Unordered {
-    client: Client<HttpConnector, SentBody>,
     address: String,
     host: String,
     paths: BTreeSet<String>,
@@ -51,21 +52,10 @@ pub(super) struct Unordered {
 #[derive(Clone, Copy)]
 pub(super) struct Endless;
 
-/// The body of such a response, which ends when the gateway stops.
-struct EventStream {
-    events: Incoming,
-    stopped: Pin<Box<dyn Future<Output = ()> + Send>>,
-}
-
 impl Unordered {
     /// `address` is the app's `host:port`, `host` what it sees as `Host`.
     pub(super) fn new(address: String, app: Gate, host: String, paths: BTreeSet<String>) -> Self {
-        // An app may leave a body unread; on a second use of its connection that would be a request.
-        let client = Client::builder(app.clone())
-            .pool_max_idle_per_host(0)
-            .build_http();
         Self {
-            client,
             address,
             host,
             paths,
@@ -84,10 +74,12 @@ impl Unordered {
         self.paths.contains(path)
     }
 
-    /// Asks the app.
+    /// Asks the app, which may respond before it reads the body. `upload` is kept while any of that may
+    /// be in memory.
     pub(super) async fn pass(
         &self,
         request: &Request,
+        upload: impl Send + 'static,
         rules: &RequestRules,
         blobs: &BlobStore,
     ) -> Result<Response<StreamedBody>, Problem> {
@@ -95,51 +87,53 @@ impl Unordered {
         // If the app still does not run, the request fails below.
         let _ = tokio::time::timeout(START_TIMEOUT, started).await;
         let progress = Progress::new(SLOWEST_CLIENT);
-        let body = match &request.body {
-            Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
+        let (body, kept) = match &request.body {
+            Body::Inline(bytes) => (
+                Either::Left(Full::new(until_sent(bytes.clone(), upload))),
+                None,
+            ),
             Body::Blob(blob) => {
                 let reader = blobs
                     .reader(blob)
                     .map_err(|error| unavailable(&error.to_string()))?;
                 let progress = progress.clone();
-                Either::Right(reader.observed(move |bytes| progress.advance(bytes)))
+                let reader = reader.observed(move |bytes| progress.advance(bytes));
+                (Either::Right(reader), Some(upload))
             }
         };
-        let url = format!("http://{}{}", self.address, request.target);
         let sent = rules
-            .unordered(request, &self.host, &url, body)
+            .unordered(request, &self.host, body)
             .ok_or_else(|| unavailable("the request has no URL"))?;
         let answered = progress
-            .within(HEAD_TIMEOUT, self.app.run(self.client.request(sent)))
+            .within(HEAD_TIMEOUT, self.app.run(self.send(sent, kept)))
             .await;
         let answered = answered.map_err(|_| unavailable("it did not respond within 30 seconds"))?;
         let answered = answered.ok_or_else(|| unavailable("it is not running"))?;
         let mut response = answered.map_err(|error| unavailable(&error.to_string()))?;
         drop_connection_fields(response.headers_mut());
         if !is_event_stream(&response) {
-            return Ok(response.map(|it| it.map_err(std::io::Error::other).boxed_unsync()));
+            return Ok(response.map(|it| Relayed::new(it, std::future::pending()).boxed_unsync()));
         }
         response.extensions_mut().insert(Endless);
         let serving = self.serving.clone();
-        let stopped = Box::pin(async move { serving.wait_until(false).await });
-        Ok(response.map(|events| EventStream { events, stopped }.boxed_unsync()))
+        let stopped = async move { serving.wait_until(false).await };
+        Ok(response.map(|events| Relayed::new(events, stopped).boxed_unsync()))
     }
-}
 
-impl hyper::body::Body for EventStream {
-    type Data = Bytes;
-    type Error = std::io::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<std::io::Result<Frame<Bytes>>>> {
-        if self.stopped.as_mut().poll(context).is_ready() {
-            self.stopped = Box::pin(std::future::ready(()));
-            return Poll::Ready(None);
-        }
-        let frame = Pin::new(&mut self.events).poll_frame(context);
-        frame.map_err(std::io::Error::other)
+    /// An app may leave a body unread, which would be a request on a second use of its connection.
+    /// So each request has its own, and `kept` lasts as long.
+    async fn send(
+        &self,
+        request: http::Request<SentBody>,
+        kept: impl Send + 'static,
+    ) -> Result<Response<Incoming>, Box<dyn std::error::Error + Send + Sync>> {
+        let (reads, writes) = TcpStream::connect(&self.address).await?.into_split();
+        let stream = TokioIo::new(tokio::io::join(ShortReads(reads), writes));
+        let (mut sender, connection) = http1::handshake(stream).await?;
+        // The response or its body reports a failure.
+        self.app
+            .execute(async move { drop((connection.await, kept)) });
+        Ok(sender.send_request(request).await?)
     }
 }
 

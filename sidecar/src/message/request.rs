@@ -158,17 +158,16 @@ impl RequestRules {
         }
     }
 
-    /// What the app gets at `url` for a request to an unordered path.
+    /// What the app gets for a request to an unordered path.
     pub(crate) fn unordered<B>(
         &self,
         request: &Request,
         fixed_host: &str,
-        url: &str,
         body: B,
     ) -> Option<http::Request<B>> {
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
-            .uri(url);
+            .uri(&request.target);
         for (name, value) in self.site_fields(request, fixed_host) {
             builder = builder.header(name, value);
         }
