@@ -38,6 +38,16 @@ pub(crate) const FIELD_OVERHEAD: usize = 128;
 /// The pool for what was read of requests that wait for admission.
 pub(crate) const QUEUED_BYTES: usize = 16 << 20;
 
+/// What an HTTP/2 head of several frames may take while it is incomplete: some 3,000 parsed fields.
+pub(crate) const SPLIT_HEAD_BYTES: usize = 512 << 10;
+
+/// The pool for such heads.
+pub(crate) const SPLIT_HEADS_BYTES: usize = 8 << 20;
+
+/// What the HTTP/2 library may spend on the tiny DATA frames of one connection. Its default grows
+/// with the number of streams.
+pub(crate) const FRAME_OVERHEAD_BYTES: usize = 512 << 10;
+
 /// The pool for requests in progress. One address's half holds more than a gateway has in flight.
 pub(crate) const ADMITTED_BYTES: usize = 24 << 20;
 

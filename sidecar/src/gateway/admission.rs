@@ -11,8 +11,8 @@ use byzantine_consensus::limits::INLINE_BYTES;
 
 use super::budget::{Budget, Charge, Exhausted};
 use crate::config::limits::{
-    ADMITTED_BYTES, FIELD_OVERHEAD, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, STREAMED_BYTES,
-    STREAMED_WAIT, TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES,
+    ADMITTED_BYTES, FIELD_OVERHEAD, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, SPLIT_HEADS_BYTES,
+    STREAMED_BYTES, STREAMED_WAIT, TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES,
 };
 use crate::message::problem::{Problem, ProblemKind};
 use crate::runtime::connection_limit::{Exchange, Visitor};
@@ -22,6 +22,8 @@ const HEAD_COPIES: usize = 3;
 
 /// The memory that clients can fill, apart from large bodies.
 pub(super) struct Pools {
+    /// HTTP/2 heads of which only some frames have arrived.
+    pub(super) split_heads: Arc<Budget>,
     /// What was read of requests that are not admitted yet.
     pub(super) queued: Arc<Budget>,
     /// Read buffers of requests with large bodies. These wait here first, so that slow uploads
@@ -55,6 +57,7 @@ impl Pools {
     pub(super) fn new() -> Self {
         let pool = |bytes| Budget::new(bytes, MEMORY_WAIT);
         Self {
+            split_heads: pool(SPLIT_HEADS_BYTES),
             queued: pool(QUEUED_BYTES),
             uploads: pool(UPLOAD_BUFFER_BYTES),
             admitted: pool(ADMITTED_BYTES),

@@ -22,10 +22,11 @@ use super::admission::RequestSize;
 use super::budget::{Charge, Exhausted};
 use super::http1::Connection;
 use super::http2_body::{Feeder, Http2Body};
+use super::http2_heads::ChargedHeads;
 use super::strict_http1::Screened;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::{Gateway, RETRY_SECONDS, ReplyBody, http2_response};
-use crate::config::limits::{CLIENT_STREAMS, NARROW_STREAMS};
+use crate::config::limits::{CLIENT_STREAMS, FRAME_OVERHEAD_BYTES, NARROW_STREAMS};
 use crate::runtime::connection_limit::Visitor;
 
 /// What a client may send on a stream before the gateway has read it: the protocol's default.
@@ -47,9 +48,6 @@ const MAX_RESET_STREAMS: usize = 32;
 /// includes the streams that a correct client opens beyond the limit before it has our SETTINGS.
 const MAX_LOCAL_RESETS: usize = 1024;
 
-/// What the library may spend on tiny DATA frames. Its default grows with the number of streams.
-const FRAME_OVERHEAD_BYTES: usize = 512 << 10;
-
 /// How often an h2c peer is pinged, and how long it may take to answer.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 
@@ -57,7 +55,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(20);
 struct Streams {
     gateway: Arc<Gateway>,
     visitor: Visitor,
-    connection: h2::server::Connection<Screened<TcpStream>, Bytes>,
+    connection: h2::server::Connection<ChargedHeads<Screened<TcpStream>>, Bytes>,
     /// The request bodies that are still arriving.
     feeders: Vec<Feeder>,
 }
@@ -66,10 +64,9 @@ struct Streams {
 pub(super) async fn serve(client: Connection, wide: &Semaphore) -> Result<(), h2::Error> {
     let permit = wide.try_acquire();
     let most = permit.as_ref().map_or(NARROW_STREAMS, |_| CLIENT_STREAMS);
-    let (mut connection, mut stopping) = (
-        builder(most).handshake(client.stream).await?,
-        client.stopping,
-    );
+    let heads = &client.gateway.memory.split_heads;
+    let stream = ChargedHeads::new(client.stream, heads, &client.visitor);
+    let (mut connection, mut stopping) = (builder(most).handshake(stream).await?, client.stopping);
     let unresponsive = unresponsive(connection.ping_pong());
     tokio::pin!(unresponsive);
     let mut streams = Streams {
