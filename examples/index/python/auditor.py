@@ -1,7 +1,8 @@
 """Audits a provider by replay, and sends the result to indexes as a signed report.
 
 Each index's open complaints are included in the replay for that index. Options that are not listed
-here, such as --project, go to `byz audit --replay`, as does the app's command after `--`.
+here, such as --project and --accept-recovery, go to `byz audit --replay`, as does the app's command
+after `--`. An index that awaits the record of a recovery first gets it from the gateways.
 """
 
 import argparse
@@ -75,7 +76,8 @@ def serve(
     """Audits and reports for one index, whose complaints must not spoil another's audit."""
     code = UNREPORTED
     try:
-        complaints = index.complaints(hashlib.sha256(replay.membership.encode()).hexdigest())
+        known_as = hashlib.sha256(replay.membership.encode()).hexdigest()
+        complaints = index.complaints(known_as, replay.gateways)
         try:
             audit = audit_with(frozenset(complaints.values()))
         except Refused as error:

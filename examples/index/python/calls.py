@@ -3,6 +3,7 @@
 import argparse
 import re
 import ssl
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -25,6 +26,8 @@ except ModuleNotFoundError as missing:
 MAX_GATEWAYS = 32
 MAX_COMPLAINTS = 64
 MAX_TIMEOUT = 3600
+MAX_EPOCHS = 1000
+MAX_BODY_BYTES = 256 << 10
 
 
 class Failure(Exception):
@@ -52,7 +55,7 @@ class Certified:
 
 class Index:
     def __init__(self, pin: Pin, timeout: float, identity: Ed25519PrivateKey | None = None) -> None:
-        self.name = pin.name
+        self.name, self._timeout = pin.name, timeout
         try:
             policy = byzantine.Policy.read(pin.policy)
             self._client = _connect(pin.gateways, policy, timeout, identity)
@@ -74,11 +77,23 @@ class Index:
             target = f"/providers/{provider}/complaints"
             _json(self._client.post(target, content=response.checkpoint))
 
-    def complaints(self, provider: str) -> dict[str, str]:
-        """The checkpoints that wait for an audit, by their ids."""
+    def complaints(self, provider: str, gateways: Sequence[str]) -> dict[str, str]:
+        """The checkpoints that wait for an audit, by their ids.
+
+        A recovery may have lost some, so the index first gets the record of one that it awaits.
+        """
         with _blaming("the index"):
-            response = self._client.get(f"/providers/{provider}")
-            return {} if response.status_code == 404 else parse_complaints(_json(response))
+            remaining = iter(gateways)
+            while (response := self._client.get(f"/providers/{provider}")).status_code != 404:
+                record = _json(response)
+                if not (isinstance(record, dict) and record.get("awaitedRecoveries")):
+                    return parse_complaints(record)
+                if (gateway := next(remaining, None)) is None:
+                    raise Failure("it awaits the record of a recovery, and no gateway has that")
+                # The index verifies them. If it refuses, it still awaits the record.
+                if proofs := fetch_epochs(gateway, self._timeout):
+                    self._client.post(f"/providers/{provider}/epochs", content=proofs)
+            return {}
 
     def report(self, report: object) -> list[str]:
         """Files a report, and returns the grounds on which the provider is now omitted."""
@@ -96,6 +111,30 @@ def call(offer: Offer, target: str, timeout: float) -> Certified:
         # A proof ends with an empty line and the signed checkpoint.
         _, _, checkpoint = byzantine.receipt(response).verified.proof.partition("\n\n")
         return Certified(response.status_code, response.content, checkpoint, str(client.epochs))
+
+
+def fetch_epochs(gateway: str, timeout: float) -> bytes:
+    """As many of the gateway's latest proofs of epochs as an index takes. Nothing is verified."""
+    proofs: list[bytes] = []
+    deadline, wire = time.monotonic() + timeout, httpx.HTTPTransport(verify=_tls())
+    with httpx.Client(transport=wire, timeout=timeout) as client:
+        with suppress(httpx.HTTPError, httpx.InvalidURL, Failure):
+            for epoch in range(MAX_EPOCHS):
+                url = f"{gateway}/.well-known/byzantine/epoch/{epoch}"
+                proofs.append(_download(client, url, deadline))
+                while sum(map(len, proofs)) > MAX_BODY_BYTES:
+                    del proofs[0]
+    return b"".join(proofs)
+
+
+def _download(client: httpx.Client, url: str, deadline: float) -> bytes:
+    body = b""
+    with client.stream("GET", url, headers={"accept-encoding": "identity"}) as response:
+        for piece in response.raise_for_status().iter_raw():
+            body += piece
+            if len(body) > MAX_BODY_BYTES or time.monotonic() > deadline:
+                raise Failure(f"{url} is too long or too slow")
+    return body
 
 
 def parse_offer(listing: object) -> Offer:

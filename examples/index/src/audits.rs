@@ -66,6 +66,11 @@ impl Audits {
         self.failures.remove(auditor).is_some()
     }
 
+    /// An accepted recovery has continued the log at this size, so a pass need cover no more.
+    pub(crate) fn shorten(&mut self, leaves: u64) {
+        self.leaves = self.leaves.min(leaves);
+    }
+
     pub(crate) fn passed_days(&self, now: Time) -> usize {
         self.passed.range(now.first_counted_day()..).count()
     }

@@ -1,21 +1,26 @@
 //! A provider's keys in each epoch, and the evidence against them. All of it is verified here, so
-//! anybody may supply it.
+//! anybody may supply it. Only a recovery needs the word of the administrator.
 
 use std::collections::BTreeSet;
 
-use byzantine_evidence::{Evidence, Offense, Trust, Verdict, VerifyError};
-use byzantine_proof::{Cosignature, Epochs, LogKey, Membership, Policy, PublicKey, SignedNote};
+use byzantine_evidence::{Evidence, Offense, Verdict};
+use byzantine_proof::{Cosignature, Digest, LogKey, Membership, Policy, PublicKey, SignedNote};
+use http::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{MAX_EPOCHS, MAX_EVIDENCE_FILES};
+use crate::limits::{MAX_EPOCHS, MAX_EVIDENCE_FILES, MAX_RECOVERIES};
+use crate::lineage::{Lineage, Recovery, unproven};
 use crate::problem::{Problem, Result};
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(into = "Stored", try_from = "Stored")]
 pub(crate) struct Conduct {
     first: Membership,
-    epochs: Epochs,
-    trust: Trust,
+    lineage: Lineage,
+    /// Those whose newest epochs a recovery has lost. Evidence against their keys still counts.
+    lost: Vec<Lineage>,
+    /// The accepted recoveries whose records have not arrived.
+    awaited: Vec<Digest>,
     /// Each file proved something that those before it did not.
     proven: Vec<(Evidence, Verdict)>,
     /// Whether a valid proof or file had to be dropped.
@@ -29,33 +34,58 @@ struct Stored {
     epochs: String,
     evidence: Vec<String>,
     full: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lost: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    awaited: Vec<String>,
 }
 
 impl Conduct {
     pub(crate) fn new(first: Membership) -> Self {
         Self {
-            epochs: Epochs::new(Policy::of(&first)),
-            trust: Trust::new(first.clone()),
+            lineage: Lineage::new(&first),
+            lost: Vec::new(),
+            awaited: Vec::new(),
             first,
             proven: Vec::new(),
             is_full: false,
         }
     }
 
+    /// Replaces the awaited recoveries, and returns whether they have changed. One that was followed
+    /// never counts again, or its old record could bring back retired keys.
+    pub(crate) fn accept(&mut self, digests: &[String]) -> Result<bool> {
+        let parse = |text: &String| {
+            let next = "send the digest that `byz recover` printed";
+            let cause = || format!("`{text}` is not 64 lowercase hexadecimal digits");
+            Digest::from_hex(text).ok_or_else(|| Problem::malformed("`accept`", cause(), next))
+        };
+        let mut awaited = digests.iter().map(parse).collect::<Result<BTreeSet<_>>>()?;
+        awaited.retain(|digest| !self.lineages().any(|it| it.has_followed(digest)));
+        let room = MAX_RECOVERIES.saturating_sub(self.lost.len());
+        if awaited.len() > room {
+            let detail = format!("this provider can await {room} recoveries; accept fewer");
+            return Err(Problem::new(StatusCode::CONFLICT, detail));
+        }
+        let before = std::mem::replace(&mut self.awaited, awaited.into_iter().collect());
+        Ok(before != self.awaited)
+    }
+
     /// Follows the proofs of an epochs file, and returns whether any was new.
     pub(crate) fn follow(&mut self, file: &str) -> Result<bool> {
-        let invalid = |error| {
-            let next = "send the gateway's /.well-known/byzantine/epoch/E pages, concatenated";
-            Problem::unproven("the epochs file", error, next)
+        let next = match self.lineage.recovered(file, &self.awaited)? {
+            Some(recovered) => recovered,
+            None => self.lineage.extended(file)?,
         };
-        let (mut epochs, known) = (self.epochs.clone(), self.epochs.policies().len());
-        epochs.load(file).map_err(invalid)?;
-        let is_new = epochs.policies().len() > known;
-        if epochs.policies().len() > MAX_EPOCHS {
+        let is_new = next.newest() != self.newest();
+        if next.count() > MAX_EPOCHS {
             self.is_full = true;
         } else if is_new {
-            self.trust.follow(file).map_err(invalid)?;
-            self.epochs = epochs;
+            self.awaited.retain(|digest| !next.has_followed(digest));
+            let before = std::mem::replace(&mut self.lineage, next);
+            if !self.lineage.memberships().any(|it| it == before.newest()) {
+                self.lost.push(before);
+            }
         }
         Ok(is_new)
     }
@@ -66,8 +96,10 @@ impl Conduct {
             let next = "send an evidence file unchanged";
             Problem::malformed("the evidence", error, next)
         })?;
-        let verdict = evidence.verify(&self.trust);
-        let verdict = verdict.map_err(|error| unproven("the evidence", &error))?;
+        let verdict = self.lineage.verify(&evidence).or_else(|problem| {
+            let mut lost = self.lost.iter();
+            lost.find_map(|it| it.verify(&evidence).ok()).ok_or(problem)
+        })?;
         let is_new = self.is_news(&verdict);
         if is_new && self.proven.len() == MAX_EVIDENCE_FILES {
             self.is_full = true;
@@ -77,12 +109,17 @@ impl Conduct {
         Ok(is_new)
     }
 
-    /// Checks that a quorum of one of the provider's epochs signed a checkpoint, and removes the
-    /// signature lines of other keys, with which a sender could pad it.
+    /// Checks that a quorum of one of the provider's epochs signed a checkpoint that no recovery may
+    /// have lost, and removes the signature lines of other keys, with which a sender could pad it.
     pub(crate) fn certified(&self, mut note: SignedNote) -> Result<SignedNote> {
-        let membership = self.trust.certifier(&note);
+        let membership = self.lineage.trust().certifier(&note);
         let policy = Policy::of(membership.map_err(|error| unproven("the checkpoint", &error))?);
         let (log, checkpoint) = (LogKey::derive(policy.origin()), &note.checkpoint);
+        if self.lineage.may_have_lost(checkpoint) {
+            let detail = "an accepted recovery may have lost this checkpoint; call the provider \
+                          again, and send the new one";
+            return Err(Problem::new(StatusCode::CONFLICT, detail));
+        }
         note.signatures.retain(|line| {
             let cosignature = line.bytes.as_slice().try_into().ok();
             let signed = (policy.claimed(line)).zip(cosignature.and_then(Cosignature::from_bytes));
@@ -97,7 +134,15 @@ impl Conduct {
     }
 
     pub(crate) fn newest(&self) -> &Membership {
-        self.trust.newest()
+        self.lineage.newest()
+    }
+
+    pub(crate) fn awaited(&self) -> &[Digest] {
+        &self.awaited
+    }
+
+    pub(crate) fn recoveries(&self) -> &[Recovery] {
+        self.lineage.recoveries()
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -125,15 +170,20 @@ impl Conduct {
     /// The first epoch that had more than f convicted members at once.
     pub(crate) fn overrun(&self) -> Option<&Membership> {
         self.proven.first()?;
-        let policies = self.epochs.policies().iter();
-        let mut memberships = policies.filter_map(|it| self.trust.membership(it.origin()));
-        memberships.find(|membership| self.faulty(membership).len() > membership.f())
+        self.lineages().find_map(|lineage| {
+            let is_overrun = |it: &&Membership| self.faulty(it, lineage).len() > it.f();
+            lineage.memberships().find(is_overrun)
+        })
+    }
+
+    fn lineages(&self) -> impl Iterator<Item = &Lineage> {
+        std::iter::once(&self.lineage).chain(&self.lost)
     }
 
     /// A key is faulty from the epoch of its offense on. A double vote may name an epoch that is not
     /// known here, so the newest known one stands for all later ones.
-    fn faulty(&self, membership: &Membership) -> BTreeSet<PublicKey> {
-        let is_newest = membership.epoch() == self.newest().epoch();
+    fn faulty(&self, membership: &Membership, lineage: &Lineage) -> BTreeSet<PublicKey> {
+        let is_newest = membership.epoch() == lineage.newest().epoch();
         let verdicts = self.verdicts();
         let so_far = verdicts.filter(|it| is_newest || it.epoch <= membership.epoch());
         let culprits = so_far.flat_map(|verdict| &verdict.culprits);
@@ -156,9 +206,11 @@ impl From<Conduct> for Stored {
     fn from(conduct: Conduct) -> Self {
         Self {
             membership: conduct.first.to_text(),
-            epochs: conduct.epochs.as_text().to_owned(),
+            epochs: conduct.lineage.as_text().to_owned(),
             evidence: conduct.proven.iter().map(|it| it.0.to_text()).collect(),
             full: conduct.is_full,
+            lost: conduct.lost.iter().map(|it| it.as_text().into()).collect(),
+            awaited: conduct.awaited.iter().map(ToString::to_string).collect(),
         }
     }
 }
@@ -169,8 +221,14 @@ impl TryFrom<Stored> for Conduct {
     fn try_from(stored: Stored) -> Result<Self> {
         let first = Membership::parse(&stored.membership)
             .map_err(|error| Problem::malformed("a membership", error, "use another snapshot"))?;
-        let mut conduct = Self::new(first);
-        conduct.follow(&stored.epochs)?;
+        // Only the records of accepted recoveries were stored.
+        let restore = |file: &String| Lineage::of(&first, file, |_| true);
+        let mut conduct = Self {
+            lineage: restore(&stored.epochs)?,
+            lost: stored.lost.iter().map(restore).collect::<Result<_>>()?,
+            ..Self::new(first.clone())
+        };
+        conduct.accept(&stored.awaited)?;
         for file in &stored.evidence {
             conduct.accuse(file.as_bytes())?;
         }
@@ -181,14 +239,4 @@ impl TryFrom<Stored> for Conduct {
 
 fn is_fork(verdict: &Verdict) -> bool {
     matches!(verdict.offense, Offense::Fork { .. })
-}
-
-fn unproven(what: &str, error: &VerifyError) -> Problem {
-    let next = match error {
-        VerifyError::Untrusted { .. } => {
-            "if that is a later epoch of this provider, POST its proofs to /providers/ID/epochs first"
-        }
-        _ => "get an unaltered copy",
-    };
-    Problem::unproven(what, error, next)
 }

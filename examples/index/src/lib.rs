@@ -1,6 +1,6 @@
 //! An index of providers, ranked by auditors' reports and by evidence that anybody may submit.
 //!
-//! Each response is a function of the auditors' keys and the requests so far, so
+//! Each response is a function of the configured keys and the requests so far, so
 //! `byz audit --replay` recomputes every reputation. The state is in memory, in ordered collections.
 //! Responses are serialized from structs: the key order of a `serde_json::Value` depends on Cargo
 //! features, which may differ in an auditor's build.
@@ -8,6 +8,7 @@
 mod audits;
 mod conduct;
 pub mod limits;
+mod lineage;
 mod problem;
 mod provider;
 mod registry;
@@ -29,6 +30,7 @@ const SNAPSHOT_PATH: &str = "/byzantine/snapshot";
 /// The app, without its HTTP server.
 pub struct Index {
     auditors: BTreeSet<String>,
+    administrator: Option<String>,
     registry: Registry,
 }
 
@@ -37,8 +39,16 @@ impl Index {
     pub fn new(auditors: &[PublicKey]) -> Self {
         Self {
             auditors: auditors.iter().map(|key| key.to_base64()).collect(),
+            administrator: None,
             registry: Registry::default(),
         }
+    }
+
+    /// Lets this key accept the recoveries of providers. Without one, the index follows none.
+    #[must_use]
+    pub fn administered_by(mut self, key: Option<PublicKey>) -> Self {
+        self.administrator = key.map(PublicKey::to_base64);
+        self
     }
 
     /// Executes a request. One that is refused changes nothing.
@@ -48,7 +58,8 @@ impl Index {
         } else if request.uri().path() == "/healthz" {
             Ok(json(&"ok"))
         } else {
-            routes::respond(&mut self.registry, &self.auditors, request)
+            let administrator = self.administrator.as_deref();
+            routes::respond(&mut self.registry, &self.auditors, administrator, request)
         };
         response.unwrap_or_else(Problem::into_response)
     }

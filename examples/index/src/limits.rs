@@ -33,6 +33,9 @@ pub const MAX_COMPLAINTS: usize = 64;
 /// The most epochs of a provider. One with more is omitted: evidence would not reach its keys.
 pub const MAX_EPOCHS: usize = 1000;
 
+/// The most recoveries that a provider awaits, together with those that have lost some of its epochs.
+pub const MAX_RECOVERIES: usize = 16;
+
 /// The most evidence files against a provider. One with more is omitted.
 pub const MAX_EVIDENCE_FILES: usize = 64;
 

@@ -48,8 +48,11 @@ struct Arguments {
         value_name = "KEY",
         required = true
     )]
-    #[arg(value_delimiter = ',', value_parser = auditor)]
+    #[arg(value_delimiter = ',', value_parser = key)]
     auditors: Vec<PublicKey>,
+    /// The public key of the administrator, who accepts the recoveries of providers
+    #[arg(long, env = "INDEX_ADMINISTRATOR", value_name = "KEY", value_parser = key)]
+    administrator: Option<PublicKey>,
     /// The port to listen on; 0 takes a free one and prints it
     #[arg(long, env = "PORT")]
     port: u16,
@@ -58,12 +61,9 @@ struct Arguments {
     listen: IpAddr,
 }
 
-fn auditor(text: &str) -> Result<PublicKey, String> {
+fn key(text: &str) -> Result<PublicKey, String> {
     PublicKey::from_base64(text.trim()).map_err(|error| {
-        format!(
-            "{error}; give --auditor or INDEX_AUDITORS the public key that `byz keygen --client \
-             FILE` prints"
-        )
+        format!("{error}; give the public key that `byz keygen --client FILE` prints")
     })
 }
 
@@ -84,7 +84,8 @@ async fn run(arguments: &Arguments) -> Result<(), String> {
     let listener = TcpListener::bind(address).await.map_err(|error| {
         format!("cannot listen on {address}: {error}; set PORT or --listen to one that is free")
     })?;
-    let served = serve(listener, Index::new(&arguments.auditors)).await;
+    let index = Index::new(&arguments.auditors).administered_by(arguments.administrator);
+    let served = serve(listener, index).await;
     served.map_err(|error| format!("cannot serve: {error}"))
 }
 

@@ -64,8 +64,34 @@ impl Provider {
         Ok(())
     }
 
+    /// Follows the proofs of an epochs file, and returns whether any was new. The next audit is not
+    /// held to what an accepted recovery has lost.
+    pub(crate) fn follow(&mut self, file: &str) -> Result<bool> {
+        let awaited = self.conduct.awaited().to_vec();
+        let is_new = self.conduct.follow(file)?;
+        let recoveries = self.conduct.recoveries().iter();
+        let followed = recoveries.filter(|it| awaited.contains(&it.digest));
+        if let Some(leaves) = followed.map(|it| it.end.size).min() {
+            self.audits.shorten(leaves);
+            self.complaints.retain(|_, text| {
+                SignedNote::parse(text).is_ok_and(|it| self.conduct.certified(it).is_ok())
+            });
+        }
+        Ok(is_new)
+    }
+
+    /// Whether the members that the index knows are lost, and their successors not known yet.
+    pub(crate) fn is_recovering(&self) -> bool {
+        !self.conduct.awaited().is_empty()
+    }
+
     /// Keeps a certified checkpoint until an audit with it passes, and returns whether it is new.
     pub(crate) fn complain(&mut self, text: &str) -> Result<bool> {
+        if self.is_recovering() {
+            let detail = "this provider awaits the record of a recovery; POST its proofs to \
+                          /providers/ID/epochs first";
+            return Err(Problem::new(StatusCode::CONFLICT, detail));
+        }
         let note = SignedNote::parse(text).map_err(|error| {
             let next = "send the file that `byz call --checkpoint` wrote";
             Problem::malformed("the checkpoint", error, next)
@@ -112,11 +138,15 @@ impl Provider {
         let full = full.then(|| "it has more epochs or evidence than the index keeps".to_owned());
         let unaudited = self.audits.passed_days(now) == 0;
         let unaudited = unaudited.then(|| format!("no audit has passed in {WINDOW_DAYS} days"));
+        let recovering = self.is_recovering();
+        let recovering =
+            recovering.then(|| "the record of its recovery has not arrived".to_owned());
         let all = [
             ("fork", fork),
             ("failed-audit", failure),
             ("convictions", overrun),
             ("record-full", full),
+            ("recovering", recovering),
             ("no-pass", unaudited),
         ];
         let ground = |(kind, detail): (_, Option<_>)| detail.map(|detail| Ground { kind, detail });

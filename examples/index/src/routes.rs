@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use byzantine_proof::{CLIENT_HEADER, decode_text};
 use http::{Request, Response, StatusCode};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::audits::Time;
 use crate::limits::{DEFAULT_PAGE, MAX_BODY_BYTES, MAX_PAGE};
@@ -32,6 +32,12 @@ struct Listing<'a> {
     total_omitted: usize,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Acceptance {
+    accept: Vec<String>,
+}
+
 /// The response to a submission, which may have been known already.
 #[derive(Serialize)]
 struct Accepted {
@@ -42,6 +48,7 @@ struct Accepted {
 pub(crate) fn respond(
     registry: &mut Registry,
     auditors: &Auditors,
+    administrator: Option<&str>,
     request: &Request<Bytes>,
 ) -> Result<Response<Bytes>> {
     if request.body().len() > MAX_BODY_BYTES {
@@ -70,11 +77,20 @@ pub(crate) fn respond(
             let provider = registry.provider(id)?;
             let changed = match *kind {
                 "evidence" => provider.conduct.accuse(request.body())?,
-                "epochs" => provider.conduct.follow(&text(request)?)?,
+                "epochs" => provider.follow(&text(request)?)?,
                 "complaints" => provider.complain(&text(request)?)?,
                 "retraction" => provider.audits.retract(auditor(auditors, request)?),
                 _ => return Err(no_route()),
             };
+            Ok(accepted(changed, provider, now))
+        }
+        ("PUT", ["providers", id, "recoveries"]) => {
+            check_administrator(administrator, request)?;
+            let provider = registry.provider(id)?;
+            let Acceptance { accept } = serde_json::from_str(&text(request)?).map_err(|error| {
+                Problem::malformed("the body", error, r#"send {"accept": ["DIGEST"]}"#)
+            })?;
+            let changed = provider.conduct.accept(&accept)?;
             Ok(accepted(changed, provider, now))
         }
         _ => Err(no_route()),
@@ -140,6 +156,16 @@ fn auditor<'a>(auditors: &'a Auditors, request: &Request<Bytes>) -> Result<&'a S
         let detail = "only an auditor may do this; sign the request with a key that GET / lists";
         Problem::new(StatusCode::FORBIDDEN, detail)
     })
+}
+
+/// No response shows whether there is an administrator, so an index that gains one still replays.
+fn check_administrator(administrator: Option<&str>, request: &Request<Bytes>) -> Result<()> {
+    if administrator.is_some() && administrator == header(request, CLIENT_HEADER) {
+        return Ok(());
+    }
+    let detail = "only the index's administrator may accept a recovery; sign the request with the \
+                  key that the index was given as --administrator";
+    Err(Problem::new(StatusCode::FORBIDDEN, detail))
 }
 
 /// The body as an editor may have saved it: with a byte order mark, with CRLF, in UTF-16, or with

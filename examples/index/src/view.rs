@@ -20,6 +20,8 @@ pub(crate) struct Summary {
     convictions: usize,
     open_complaints: usize,
     grounds: Vec<Ground>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    awaited_recoveries: Vec<String>,
 }
 
 /// A reputation, and what a client needs to call the provider.
@@ -28,7 +30,9 @@ pub(crate) struct Offer<'a> {
     #[serde(flatten)]
     summary: Summary,
     gateways: &'a [String],
-    policy: String,
+    /// Absent while it would name lost members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy: Option<String>,
 }
 
 /// All that the index knows of a provider.
@@ -47,6 +51,7 @@ pub(crate) struct Record<'a> {
 impl Summary {
     pub(crate) fn of(provider: &Provider, now: Time) -> Self {
         let (first, newest) = (provider.conduct.first(), provider.conduct.newest());
+        let awaited = provider.conduct.awaited().iter();
         Self {
             id: first.digest().to_string(),
             service: first.service().to_string(),
@@ -56,16 +61,18 @@ impl Summary {
             convictions: provider.conduct.convictions(),
             open_complaints: provider.complaints().len(),
             grounds: provider.grounds(now),
+            awaited_recoveries: awaited.map(ToString::to_string).collect(),
         }
     }
 }
 
 impl<'a> Offer<'a> {
     pub(crate) fn of(provider: &'a Provider, now: Time) -> Self {
+        let policy = || Policy::of(provider.conduct.newest()).to_string();
         Self {
             summary: Summary::of(provider, now),
             gateways: &provider.gateways,
-            policy: Policy::of(provider.conduct.newest()).to_string(),
+            policy: (!provider.is_recovering()).then(policy),
         }
     }
 }

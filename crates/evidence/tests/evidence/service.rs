@@ -9,7 +9,7 @@ use byzantine_evidence::{DoubleCertificate, Evidence, Fork, Statement, Trust};
 use byzantine_proof::tree::{Frontier, consistency_path};
 use byzantine_proof::{
     BatchLeaf, Chain, Change, Checkpoint, Cosignature, Digest, HttpSettings, Member, Membership,
-    Reconfiguration, ReplicaId, SecretKey, ServiceName, SignedCheckpoint, SignedNote,
+    Reconfiguration, Recovery, ReplicaId, SecretKey, ServiceName, SignedCheckpoint, SignedNote,
 };
 
 /// Four replicas. `keys` has the number of each one's keys.
@@ -91,6 +91,22 @@ impl Service {
         seats[replica].incarnation += 1;
         let next = membership("wallet", self.membership().epoch() + 1, keys);
         let chain = self.after(Change::Members(next, seats)).chain;
+        Self { chain, keys }
+    }
+
+    /// The same service after a recovery that continues `log` with other keys.
+    #[allow(dead_code, reason = "the tests of the example index use it")]
+    pub(crate) fn recovered(&self, log: &Log, keys: [u8; 4]) -> Self {
+        let old = self.chain.current();
+        let members = membership("wallet", self.membership().epoch() + 1, keys);
+        let mut seats = old.seats().to_vec();
+        seats.iter_mut().for_each(|it| it.incarnation += 1);
+        let recovery = Recovery::new(self.tree(log.head()), Vec::new());
+        let text = old.recovered(recovery, members, seats).unwrap().to_text();
+        let (last, signed) = (log.last.clone(), self.cosignatures(log.head(), &[0, 1, 2]));
+        let record = Reconfiguration::new(self.membership(), text, last, log.head(), &signed);
+        let mut chain = self.chain.clone().accepting(record.recovery_digest());
+        chain.extend(record).unwrap();
         Self { chain, keys }
     }
 

@@ -37,7 +37,7 @@ class Inbox:
     def __init__(self, complaints):
         self.open, self.reports = complaints, []
 
-    def complaints(self, provider):
+    def complaints(self, provider, gateways):
         return self.open
 
     def report(self, report):

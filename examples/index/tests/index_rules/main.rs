@@ -4,6 +4,7 @@
 mod evidence;
 mod input;
 mod process;
+mod recoveries;
 mod reports;
 #[allow(dead_code, reason = "the tests of the evidence crate use the rest")]
 #[path = "../../../../crates/evidence/tests/evidence/service.rs"]

@@ -10,9 +10,10 @@ use crate::service::Service;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// The numbers of the auditors' keys.
+/// The numbers of the auditors' keys, and of the administrator's.
 pub(crate) const AUDITOR: u32 = 0;
 pub(crate) const OTHER_AUDITOR: u32 = 1;
+pub(crate) const ADMINISTRATOR: u32 = 2;
 
 pub(crate) struct World {
     index: Index,
@@ -48,6 +49,7 @@ pub(crate) fn report(membership: &Membership, result: &str) -> Value {
 impl World {
     pub(crate) fn new() -> Self {
         let index = Index::new(&[AUDITOR, OTHER_AUDITOR].map(key));
+        let index = index.administered_by(Some(key(ADMINISTRATOR)));
         let time = 20_000 * DAY_MS;
         Self { index, time }
     }
