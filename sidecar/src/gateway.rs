@@ -14,7 +14,7 @@ mod front;
 mod http1;
 mod http2;
 mod http2_body;
-mod http2_heads;
+mod http2_input;
 mod http2_response;
 mod lookups;
 mod ordering;

@@ -22,7 +22,7 @@ use super::admission::RequestSize;
 use super::budget::{Charge, Exhausted};
 use super::http1::Connection;
 use super::http2_body::{Feeder, Http2Body};
-use super::http2_heads::ChargedHeads;
+use super::http2_input::Input;
 use super::strict_http1::Screened;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::{Gateway, RETRY_SECONDS, ReplyBody, http2_response};
@@ -55,7 +55,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(20);
 struct Streams {
     gateway: Arc<Gateway>,
     visitor: Visitor,
-    connection: h2::server::Connection<ChargedHeads<Screened<TcpStream>>, Bytes>,
+    connection: h2::server::Connection<Input<Screened<TcpStream>>, Bytes>,
     /// The request bodies that are still arriving.
     feeders: Vec<Feeder>,
 }
@@ -65,7 +65,7 @@ pub(super) async fn serve(client: Connection, wide: &Semaphore) -> Result<(), h2
     let permit = wide.try_acquire();
     let most = permit.as_ref().map_or(NARROW_STREAMS, |_| CLIENT_STREAMS);
     let heads = &client.gateway.memory.split_heads;
-    let stream = ChargedHeads::new(client.stream, heads, &client.visitor);
+    let stream = Input::new(client.stream, heads, &client.visitor);
     let (mut connection, mut stopping) = (builder(most).handshake(stream).await?, client.stopping);
     let unresponsive = unresponsive(connection.ping_pong());
     tokio::pin!(unresponsive);

@@ -26,7 +26,7 @@ const CONTINUATION: u8 = 9;
 const END_HEADERS: u8 = 4;
 
 /// A client's connection, from its preface on.
-pub(super) struct ChargedHeads<S> {
+pub(super) struct Input<S> {
     stream: S,
     frames: Frames,
     budget: Arc<Budget>,
@@ -47,7 +47,7 @@ struct Frames {
     is_continued: bool,
 }
 
-impl<S> ChargedHeads<S> {
+impl<S> Input<S> {
     pub(super) fn new(stream: S, budget: &Arc<Budget>, visitor: &Visitor) -> Self {
         Self {
             stream,
@@ -95,7 +95,7 @@ impl Frames {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for ChargedHeads<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for Input<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -129,7 +129,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ChargedHeads<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for ChargedHeads<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for Input<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -210,7 +210,7 @@ mod tests {
             connection(&[(HEADERS, 0)]),
             frame(CONTINUATION, END_HEADERS),
         );
-        let open = |()| ChargedHeads::new(begun.chain(&end[..]), &budget, &visitor);
+        let open = |()| Input::new(begun.chain(&end[..]), &budget, &visitor);
         let ([mut first, mut second, mut third], mut read) = ([(); 3].map(open), [0; 100]);
         assert_eq!(first.read(&mut read).await.unwrap(), begun.len());
         assert_eq!(second.read(&mut read).await.unwrap(), begun.len());
