@@ -44,9 +44,9 @@ pub(crate) const SPLIT_HEAD_BYTES: usize = 512 << 10;
 /// The pool for such heads.
 pub(crate) const SPLIT_HEADS_BYTES: usize = 8 << 20;
 
-/// What the HTTP/2 library may spend on the tiny DATA frames of one connection. Its default grows
-/// with the number of streams.
-pub(crate) const FRAME_OVERHEAD_BYTES: usize = 512 << 10;
+/// The frames of one HTTP/2 connection that are decoded before the gateway takes them, and before
+/// its client has read any reply. The library may hold those of two such turns.
+pub(crate) const FRAMES_PER_TURN: usize = 128;
 
 /// The pool for requests in progress. One address's half holds more than a gateway has in flight.
 pub(crate) const ADMITTED_BYTES: usize = 24 << 20;

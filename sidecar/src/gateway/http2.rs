@@ -22,11 +22,11 @@ use super::admission::RequestSize;
 use super::budget::{Charge, Exhausted};
 use super::http1::Connection;
 use super::http2_body::{Feeder, Http2Body};
-use super::http2_input::Input;
+use super::http2_input::{Input, Turns};
 use super::strict_http1::Screened;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::{Gateway, RETRY_SECONDS, ReplyBody, http2_response};
-use crate::config::limits::{CLIENT_STREAMS, FRAME_OVERHEAD_BYTES, NARROW_STREAMS};
+use crate::config::limits::{CLIENT_STREAMS, NARROW_STREAMS};
 use crate::runtime::connection_limit::Visitor;
 
 /// What a client may send on a stream before the gateway has read it: the protocol's default.
@@ -48,6 +48,9 @@ const MAX_RESET_STREAMS: usize = 32;
 /// includes the streams that a correct client opens beyond the limit before it has our SETTINGS.
 const MAX_LOCAL_RESETS: usize = 1024;
 
+/// What the library may spend on tiny DATA frames. Its default grows with the number of streams.
+const FRAME_OVERHEAD_BYTES: usize = 512 << 10;
+
 /// How often an h2c peer is pinged, and how long it may take to answer.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 
@@ -56,6 +59,7 @@ struct Streams {
     gateway: Arc<Gateway>,
     visitor: Visitor,
     connection: h2::server::Connection<Input<Screened<TcpStream>>, Bytes>,
+    turns: Turns,
     /// The request bodies that are still arriving.
     feeders: Vec<Feeder>,
 }
@@ -66,6 +70,7 @@ pub(super) async fn serve(client: Connection, wide: &Semaphore) -> Result<(), h2
     let most = permit.as_ref().map_or(NARROW_STREAMS, |_| CLIENT_STREAMS);
     let heads = &client.gateway.memory.split_heads;
     let stream = Input::new(client.stream, heads, &client.visitor);
+    let turns = stream.turns();
     let (mut connection, mut stopping) = (builder(most).handshake(stream).await?, client.stopping);
     let unresponsive = unresponsive(connection.ping_pong());
     tokio::pin!(unresponsive);
@@ -73,6 +78,7 @@ pub(super) async fn serve(client: Connection, wide: &Semaphore) -> Result<(), h2
         gateway: client.gateway,
         visitor: client.visitor,
         connection,
+        turns,
         feeders: Vec::new(),
     };
     let mut closing = false;
@@ -110,6 +116,9 @@ impl Streams {
         loop {
             let accepted = self.connection.poll_accept(context);
             self.feeders.retain(Feeder::feed);
+            if accepted.is_pending() {
+                self.turns.end();
+            }
             match ready!(accepted).transpose()? {
                 Some((request, sender)) => self.start(request, sender),
                 None => return Poll::Ready(Ok(())),

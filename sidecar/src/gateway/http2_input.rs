@@ -1,11 +1,13 @@
-//! Charges an HTTP/2 connection for a head that spans several frames.
+//! Limits what the HTTP/2 library holds of a client's frames.
 //!
-//! The library decodes each frame at once, and shows the gateway nothing before the last one. So the
-//! bytes that begin such a head are held back until there is memory for all of it.
+//! The library decodes whatever it can read, and its tables never shrink. So it gets only so many
+//! frames until the gateway has taken them, and the client has read some of the replies. It shows the
+//! gateway nothing of a head before the last frame, so the first of several waits for a charge.
 
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -13,7 +15,7 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::budget::{Budget, Charge, Exhausted};
-use crate::config::limits::SPLIT_HEAD_BYTES;
+use crate::config::limits::{FRAMES_PER_TURN, SPLIT_HEAD_BYTES};
 use crate::runtime::connection_limit::Visitor;
 
 /// The lengths of the connection's preface and of a frame's header (RFC 9113 §3.4 and §4.1).
@@ -33,12 +35,24 @@ pub(super) struct Input<S> {
     visitor: Visitor,
     /// What was read, and not passed on yet.
     held: Bytes,
+    /// How many of those bytes are counted in `frames`.
+    counted: usize,
+    turns: Turns,
+    /// Whether the last write had to wait, and whether one has succeeded in this turn.
+    is_blocked: bool,
+    has_written: bool,
     waiting: Option<BoxFuture<'static, Result<Charge, Exhausted>>>,
     charge: Option<Charge>,
 }
 
+/// Tells an [`Input`] when the gateway has taken all frames from the library.
+#[derive(Clone, Default)]
+pub(super) struct Turns(Arc<AtomicBool>);
+
 /// Follows the boundaries of frames.
 struct Frames {
+    /// How many more may begin in this turn.
+    allowed: usize,
     header: Vec<u8>,
     /// The bytes before the next header.
     remaining: usize,
@@ -55,15 +69,52 @@ impl<S> Input<S> {
             budget: Arc::clone(budget),
             visitor: visitor.clone(),
             held: Bytes::new(),
+            counted: 0,
+            turns: Turns::default(),
+            is_blocked: false,
+            has_written: false,
             waiting: None,
             charge: None,
         }
+    }
+
+    pub(super) fn turns(&self) -> Turns {
+        self.turns.clone()
+    }
+
+    fn poll_turn(&mut self, context: &Context<'_>) -> Poll<()> {
+        if self.is_blocked && !self.has_written {
+            // The next write that succeeds wakes the task.
+            return Poll::Pending;
+        }
+        if !self.turns.0.swap(false, Ordering::Relaxed) {
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        (self.frames.allowed, self.has_written) = (FRAMES_PER_TURN, false);
+        Poll::Ready(())
+    }
+
+    fn note_write<T>(&mut self, context: &Context<'_>, write: Poll<T>) -> Poll<T> {
+        if write.is_ready() && self.frames.must_wait() {
+            context.waker().wake_by_ref();
+        }
+        self.is_blocked = write.is_pending();
+        self.has_written |= write.is_ready();
+        write
+    }
+}
+
+impl Turns {
+    pub(super) fn end(&self) {
+        self.0.store(true, Ordering::Relaxed);
     }
 }
 
 impl Frames {
     const fn new() -> Self {
         Self {
+            allowed: FRAMES_PER_TURN,
             header: Vec::new(),
             remaining: PREFACE_BYTES,
             continues: false,
@@ -71,9 +122,18 @@ impl Frames {
         }
     }
 
-    /// Takes the next bytes, and returns whether they end within a head of several frames.
-    fn end_in_head(&mut self, mut bytes: &[u8]) -> bool {
-        while let Some((&byte, rest)) = bytes.split_first() {
+    const fn must_wait(&self) -> bool {
+        self.allowed == 0 && self.remaining == 0
+    }
+
+    const fn is_in_head(&self) -> bool {
+        self.continues || (self.is_continued && self.remaining > 0)
+    }
+
+    /// Takes as many of the next bytes as this turn allows, and returns their number.
+    fn count(&mut self, all: &[u8]) -> usize {
+        let mut bytes = all;
+        while let Some((&byte, rest)) = bytes.split_first().filter(|_| !self.must_wait()) {
             let skipped = self.remaining.min(bytes.len());
             if skipped > 0 {
                 (self.remaining, bytes) = (self.remaining - skipped, &bytes[skipped..]);
@@ -89,9 +149,10 @@ impl Frames {
                 self.continues = matches!(kind, HEADERS | PUSH_PROMISE | CONTINUATION)
                     && flags & END_HEADERS == 0;
                 self.header.clear();
+                self.allowed -= 1;
             }
         }
-        self.continues || (self.is_continued && self.remaining > 0)
+        all.len() - bytes.len()
     }
 }
 
@@ -102,28 +163,31 @@ impl<S: AsyncRead + Unpin> AsyncRead for Input<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let (this, start) = (&mut *self, buffer.filled().len());
-        if this.held.is_empty() {
-            ready!(Pin::new(&mut this.stream).poll_read(context, buffer))?;
-            let read = &buffer.filled()[start..];
-            if !this.frames.end_in_head(read) {
+        if this.counted == 0 {
+            if this.frames.must_wait() {
+                ready!(this.poll_turn(context));
+            }
+            if this.held.is_empty() {
+                ready!(Pin::new(&mut this.stream).poll_read(context, buffer))?;
+                this.held = Bytes::copy_from_slice(&buffer.filled()[start..]);
+                buffer.set_filled(start);
+            }
+            this.counted = this.frames.count(&this.held);
+            if !this.frames.is_in_head() {
                 this.charge = None;
-                return Poll::Ready(Ok(()));
+            } else if this.charge.is_none() {
+                let (budget, visitor) = (Arc::clone(&this.budget), this.visitor.clone());
+                let charged = async move { budget.charge(&visitor, SPLIT_HEAD_BYTES).await };
+                this.waiting = Some(Box::pin(charged));
             }
-            if this.charge.is_some() {
-                return Poll::Ready(Ok(()));
-            }
-            this.held = Bytes::copy_from_slice(read);
-            buffer.set_filled(start);
-            let (budget, visitor) = (Arc::clone(&this.budget), this.visitor.clone());
-            let charged = async move { budget.charge(&visitor, SPLIT_HEAD_BYTES).await };
-            this.waiting = Some(Box::pin(charged));
         }
         if let Some(waiting) = &mut this.waiting {
             let charge = ready!(waiting.as_mut().poll(context));
             this.waiting = None;
             this.charge = Some(charge.map_err(|_| io::ErrorKind::OutOfMemory)?);
         }
-        let length = this.held.len().min(buffer.remaining());
+        let length = this.counted.min(buffer.remaining());
+        this.counted -= length;
         buffer.put_slice(&this.held.split_to(length));
         Poll::Ready(Ok(()))
     }
@@ -135,7 +199,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Input<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        let write = Pin::new(&mut self.stream).poll_write(context, bytes);
+        self.note_write(context, write)
     }
 
     fn poll_write_vectored(
@@ -143,7 +208,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Input<S> {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+        let write = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
+        self.note_write(context, write)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -165,7 +231,7 @@ mod tests {
 
     use byzantine_test_support::PATIENCE;
     use futures_util::FutureExt as _;
-    use tokio::io::AsyncReadExt as _;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
     use crate::runtime::connection_limit::ConnectionSlots;
@@ -195,17 +261,48 @@ mod tests {
         for size in 1..bytes.len() {
             let (mut frames, mut end) = (Frames::new(), 0);
             for piece in bytes.chunks(size) {
-                end += piece.len();
-                assert_eq!(frames.end_in_head(piece), head.contains(&end), "{end}");
+                end += frames.count(piece);
+                assert_eq!(frames.is_in_head(), head.contains(&end), "{end}");
             }
         }
     }
 
+    fn parts() -> (Arc<Budget>, Visitor) {
+        let slot = ConnectionSlots::new(1, PATIENCE).take(Ipv4Addr::LOCALHOST.into());
+        let budget = Budget::new(4 * SPLIT_HEAD_BYTES, PATIENCE);
+        (budget, slot.unwrap().visitor().clone())
+    }
+
+    #[tokio::test]
+    async fn further_frames_wait_until_the_gateway_has_taken_some_and_the_client_reads() {
+        let ((budget, visitor), (mut client, replies)) = (parts(), tokio::io::duplex(1));
+        let frames = connection(&[(DATA, 0); 3 * FRAMES_PER_TURN]);
+        let mut input = Input::new(tokio::io::join(&frames[..], replies), &budget, &visitor);
+        let turn = |input: &mut Input<_>| {
+            input.turns().end();
+            let read = input
+                .read(&mut [0; 8192])
+                .now_or_never()
+                .map(Result::unwrap);
+            read.map(|bytes| bytes / 11)
+        };
+        let mut read = [0; 8192];
+        let first = input.read(&mut read).await.unwrap();
+        assert_eq!(first, PREFACE_BYTES + 11 * FRAMES_PER_TURN);
+        assert!(input.read(&mut read).now_or_never().is_none());
+        assert!(input.write_all(b"ab").now_or_never().is_none());
+        assert_eq!(
+            [turn(&mut input), turn(&mut input)],
+            [Some(FRAMES_PER_TURN), None]
+        );
+        client.read_u8().await.unwrap();
+        input.write_all(b"b").await.unwrap();
+        assert_eq!(turn(&mut input), Some(FRAMES_PER_TURN));
+    }
+
     #[tokio::test]
     async fn a_head_of_several_frames_waits_until_another_has_ended() {
-        let slot = ConnectionSlots::new(1, PATIENCE).take(Ipv4Addr::LOCALHOST.into());
-        let visitor = slot.unwrap().visitor().clone();
-        let budget = Budget::new(4 * SPLIT_HEAD_BYTES, PATIENCE);
+        let (budget, visitor) = parts();
         let (begun, end) = (
             connection(&[(HEADERS, 0)]),
             frame(CONTINUATION, END_HEADERS),
