@@ -88,6 +88,9 @@ pub(crate) const SHARED_BYTES: usize = 1 << 20;
 /// The most reads that are sent to the app at once.
 pub(crate) const CONCURRENT_READS: usize = 16;
 
+/// The batches that a replay reads at a time, with their short responses.
+pub(crate) const REPLAYED_BATCHES: usize = 8;
+
 /// What is read or written of a streamed body at a time.
 pub(crate) const CHUNK_BYTES: usize = 128 << 10;
 

@@ -31,6 +31,7 @@ use super::app::pass::{Prepared, Sent};
 use super::app::stamp::ordinal;
 use super::determinism::Occasion;
 use crate::config::StateKind;
+use crate::config::limits::REPLAYED_BATCHES;
 use crate::error::LedgerError;
 use crate::message::legacy::migrated::migrated_base;
 use crate::message::void_vote::is_vote;
@@ -46,10 +47,6 @@ use declared::Declared;
 use markers::Markers;
 pub(super) use voids::Voids;
 pub(super) use waiting::Waited;
-
-/// Batches read from the ledger at a time. One has 1 MiB of requests, or a single longer one: 8 MiB
-/// of memory with the default `http.maxBodyBytes`, 72 MiB with the largest.
-const REPLAYED_BATCHES: usize = 8;
 
 /// How long an app may take to exit after it has dropped a connection.
 const SLOW_EXIT: Duration = Duration::from_secs(3);

@@ -7,7 +7,7 @@ use byzantine_consensus::limits::{
     BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, BODY_BYTES as LONGEST_BODY, EXTENDED_FIELD_BYTES,
     EXTENDED_REQUEST_BYTES, GATEWAY_READS, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME,
     MISSED_TICKS, PROMISE_FRAME, READ_BYTES, READ_RESPONSE_BYTES, REQUEST_BYTES, SEQUENCES,
-    UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
+    UNCERTIFIED_BYTES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
 use byzantine_proof::MAX_SCHEDULES;
@@ -36,9 +36,14 @@ const HTTP2_BYTES: usize = 24_000;
 /// state, and two frames in each direction. This is an estimate too.
 const STREAM_BYTES: usize = 1_400;
 
+/// What it keeps for a tiny frame, or for the stream that an invalid one makes it reset; an estimate.
+const FRAME_BYTES: usize = 500;
+
 /// The usual service: four replicas, and the longest body that they hold in memory.
 const REPLICAS: usize = 4;
 const BODY: usize = buffered_bytes(LONGEST_BODY);
+
+const SIZING_HEAD: &str = "| With | What one client can make a sidecar hold | Maximum, MB |\n";
 
 /// What may fill memory, how much of it, and what happens then.
 type Row = (String, usize, &'static str);
@@ -75,6 +80,10 @@ fn of_clients() -> Vec<Row> {
                 * STREAM_BYTES,
             "a new connection gets the lower number",
         ),
+        pool(
+            "pool: incomplete HTTP/2 heads of several frames",
+            SPLIT_HEADS_BYTES,
+        ),
         (
             "pool: requests that wait for admission".into(),
             QUEUED_BYTES,
@@ -83,7 +92,11 @@ fn of_clients() -> Vec<Row> {
         pool("pool: requests in progress", ADMITTED_BYTES),
         pool("pool: read buffers of uploads", UPLOAD_BUFFER_BYTES),
         pool("pool: large request bodies", body_bytes(BODY)),
-        pool("pool: large responses", body_bytes(BODY)),
+        (
+            "pool: large responses, also to retries and of the gateway's own routes".into(),
+            body_bytes(BODY),
+            "further ones wait on the disk; an unordered read is ordered",
+        ),
         pool("pool: responses on unordered paths", STREAMED_BYTES),
         (
             "queued requests whose clients have gone".into(),
@@ -116,7 +129,7 @@ fn of_agreement() -> Vec<Row> {
             "further ones are ignored, and requested when a batch refers to them",
         ),
         (
-            "responses".into(),
+            "responses of unsettled batches, and those kept for comparison".into(),
             COMPARED_BYTES + UNCERTIFIED_BYTES_AT_MOST + BATCH_REQUESTS * (INLINE_BYTES + 4_800),
             "the oldest are left to the ledger; nothing new is ordered until some are certified",
         ),
@@ -170,12 +183,13 @@ fn page() -> String {
         "| **Total** | **{:.0}** | |\n\nMore replicas need more memory: \
          the largest protocol message grows with their number. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
          files. They use memory while they are sent, and up to 4 MiB of new request bodies of at most 128 KiB stay in memory\n\
-         until the app gets them. With behavior version 1 and a body limit of 1 MiB, a memory limit of 256Mi is enough.\n",
+         until the app gets them. With behavior version 1 and a body limit of 1 MiB, a memory limit of 256Mi covers this table.\n",
         megabytes(sum)
     )
     .unwrap();
     page + &long_fields()
         + &packs()
+        + &further()
         + &streaming()
         + &backpressure()
         + &others()
@@ -186,6 +200,138 @@ fn page() -> String {
         + &voiding()
         + &evidence()
         + &directories()
+}
+
+/// What the first table lacks: when it is held, what it is, its bytes, and what happens at the limit.
+fn further_rows() -> Vec<(&'static str, Row)> {
+    let row = |when, what: &str, bytes, then| (when, (what.to_owned(), bytes, then));
+    let batch = BATCH_REQUESTS * (INLINE_BYTES + 4_800);
+    let long_batch = batch + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
+    // A buffer grows by doubling, and a call has its request, its response and the decoded content.
+    let (shared, call) = (2 * SHARED_BYTES, |body| 3 * body);
+    let whole =
+        |body| 2 * body_bytes(body) + call(body) + 2 * (REPLICAS - 1) * frame_bytes(REPLICAS, body);
+    let stored = "a longer body is streamed to the disk";
+    vec![
+        row(
+            "every service",
+            "the call in progress, and the short responses before it",
+            call(BODY) + BATCH_REQUESTS * 2 * INLINE_BYTES,
+            "a longer response is stored before the next call",
+        ),
+        row(
+            "every service",
+            "floods of tiny or invalid frames on all HTTP/2 connections",
+            HTTP2_CONNECTIONS * 2 * FRAMES_PER_TURN * FRAME_BYTES,
+            "further frames wait unread",
+        ),
+        row(
+            "a replay",
+            "batches that were read ahead, with their short responses",
+            REPLAYED_BATCHES * batch,
+            "the others stay on the disk",
+        ),
+        row(
+            "`maxBodyBytes` of 8 MiB",
+            "bodies that are not streamed",
+            whole(BLOB_BYTES) - whole(BODY),
+            "further ones wait",
+        ),
+        row(
+            "`readers`",
+            "responses that are arriving from 16 readers",
+            byzantine_config::Readers::MAX * shared,
+            stored,
+        ),
+        row(
+            "`concurrentReads`",
+            "responses of reads that run at once",
+            CONCURRENT_READS * shared,
+            stored,
+        ),
+        row(
+            "`tentativeExecution`",
+            "responses of two batches that have not committed",
+            2 * (UNCERTIFIED_BYTES + CONCURRENT_READS * SHARED_BYTES),
+            "the other calls wait for the commit",
+        ),
+        row(
+            "`readOnlyPaths`",
+            "unordered reads of all gateways",
+            REPLICAS * GATEWAY_READS * (READ_BYTES + READ_RESPONSE_BYTES),
+            "further ones are ordered",
+        ),
+        row(
+            "`unorderedPaths`",
+            "buffers of streams and long polls, beyond their pool",
+            STREAMED_BYTES,
+            "the rest stays with the app",
+        ),
+        row(
+            "`publicLedger`",
+            "the piece that is being read, and one beyond the pool",
+            3 * batch,
+            "further ones wait on the disk",
+        ),
+        row(
+            "response fields of 32 KiB",
+            "certified responses that wait for their pool",
+            ADMITTED_BYTES / REQUEST_OVERHEAD * 2 * EXTENDED_FIELD_BYTES,
+            "further requests wait for admission",
+        ),
+        row(
+            "response fields of 32 KiB",
+            "what they add to a replay and to `publicLedger`",
+            (REPLAYED_BATCHES + 3) * (long_batch - batch),
+            "as in those rows",
+        ),
+    ]
+}
+
+fn further() -> String {
+    let mut text =
+        "## Further memory\n\nThese maxima come on top, and are rarely reached together.\n\n\
+                    | With | Item | Maximum, MB | At the limit |\n|---|---|---:|---|\n"
+            .to_owned();
+    for (when, (what, bytes, then)) in further_rows() {
+        writeln!(
+            text,
+            "| {when} | {what} | {:.0} | {then} |",
+            megabytes(bytes)
+        )
+        .unwrap();
+    }
+    text + "\nThe admin port serves 64 connections, each with a head of up to 0.4 MB and one page. Keep clients away from it.\n\n"
+}
+
+/// The table in the guide to sizing. One address gets half of a pool, and all of the rest.
+fn sizing_table() -> String {
+    let sum = |rows: Vec<Row>| -> usize {
+        let of_one = |(what, bytes, _): Row| bytes / if what.starts_with("pool") { 2 } else { 1 };
+        rows.into_iter().map(of_one).sum()
+    };
+    let always = [
+        (
+            "connections, HTTP/2 streams, heads, queued requests, bodies, and responses that it retries or does not read",
+            sum(of_clients()) - PROGRAM_BYTES,
+        ),
+        (
+            "requests and votes of unsettled batches, their responses, and those kept for comparison",
+            sum(of_agreement()),
+        ),
+        (
+            "messages of peers, the journal and the ledger",
+            sum(of_peers_and_disk()),
+        ),
+    ];
+    let always = always.map(|(what, bytes)| ("every service", (what.to_owned(), bytes, "")));
+    let mut text = format!("{SIZING_HEAD}|---|---|---:|\n");
+    let what = "what they add to unsettled batches and to messages of peers".to_owned();
+    let long = ("response fields of 32 KiB", (what, long_field_bytes(), ""));
+    for (when, (what, bytes, _)) in always.into_iter().chain(further_rows()).chain([long]) {
+        writeln!(text, "| {when} | {what} | {:.0} |", megabytes(bytes)).unwrap();
+    }
+    text
 }
 
 fn schedules() -> String {
@@ -201,11 +347,9 @@ fn reads() -> String {
         "\n## Unordered reads\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
          | [unordered reads](../guides/unordered-reads.md) in progress at one gateway | {GATEWAY_READS} | further ones are ordered |\n\
          | the request: method, target, header fields and key | {} KiB | it is ordered |\n\
-         | the response body | {} KiB | the request is ordered |\n\n\
-         If every gateway has that many reads of the largest size, each of four sidecars holds up to {:.0} MB more.\n",
+         | the response body | {} KiB | the request is ordered |\n",
         READ_BYTES >> 10,
         READ_RESPONSE_BYTES >> 10,
-        megabytes(REPLICAS * GATEWAY_READS * (READ_BYTES + READ_RESPONSE_BYTES)),
     )
 }
 
@@ -236,14 +380,18 @@ fn evidence() -> String {
     )
 }
 
-fn long_fields() -> String {
+/// What the longest fields add to the rows for responses and peers.
+fn long_field_bytes() -> usize {
     let longer = extended_frame_bytes(REPLICAS, BODY) - frame_bytes(REPLICAS, BODY);
-    let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
+    2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES
+}
+
+fn long_fields() -> String {
     format!(
         "From behavior version 2, and so in new services, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
          responses and peers grow by {:.0} MB in total. Up to {DEFERRED_KEYS} new idempotency keys, or {:.0} MB, also wait in memory to be indexed.\n\
-         Give the sidecars of such a service 320Mi.\n\n",
-        megabytes(more),
+         Give the sidecars of such a service at least 320Mi.\n\n",
+        megabytes(long_field_bytes()),
         megabytes(DEFERRED_KEYS * DEFERRED_KEY_BYTES)
     )
 }
@@ -263,7 +411,7 @@ fn streaming() -> String {
     format!(
         "## Streamed bodies\n\n\
          With a body limit above {BLOB_BYTES} bytes, bodies above {BODY} bytes are streamed through the disk in chunks of {} KiB.\n\
-         That adds a pool of {:.0} MB and the buffers of the transfers between replicas, whatever the size of the bodies; 320Mi covers both.\n\
+         That adds a pool of {:.0} MB and the buffers of the transfers between replicas, whatever the size of the bodies.\n\
          With a lower limit every body passes through memory, and the rows for large bodies and peers grow with the limit.\n\n\
          | Item | Limit | At the limit |\n|---|---|---|\n\
          | streamed uploads and downloads of one address | {} | others wait |\n\
@@ -289,20 +437,23 @@ fn backpressure() -> String {
          | Item | Limit | At the limit |\n|---|---|---|\n\
          | requests in progress, from one address | up to {}; fewer with large heads | others wait |\n\
          | of those, with a chunked body or one above {INLINE_BYTES} bytes | {} | others wait; small requests pass them |\n\
-         | open responses on unordered paths, to one address | {} | others wait {} seconds, then 503 |\n\
+         | open responses on unordered paths, to one address | {}; fewer with heads above 8 KiB | others wait {} seconds, then 503 |\n\
+         | HTTP/2 heads of several frames that are arriving, from one address | {} | the other connections are not read; closed after 20 to 40 seconds |\n\
          | the wait for any other pool | {} seconds | 503 with `Retry-After` |\n\
          | the wait to be sent to the other replicas | {} seconds | 503 with `Retry-After`; the request has not run |\n\n\
          A sidecar raises its open-files limit to the hard limit and keeps up to 768 descriptors for itself. If the rest is\n\
          less than {CLIENT_CONNECTIONS}, it logs how many connections it serves. The listen backlog is 8192, or `net.core.somaxconn`\n\
-         if that is lower. An HTTP/2 connection can hold about 0.2 MB outside the pools while a head is incomplete,\n\
-         and an estimated 2 MB if its client sends many tiny or invalid frames. Streams beyond a connection's limit get\n\
+         if that is lower. While unread replies fill the socket of an HTTP/2 connection, at most {} more of its frames are read.\n\
+         Streams beyond a connection's limit get\n\
          `REFUSED_STREAM` and have not run; after 1,024 refused or invalid streams, the connection is closed.\n\n",
         share(ADMITTED_BYTES),
         share(UPLOAD_BUFFER_BYTES),
         share(STREAMED_BYTES),
         STREAMED_WAIT.as_secs(),
+        SPLIT_HEADS_BYTES / 2 / SPLIT_HEAD_BYTES,
         MEMORY_WAIT.as_secs(),
         DISPATCH_WAIT.as_secs(),
+        2 * FRAMES_PER_TURN,
     )
 }
 
@@ -396,7 +547,7 @@ fn directories() -> String {
 |---|---|
 | [readers](../guides/readers.md) of one replica | 16 |
 | their paths | 64 in a manifest, and 16 KiB together |
-| responses of readers that are in memory at once | 64 |
+| the body of a response that is in memory | 1 MiB for each reader, whatever the body limit |
 | attempts at one read | 3 |
 | a reader's start | 1 minute, or `app.timeout` if that is longer |
 | the pause after starts that fail in a row | 1 to 30 seconds, and at least four times as long as the start |
@@ -456,4 +607,21 @@ fn the_page_of_limits_is_what_the_constants_say() {
     }
     let written = std::fs::read_to_string(&path).unwrap_or_default();
     assert_eq!(written, page(), "BYZANTINE_REWRITE=1 updates the page");
+}
+
+#[test]
+fn the_table_for_sizing_is_what_the_constants_say() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/operations/sizing.md");
+    let guide = std::fs::read_to_string(&path).unwrap();
+    let start = guide.find(SIZING_HEAD).unwrap();
+    let end = start + guide[start..].find("\n\n").unwrap() + 1;
+    if std::env::var_os("BYZANTINE_REWRITE").is_some() {
+        let guide = [&guide[..start], &sizing_table(), &guide[end..]].concat();
+        return std::fs::write(&path, guide).unwrap();
+    }
+    assert_eq!(
+        guide[start..end],
+        sizing_table(),
+        "BYZANTINE_REWRITE=1 updates the table"
+    );
 }

@@ -26,6 +26,7 @@ mod failover;
 mod faults;
 mod flips;
 mod git_pushes;
+mod held_bytes;
 mod history;
 mod ingress;
 mod interruptions;
