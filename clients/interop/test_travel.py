@@ -118,9 +118,9 @@ def test_what_curl_saves_from_a_gateway_verifies(site, tmp_path, path, options):
     assert (tmp_path / "body").read_bytes() == TEXT
 
 
-def test_a_body_file_from_nginx_verifies_only_decompressed(site, nginx, tmp_path):
+def test_what_curl_saves_from_a_compressing_proxy_verifies(site, nginx, tmp_path):
     assert saved_by_curl(site, tmp_path, nginx, "--compressed") == [0, 0]
-    assert saved_by_curl(site, tmp_path, nginx, "-H", "Accept-Encoding: gzip") == [0, 1]
+    assert saved_by_curl(site, tmp_path, nginx, "-H", "Accept-Encoding: gzip") == [0, 0]
 
 
 def by_python(site, server, method, target):

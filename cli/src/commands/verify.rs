@@ -138,8 +138,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     notes.extend(file.is_utf16().then_some(UTF16));
     let codings = saved.received().codings();
     if let (Err(error @ VerifyError::Body { .. }), false) = (&result, codings.is_empty()) {
-        // Programs open a body file as it is, and any compressed stream has room for other data.
-        if separate.is_some() {
+        if separate.is_some() && opens_as_archive(&body)? {
             return Ok(rejection::coded_body(format, error));
         }
         notes.push(COMPRESSED);
@@ -238,6 +237,14 @@ impl VerifyArguments {
             None => Ok(()),
         }
     }
+}
+
+/// Whether a file has the end of a ZIP archive, which programs look for behind any other data. Even a
+/// stream with nothing around it has room for an archive, in its Huffman tables.
+fn opens_as_archive(file: &Body) -> Result<bool, SpoolError> {
+    const SEARCHED_BYTES: usize = 128 << 10;
+    let end = file.skip(file.len().saturating_sub(SEARCHED_BYTES as u64));
+    Ok(memchr::memmem::find(&end.prefix(SEARCHED_BYTES)?, b"PK\x05\x06").is_some())
 }
 
 /// Everything but the response. Each input is read once, since it may be a pipe.

@@ -134,6 +134,17 @@ struct Scene {
 }
 
 impl Scene {
+    /// Writes the only response to the file `saved`, and its parts to `head` and `body`.
+    fn save_response(&self, body: &[u8]) {
+        let (_, (.., response)) = self.shop().responses.pop_first().unwrap();
+        self.shop().responses.clear();
+        let saved = [b"HTTP/1.1 ", &response[..]].concat();
+        let head = &saved[..saved.len() - body.len()];
+        for (name, bytes) in [("saved", &saved[..]), ("head", head), ("body", body)] {
+            fs::write(self.directory.path().join(name), bytes).unwrap();
+        }
+    }
+
     fn new() -> Self {
         let (directory, members) = (tempfile::tempdir().unwrap(), members(0, 4, 1, 3));
         let policy = Policy::of(&members).to_string();
@@ -244,7 +255,7 @@ fn redirects_are_returned_with_their_key() {
 }
 
 #[test]
-fn codings_are_undone_as_in_the_other_clients_but_never_in_a_body_file() {
+fn codings_are_undone_as_in_the_other_clients() {
     let (cases, scene) = (cases(), Scene::new());
     for case in cases["codings"].as_array().unwrap() {
         let body = hex::decode(text(&case["body"])).unwrap();
@@ -255,25 +266,31 @@ fn codings_are_undone_as_in_the_other_clients_but_never_in_a_body_file() {
         assert!(printed.contains(expected), "{case}: {printed}");
         assert_eq!(code, i32::from(!verifies), "{case}");
 
-        let (_, (.., response)) = scene.shop().responses.pop_first().unwrap();
-        scene.shop().responses.clear();
-        let saved = [b"HTTP/1.1 ", &response[..]].concat();
-        let head = &saved[..saved.len() - body.len()];
-        for (name, bytes) in [("saved", &saved[..]), ("head", head), ("body", &body)] {
-            fs::write(scene.directory.path().join(name), bytes).unwrap();
-        }
+        scene.save_response(&body);
         let is_content = body == content.as_bytes();
-        let (code, printed) = scene.byz("verify saved");
-        assert_eq!(code, i32::from(!verifies), "{case}: {printed}");
-        assert_eq!(
-            printed.contains("note: "),
-            verifies && !is_content,
-            "{case}"
-        );
-        let (code, printed) = scene.byz("verify head body");
-        assert_eq!(code, i32::from(!is_content), "{case}: {printed}");
-        assert_eq!(printed.contains("--compressed"), !is_content, "{case}");
+        for command in ["verify saved", "verify head body"] {
+            let (code, printed) = scene.byz(command);
+            assert_eq!(code, i32::from(!verifies), "{case}: {printed}");
+            let has_note = printed.contains("note: ");
+            assert_eq!(has_note, verifies && !is_content, "{case}");
+        }
     }
+}
+
+#[test]
+fn a_compressed_body_file_that_opens_as_an_archive_does_not_verify() {
+    let (cases, scene) = (cases(), Scene::new());
+    let mut codings = cases["codings"].as_array().unwrap().iter();
+    let gzip = codings.find(|it| it["about"] == "gzip").unwrap();
+    let mut body = hex::decode(text(&gzip["body"])).unwrap();
+    // No checksum covers the time in a gzip header.
+    body[4..8].copy_from_slice(b"PK\x05\x06");
+    scene.shop().coded = Some(("gzip".to_owned(), body.clone()));
+    assert_eq!(scene.byz("call -q URL").0, 0);
+    scene.save_response(&body);
+    let (code, printed) = scene.byz("verify head body");
+    assert_eq!(code, 1, "{printed}");
+    assert!(printed.contains("ZIP archive"), "{printed}");
 }
 
 #[test]

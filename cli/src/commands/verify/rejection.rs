@@ -71,10 +71,10 @@ pub(super) fn refused(
     ExitCode::from(CANNOT_DECIDE)
 }
 
-/// A body file that is not the certified content, and whose headers have a `Content-Encoding`.
+/// A compressed body file that other programs would open as an archive, without decompressing it.
 pub(super) fn coded_body(format: OutputFormat, error: &VerifyError) -> ExitCode {
-    let cause = "the body file is not the certified content; the headers say that it is \
-                 compressed, and a body file is compared as it is";
+    let cause = "the headers say that the body file is compressed, but programs would open it as a \
+                 ZIP archive, which is not the certified content";
     let next = "save it with curl --compressed, or decompress the file; verify and use the result";
     refused(format, error, Some((cause.to_owned(), next.to_owned())))
 }
