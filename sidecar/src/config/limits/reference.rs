@@ -550,7 +550,10 @@ fn directories() -> String {
 | the body of a response that is in memory | 1 MiB for each reader, whatever the body limit |
 | attempts at one read | 3 |
 | a reader's start | 1 minute, or `app.timeout` if that is longer |
-| the pause after starts that fail in a row | 1 to 30 seconds, and at least four times as long as the start |
+| the pause after starts that fail in a row | 1 to 30 seconds |
+| the wait of reads for a start, until one succeeds | four times the usual start, within 10 to 60 seconds; at least `app.timeout` |
+| sockets that count as a reader's own | the first 128, and the latest 128 |
+| the list of a reader's locks | 16 MiB; with a longer one, the reader is replaced |
 | the comparison with a new reader | 8 reads; it begins in an idle second after a write, and after 50, 200, 800 and then every 3,200 reads |
 | paths of earlier versions that are kept for audits | the newest 32 KiB |
 
