@@ -2583,7 +2583,7 @@ async function callWithOwnKey(client, request, signal) {
     const what = isEarly
       ? 'a gateway ran this request before the one that redirects to it'
       : 'a different request ran with this idempotency key, perhaps a copy that a gateway altered'
-    const again = SAFE.includes(request.method) && keys < client.policy.replicas.length
+    const again = SAFE.includes(request.method) && keys < Math.max(client.policy.replicas.length, 2)
     demand(again, 'E_KEY_TAKEN', `${what}. Check the service's state first`)
     // Later reads get random keys too: this one may now be unordered, and so in no log.
     Object.assign(request, { key: undefined, drawn: true })

@@ -52,6 +52,23 @@ for (const { about, status, location } of CASES.failures) {
   })
 }
 
+for (const { about, replicas, servers } of CASES.early) {
+  scene(`a read that ran before its redirect is repeated: ${about}`, async (service) => {
+    service.policy = policyWith(PUBLIC_KEYS.slice(0, replicas))
+    service.log.signers = range(replicas).slice(0, 3)
+    service.app = redirecting
+    service.act = (request) => {
+      const key = sha256(`byzantine-redirect/v1\n${CASES.key}\n`).toString('hex')
+      const headers = { ...request.headers, 'idempotency-key': `"${key}"` }
+      if (request.url === '/303') service.honest({ ...request, method: 'GET', url: '/', headers })
+      return service.honest(request)
+    }
+    const { fetch } = service.client({ servers: service.servers.slice(0, servers) })
+    const { status } = await fetch('/303', { method: 'POST', headers: KEYED })
+    assert.deepEqual([status, ...service.ran.map(({ url }) => url)], [200, '/', '/303', '/'])
+  })
+}
+
 for (const { about, coding, verifies, body } of CASES.codings) {
   test(`the content coding: ${about}`, async () => {
     const request = { method: 'GET', url: '/', headers: { 'idempotency-key': '"a"' }, body: '' }

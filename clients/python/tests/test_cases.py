@@ -9,9 +9,10 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 import byzantine
+from byzantine._reconfiguration import _policy_of
 from byzantine._request import parse_key
 from byzantine._text import sha256
-from counterfeit import CONTENT, POLICY, Log
+from counterfeit import CONTENT, POLICY, Log, membership_of
 from processes import REPOSITORY
 from test_transport import SERVERS, anyio_backend, is_page  # noqa: F401
 
@@ -35,7 +36,8 @@ class Service:
 
     def client(self, kind=byzantine.Client, servers=SERVERS, **options):
         wire = httpx.MockTransport(self.gateway)
-        return kind(servers, POLICY, wire=wire, follow_redirects=True, deadline=600, **options)
+        options |= {"wire": wire, "follow_redirects": True, "deadline": 600}
+        return kind(servers, self.log.policy, **options)
 
     async def gateway(self, request):
         if request.url.path.endswith(("/checkpoint", "/refused")):
@@ -74,6 +76,25 @@ def test_an_error_has_the_first_key(case, headers):
     with service.client() as client, pytest.raises((httpx.HTTPError, httpx.InvalidURL)) as raised:
         client.post("/pay", headers=headers)
     assert raised.value.key == service.sent[0].headers["idempotency-key"]
+
+
+@each("early")
+def test_a_read_that_ran_before_its_redirect_is_repeated(case):
+    class Hasty(Service):
+        async def order(self, request):
+            if request.method == "POST":
+                key = sha256(f"byzantine-redirect/v1\n{CASES['key']}\n").hex()
+                headers = {**request.headers, "idempotency-key": f'"{key}"'}
+                await super().order(httpx.Request("GET", "http://r0/", headers=headers))
+            return await super().order(request)
+
+    service = Hasty(redirecting)
+    if case["replicas"] == 1:
+        alone = membership_of(0).replace("faults 1\nquorum 3", "faults 0\nquorum 1")
+        service.log.policy = _policy_of(alone.partition("replica 1")[0])
+    with service.client(servers=SERVERS[: case["servers"]]) as client:
+        assert client.post("/303", headers=KEYED).status_code == 200
+    assert [it.status_code for it in service.responses.values()] == [200, 303, 200]
 
 
 @each("codings")

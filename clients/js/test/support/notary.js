@@ -44,7 +44,8 @@ export const PUBLIC_KEYS = COSIGNERS.map(({ point }) => point)
 
 export function policyWith(points) {
   const witnesses = points.map((point, i) => `witness r${i} ${keyText({ ...COSIGNERS[i], point })}`)
-  return text(`log ${keyText(LOG)}`, ...witnesses, 'group q 3 r0 r1 r2 r3', 'quorum q')
+  const group = points.length === 1 ? 'group q 1 r0' : 'group q 3 r0 r1 r2 r3'
+  return text(`log ${keyText(LOG)}`, ...witnesses, group, 'quorum q')
 }
 
 // The tree, by the recursive definitions of RFC 6962 §2.1.
@@ -75,9 +76,9 @@ const pathText = (path) => text(...path.map((hash) => base64(hash)))
 export const consistency = (log, first, second) =>
   pathText(subproof(first, log.slice(0, second), true))
 
-/** `times` are those of the cosignatures of replicas 1 to 3, in seconds. */
+/** `times` are those of the cosignatures of the log's `signers`, in seconds. */
 export function signedCheckpoint(log, times = [0, 0, 0]) {
-  const { origin = ORIGIN, epoch = 0 } = log
+  const { origin = ORIGIN, epoch = 0, signers = [1, 2, 3] } = log
   const checkpoint = text(origin, log.length, base64(root(log)))
   const line = (key, time, prefix) => {
     const signature = sign(null, bytes(prefix, checkpoint), key.secret)
@@ -90,7 +91,7 @@ export function signedCheckpoint(log, times = [0, 0, 0]) {
   return text(
     checkpoint,
     line(logKey(origin), [], ''),
-    ...cosigners(origin, epoch).slice(1).map(cosign),
+    ...signers.map((replica, i) => cosign(cosigners(origin, epoch)[replica], i)),
   )
 }
 
