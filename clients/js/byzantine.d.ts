@@ -277,7 +277,7 @@ export class ByzantineError extends Error {
   readonly code: VerificationCode | ClientCode
   /**
    * For a failed call: the idempotency key with which to retry it, also after a redirect. Once a
-   * request was sent, errors of other classes have it too.
+   * request was sent, or if the caller chose the key, errors of other classes have it too.
    */
   readonly key?: string
   /** For a failed call: the last error of each gateway. */

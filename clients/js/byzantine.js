@@ -2828,14 +2828,15 @@ function takeKey(headers) {
 }
 
 /**
- * @param {Context} client
+ * @param {Promise<Context>} starting
  * @param {Request} original
  * @returns {Promise<VerifiedResponse>}
  */
-async function verifiedFetch(client, original) {
-  /** @type {Outgoing['first']} */
-  const first = {}
+async function verifiedFetch(starting, original) {
+  // An earlier call may have sent the caller's key, even if this one sends nothing.
+  const first = { key: parseKey(original.headers.get('idempotency-key') ?? '') }
   try {
+    const client = await starting
     return await follow(client, original, await repeatable(client.settings, original, first))
   } catch (error) {
     throw withKey(error, first.key)
@@ -3060,7 +3061,7 @@ function createClient(options) {
       const request = new Request(resource, init)
       if (request.integrity)
         throw new TypeError('`integrity` is not supported; compare certified.digests() instead')
-      return verifiedFetch(await (starting ??= start()), request)
+      return verifiedFetch((starting ??= start()), request)
     },
     noticed: () => gateways.noticed(),
     checkpoint: () => log.largest?.text,

@@ -103,6 +103,18 @@ scene('calls that share a signal each report their own key', async (service) => 
   }
 })
 
+scene("an error before the send has the caller's key", async (service) => {
+  for (const [client, signal] of [
+    [service.client(), AbortSignal.abort()],
+    [service.client({ policy: 'invalid' })],
+  ]) {
+    for (const key of ['one', 'other']) {
+      const init = { method: 'POST', headers: { 'idempotency-key': key }, signal }
+      await assert.rejects(client.fetch('/pay', init), { key })
+    }
+  }
+})
+
 /** Draws from lists, as a function of the seed. */
 function chooser(seed) {
   let count = 0

@@ -31,7 +31,7 @@ export function createClient(options) {
       const request = new Request(resource, init)
       if (request.integrity)
         throw new TypeError('`integrity` is not supported; compare certified.digests() instead')
-      return verifiedFetch(await (starting ??= start()), request)
+      return verifiedFetch((starting ??= start()), request)
     },
     noticed: () => gateways.noticed(),
     checkpoint: () => log.largest?.text,

@@ -79,14 +79,15 @@ function takeKey(headers) {
 }
 
 /**
- * @param {Context} client
+ * @param {Promise<Context>} starting
  * @param {Request} original
  * @returns {Promise<VerifiedResponse>}
  */
-export async function verifiedFetch(client, original) {
-  /** @type {Outgoing['first']} */
-  const first = {}
+export async function verifiedFetch(starting, original) {
+  // An earlier call may have sent the caller's key, even if this one sends nothing.
+  const first = { key: parseKey(original.headers.get('idempotency-key') ?? '') }
   try {
+    const client = await starting
     return await follow(client, original, await repeatable(client.settings, original, first))
   } catch (error) {
     throw withKey(error, first.key)
