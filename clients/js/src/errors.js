@@ -64,8 +64,20 @@ export function withKey(error, key) {
   if (!('key' in error)) Reflect.defineProperty(error, 'key', property)
   if (error.key === key) return error
   const copy =
-    error instanceof DOMException
+    error.constructor === DOMException
       ? new DOMException(error.message, error.name)
-      : Object.create(error)
+      : Object.create(new Proxy(error, { get: fromOriginal }))
   return Object.defineProperties(copy, { key: property, cause: { value: error } })
+}
+
+/**
+ * Runs getters and methods on the original, because only that has the private fields.
+ * @param {any} error
+ * @param {string | symbol} name
+ * @returns {unknown}
+ */
+function fromOriginal(error, name) {
+  const value = error[name]
+  const isMethod = typeof value === 'function' && !Object.hasOwn(error, name)
+  return isMethod && name !== 'constructor' ? value.bind(error) : value
 }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { inspect } from 'node:util'
 import { parsePolicy, verify } from '../byzantine.js'
 import { range, REPOSITORY } from './support/environment.js'
 import { certify, policyWith, PUBLIC_KEYS, signRead } from './support/notary.js'
@@ -112,6 +113,33 @@ scene("an error before the send has the caller's key", async (service) => {
       const init = { method: 'POST', headers: { 'idempotency-key': key }, signal }
       await assert.rejects(client.fetch('/pay', init), { key })
     }
+  }
+})
+
+scene('the copy of a shared reason can read its private fields', async (service) => {
+  const withSecret = (Base) =>
+    class extends Base {
+      #why = 'closed'
+      get why() {
+        return this.#why
+      }
+      explain() {
+        return this.#why
+      }
+    }
+  for (const Reason of [Error, DOMException].map(withSecret)) {
+    const [stop, keys, { fetch }] = [new AbortController(), {}, service.client()]
+    service.act = (request) => {
+      keys[request.url] = keyOf(request)
+      if (keys['/a'] && keys['/b']) stop.abort(new Reason('enough'))
+    }
+    const call = (path) => fetch(path, { method: 'POST', signal: stop.signal }).catch((it) => it)
+    const errors = await Promise.all([call('/a'), call('/b')])
+    assert.deepEqual(
+      errors.map((it) => [it.key, it instanceof Reason, it.why, it.explain()]),
+      [keys['/a'], keys['/b']].map((key) => [key, true, 'closed', 'closed']),
+    )
+    for (const error of errors) assert.match(inspect(error), /enough/)
   }
 })
 
