@@ -131,6 +131,59 @@ def test_errors_of_httpx_and_of_hooks_have_the_key():
         assert raised.value.key == service.sent[0].headers["idempotency-key"]
 
 
+def expire(_):
+    raise RuntimeError("the token has expired")
+
+
+def test_an_error_before_the_send_has_the_key_of_the_caller():
+    client = Service(redirecting).client(event_hooks={"request": [expire]})
+    with client, pytest.raises(RuntimeError) as raised:
+        client.post("/", headers=KEYED)
+    assert parse_key(raised.value.key) == CASES["key"]
+
+
+@pytest.mark.parametrize("path", ["/refused", "http://elsewhere.invalid/"])
+@pytest.mark.parametrize("where", ["hook", "auth"])
+def test_a_second_call_that_fails_reports_the_key_of_the_write(where, path):
+    class Flow(httpx.Auth):
+        def auth_flow(self, request):
+            yield request
+            yield httpx.Request("GET", request.url.join(path), headers=KEYED)
+
+    def hook(_):
+        with Service(redirecting).client() as other:
+            other.get(path, headers=KEYED)
+
+    service = Service(redirecting)
+    options = {"auth": Flow()} if where == "auth" else {"event_hooks": {"response": [hook]}}
+    with service.client(**options) as client, pytest.raises(httpx.HTTPError) as raised:
+        client.post("/")
+    assert raised.value.key == service.sent[0].headers["idempotency-key"]
+    assert raised.value.__notes__[-1].endswith(raised.value.key)
+
+
+@pytest.mark.parametrize("path", ["/", "/303"])
+def test_a_request_that_is_sent_again_forgets_its_random_key(path):
+    with Service(redirecting).client() as client:
+        request = client.build_request("POST", path)
+        client.send(request)
+        client.event_hooks = {"request": [expire]}
+        with pytest.raises(RuntimeError) as raised:
+            client.send(request)
+    assert not hasattr(raised.value, "key")
+
+
+def test_a_redirect_that_is_followed_by_hand_keeps_the_first_key():
+    service = Service(redirecting)
+    with service.client() as client:
+        response = client.send(client.build_request("POST", "/307"), follow_redirects=False)
+        client.send(request := response.next_request)
+        client.event_hooks = {"request": [expire]}
+        with pytest.raises(RuntimeError) as raised:
+            client.send(request)
+    assert raised.value.key == service.sent[0].headers["idempotency-key"]
+
+
 def test_a_bare_transport_reports_the_key_for_another_host():
     service = Service(lambda _: (303, [("location", "http://elsewhere.invalid/")]))
     transport = byzantine.Transport(SERVERS, POLICY, wire=httpx.MockTransport(service.gateway))

@@ -13,10 +13,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from ._blocking import Transport
 from ._epochs import Epochs
-from ._errors import reporting_key
 from ._gateways import Lie
 from ._policy import Policy
 from ._pools import Pools
+from ._retry_key import reporting_key
 from ._text import require
 from ._transport import DEADLINE, AsyncTransport
 from ._tree import Checkpoint

@@ -1,12 +1,9 @@
 """Why a response is refused, and why a call fails."""
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 import httpx
-
-# The extension of a sent request that has the key for a retry. httpx copies it along redirects.
-KEY_EXTENSION = "byzantine.key"
 
 
 class VerificationError(Exception):
@@ -60,19 +57,6 @@ class KeyTaken(CallError):
 
 class Forked(CallError):
     """A quorum signed a log that does not extend the one seen before (`E_ROLLBACK`)."""
-
-
-@contextmanager
-def reporting_key(request: httpx.Request) -> Iterator[None]:
-    """Once the request was sent, gives any exception a `key`, as a `CallError` has it."""
-    try:
-        yield
-    except BaseException as error:
-        if (key := request.extensions.get(KEY_EXTENSION)) and not hasattr(error, "key"):
-            with suppress(AttributeError):  # A frozen class takes no attributes.
-                setattr(error, "key", key)  # noqa: B010
-                error.add_note(f"the request may have run; retry with Idempotency-Key: {key}")
-        raise
 
 
 @contextmanager

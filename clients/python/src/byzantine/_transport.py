@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from ._agreed_time import AgreedTime
 from ._call import Call, Receipt
 from ._epochs import Epochs
-from ._errors import KEY_EXTENSION, KeyTaken, VerificationError, reporting_key
+from ._errors import KeyTaken, VerificationError
 from ._fields import Fields
 from ._gateways import Gateways, Lie
 from ._history import History
@@ -23,6 +23,7 @@ from ._read import SAFE_METHODS
 from ._redirect import drop_derived_key, headers_of, prepare_next
 from ._refusal import agreed, is_final, is_recovered, size_refusal
 from ._response import ReceivedResponse
+from ._retry_key import remember_key, reporting_key
 from ._signing import Signer
 from ._text import require
 from ._tree import Checkpoint
@@ -130,7 +131,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         if self._signer and "idempotency-key" not in headers_of(request):
             now_ms = await self._agreed_time.now_ms(servers, patience)
         call = Call(request, self._signer, unordered=self._unordered_reads, now_ms=now_ms)
-        request.extensions = {**request.extensions, KEY_EXTENSION: call.key}
+        remember_key(request, call.key)
         self._history.calls += 1
         try:
             receipt, headers = await self._answer(call, servers, patience, deadline)
