@@ -89,7 +89,12 @@ class Index:
                 if not (isinstance(record, dict) and record.get("awaitedRecoveries")):
                     return parse_complaints(record)
                 if (gateway := next(remaining, None)) is None:
-                    raise Failure("it awaits the record of a recovery, and no gateway has that")
+                    awaited = f"{record['awaitedRecoveries']!s:.340}"
+                    raise Failure(
+                        f"it awaits the recoveries {awaited}, and no gateway has their records; "
+                        "if a digest is wrong, its administrator can replace the list with a new "
+                        f"PUT /providers/{provider}/recoveries"
+                    )
                 # The index verifies them. If it refuses, it still awaits the record.
                 if proofs := fetch_epochs(gateway, self._timeout):
                     self._client.post(f"/providers/{provider}/epochs", content=proofs)
@@ -117,13 +122,15 @@ def fetch_epochs(gateway: str, timeout: float) -> bytes:
     """As many of the gateway's latest proofs of epochs as an index takes. Nothing is verified."""
     proofs: list[bytes] = []
     deadline, wire = time.monotonic() + timeout, httpx.HTTPTransport(verify=_tls())
-    with httpx.Client(transport=wire, timeout=timeout) as client:
-        with suppress(httpx.HTTPError, httpx.InvalidURL, Failure):
-            for epoch in range(MAX_EPOCHS):
-                url = f"{gateway}/.well-known/byzantine/epoch/{epoch}"
-                proofs.append(_download(client, url, deadline))
-                while sum(map(len, proofs)) > MAX_BODY_BYTES:
-                    del proofs[0]
+    with (
+        httpx.Client(transport=wire, timeout=timeout) as client,
+        suppress(httpx.HTTPError, httpx.InvalidURL, Failure),
+    ):
+        for epoch in range(MAX_EPOCHS):
+            url = f"{gateway}/.well-known/byzantine/epoch/{epoch}"
+            proofs.append(_download(client, url, deadline))
+            while sum(map(len, proofs)) > MAX_BODY_BYTES:
+                del proofs[0]
     return b"".join(proofs)
 
 

@@ -68,9 +68,13 @@ def test_the_agent_reaches_a_recovered_provider_once_the_administrator_accepts(t
             provider = Service(process, data, port)
             assert "E_RECOVERED" in users.ask().stderr
             assert users.accept("auditor", digest).status_code == 403
+            assert users.accept("administrator", mistyped := "0" * 64).status_code == 200
+            stuck = users.audit(provider, "--accept-recovery", digest).stderr
+            assert mistyped in stuck and "PUT /providers/" in stuck, stuck
             assert users.accept("administrator", digest).status_code == 200
             assert "it ranks no provider" in users.ask().stderr
             audit = users.audit(provider, "--accept-recovery", digest)
             assert audit.returncode == 0 and "the provider is ranked" in audit.stderr, audit.stderr
             assert users.ask().stdout == "[7, 13]\n"
-        output(byz, "audit", "--replay", index.servers[0], "--membership", index.data / "membership", *app)
+        membership = ("--membership", index.data / "membership")
+        output(byz, "audit", "--replay", index.servers[0], *membership, *app)
