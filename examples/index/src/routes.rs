@@ -158,7 +158,8 @@ fn auditor<'a>(auditors: &'a Auditors, request: &Request<Bytes>) -> Result<&'a S
     })
 }
 
-/// No response shows whether there is an administrator, so an index that gains one still replays.
+/// No response shows whether there is an administrator, so an index that gains one without a
+/// switch still replays.
 fn check_administrator(administrator: Option<&str>, request: &Request<Bytes>) -> Result<()> {
     if administrator.is_some() && administrator == header(request, CLIENT_HEADER) {
         return Ok(());
