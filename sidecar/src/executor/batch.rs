@@ -221,7 +221,7 @@ impl Executor {
                 attempts += 1;
                 continue;
             }
-            let result = self.recovery.unless_unfinished(&self.app, result).await;
+            let result = self.recovery.unless_unfinished(&mut self.app, result).await;
             let counts = !matches!(result, Err(CallFailure::BodyUnreadable(_)));
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,

@@ -117,7 +117,7 @@ impl Recovery {
     /// until the next write. It then counts as a crash, which a rebuild undoes.
     pub(super) async fn unless_unfinished(
         &mut self,
-        app: &Caller,
+        app: &mut Caller,
         result: CallResult,
     ) -> CallResult {
         if may_have_lost_worker(&result)
@@ -127,6 +127,7 @@ impl Recovery {
         {
             return Err(CallFailure::Unfinished(journal));
         }
+        app.confirm_response();
         result
     }
 

@@ -90,6 +90,8 @@ pub(in crate::executor) struct Caller {
     late_timeout: Duration,
     late: Option<LateCall>,
     last_sent: SystemTime,
+    /// The last call, if its response may still count as a crash.
+    responded: Option<u64>,
     /// The last call, if the app dropped its connection and has responded to none since.
     dropped: Option<u64>,
     /// Whether the last call failed on a reused connection, which may have been the cause.
@@ -183,6 +185,7 @@ impl Caller {
             late_timeout: parts.late_timeout,
             late: None,
             last_sent: SystemTime::now(),
+            responded: None,
             dropped: None,
             has_failed_on_reuse: false,
             unanswered: Vec::new(),
@@ -234,6 +237,13 @@ impl Caller {
     /// What this reader has reached since its last start.
     pub(in crate::executor) fn reach(&self) -> Reach {
         (self.app.determinism.as_ref()).map_or(Reach::Unwatched, |it| Reach::of(&it.page))
+    }
+
+    /// Records that the app's files have the last call, if the app has responded to it.
+    pub(in crate::executor) fn confirm_response(&mut self) {
+        if let Some(ordinal) = self.responded.take() {
+            self.serving.finish(ordinal);
+        }
     }
 
     /// When the last call was sent.
@@ -443,8 +453,11 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let result = progress.within(self.app.timeout, &mut exchange).await;
-        if matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_)))) {
-            self.serving.finish(ordinal);
+        let has_responded = matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_))));
+        self.responded = has_responded.then_some(ordinal);
+        // Files that claim a call which is then abandoned would stop every replay.
+        if self.reader_paths.is_none() || !result.as_ref().is_ok_and(may_have_lost_worker) {
+            self.confirm_response();
         }
         self.inputs.leave();
         let drift = self.page().and_then(|it| it.drift().ok()?);
