@@ -22,6 +22,9 @@ const PAUSE: Duration = Duration::from_micros(200);
 pub(crate) fn pause(guard: Pid) -> bool {
     let deadline = Instant::now() + PAUSING;
     while Instant::now() < deadline {
+        if Entry::read(guard).is_none_or(|it| it.has_ended) {
+            return true;
+        }
         let all = signal(guard, Signal::SIGSTOP);
         let threads = all.iter().flat_map(|it| threads(*it));
         if !all.is_empty() && threads.filter_map(Entry::read).all(|it| !it.is_awake) {
@@ -107,4 +110,16 @@ fn threads(process: Pid) -> impl Iterator<Item = Pid> {
     let entries = fs::read_dir(format!("/proc/{process}/task"));
     let names = entries.into_iter().flatten().flatten();
     (names.filter_map(|it| it.file_name().to_str()?.parse().ok())).map(Pid::from_raw)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_whose_guard_has_ended_counts_as_paused() {
+        let mut guard = std::process::Command::new("true").spawn().unwrap();
+        assert!(pause(Pid::from_raw(guard.id().cast_signed())));
+        guard.wait().unwrap();
+    }
 }
