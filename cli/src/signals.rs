@@ -82,7 +82,7 @@ pub(crate) fn exit_with_kubectl() -> Result<(), CliError> {
     let mut requests = StopRequests::catch()?;
     tokio::spawn(async move {
         let code = requests.next().await;
-        print_warning();
+        print_warning().await;
         kubectl::exit(code).await;
     });
     Ok(())
@@ -100,7 +100,7 @@ pub(crate) fn exit_by_signal() -> Result<(), CliError> {
         let mut requests = caught(signal(kind))?;
         tokio::spawn(async move {
             if requests.recv().await.is_some() {
-                print_warning();
+                print_warning().await;
                 let _ = signal_hook::low_level::emulate_default_handler(kind.as_raw_value());
             }
         });
@@ -116,9 +116,11 @@ pub(crate) fn warn_at_exit(text: String) {
     WARNING.get_or_init(|| text);
 }
 
-fn print_warning() {
+/// Waits only briefly, because a pipe that nobody reads must not keep the process alive.
+async fn print_warning() {
     if let Some(text) = WARNING.get() {
-        output::warn(text);
+        let printed = tokio::task::spawn_blocking(move || output::warn(text));
+        let _ = tokio::time::timeout(std::time::Duration::from_secs(2), printed).await;
     }
 }
 

@@ -139,7 +139,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     let codings = saved.received().codings();
     if let (Err(error @ VerifyError::Body { .. }), false) = (&result, codings.is_empty()) {
         if separate.is_some() && opens_as_archive(&body)? {
-            return Ok(rejection::coded_body(format, error));
+            return Ok(rejection::refused(format, error, Some(rejection::coded())));
         }
         notes.push(COMPRESSED);
         result = inputs.verify(&saved, body, &codings)?;
@@ -154,6 +154,9 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     }
     match result {
         Ok((verified, body)) => print(format, &verified, &body, &inputs.policy, &notes),
+        Err(error @ VerifyError::Body { .. }) if !codings.is_empty() => {
+            Ok(rejection::refused(format, &error, Some(rejection::coded())))
+        }
         Err(error @ VerifyError::Body { .. }) if !is_examined => {
             Ok(rejection::refused(format, &error, None))
         }

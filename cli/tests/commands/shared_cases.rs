@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -273,6 +275,7 @@ fn codings_are_undone_as_in_the_other_clients() {
             assert_eq!(code, i32::from(!verifies), "{case}: {printed}");
             let has_note = printed.contains("note: ");
             assert_eq!(has_note, verifies && !is_content, "{case}");
+            assert!(verifies || printed.contains("--compressed"), "{case}");
         }
     }
 }
@@ -326,6 +329,20 @@ fn a_stopped_call_reports_its_key_and_ends_by_the_signal() {
     let printed = String::from_utf8(output.stderr).unwrap();
     let advice = format!("--key {}", scene.shop().keys[0]);
     assert!(printed.contains(&advice), "{printed}");
+}
+
+#[test]
+fn a_stopped_call_ends_although_nobody_reads_its_messages() {
+    let scene = Scene::new();
+    let (full, _unread) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while (&full).write(b"x").is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    let mut command = scene.command("call POST URL/silent --timeout 1h");
+    let mut call = command.stderr(OwnedFd::from(full)).spawn().unwrap();
+    until("the request", || !scene.shop().keys.is_empty());
+    stop(&mut call, Signal::SIGTERM);
+    assert_eq!(call.wait().unwrap().signal(), Some(Signal::SIGTERM as i32));
 }
 
 #[test]

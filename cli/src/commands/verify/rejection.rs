@@ -71,12 +71,13 @@ pub(super) fn refused(
     ExitCode::from(CANNOT_DECIDE)
 }
 
-/// A compressed body file that other programs would open as an archive, without decompressing it.
-pub(super) fn coded_body(format: OutputFormat, error: &VerifyError) -> ExitCode {
-    let cause = "the headers say that the body file is compressed, but programs would open it as a \
-                 ZIP archive, which is not the certified content";
-    let next = "save it with curl --compressed, or decompress the file; verify and use the result";
-    refused(format, error, Some((cause.to_owned(), next.to_owned())))
+/// For a wrong body whose headers have a `Content-Encoding`.
+pub(super) fn coded() -> Advice {
+    let cause = "the body is not the certified content, nor one compressed stream of it that no \
+                 program would read as something else, such as a ZIP archive";
+    let next = "save it with curl --compressed, or decompress it; verify and use the result. If that \
+                fails too, it was altered: keep it as evidence, and use another gateway";
+    (cause.to_owned(), next.to_owned())
 }
 
 /// Only the start of such a file is decoded, and the rest must not go unchecked.
