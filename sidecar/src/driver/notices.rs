@@ -157,8 +157,8 @@ impl Notices {
                 "{verdicts} {noun} of sequence {sequence} got a certified 502: no quorum \
                  of replicas gave the same response{cause}"
             ),
-            next_step: "the 502 names the cause. If the app exited or timed out, read its log; if \
-                        responses differed, run `byz doctor` on its command",
+            next_step: "the 502 names the cause. If the app exited or timed out, read its log, or \
+                        that of its readers; if responses differed, run `byz doctor` on its command",
         });
     }
 

@@ -22,8 +22,9 @@ pub(super) fn unready(is_any_ready: bool, why: &str) -> String {
         "No reader runs, so this replica answers no read that is meant for one"
     };
     format!(
-        "{effect}: a reader {why}. Next: see the reader's log. The app must start on read-only \
-         files, beside its main process; if it cannot, turn the readers off."
+        "{effect}: a reader {why}. Next: see the reader's log, in readers/0/app.log of the replica's \
+         directory or with `kubectl logs POD -c reader-0`. The app must start on read-only files, \
+         beside its main process; if it cannot, turn the readers off."
     )
 }
 
