@@ -335,6 +335,9 @@ fn only_the_locks_of_a_reader_on_read_only_mounts_are_reported() {
             "{report}"
         );
     }
+    // The supervisor connects again once it has killed the reader.
+    drop(stream);
+    pod.accept();
 }
 
 #[test]

@@ -23,7 +23,11 @@ fn launch(options: &[&str]) -> Launch {
 }
 
 async fn assert_all_ways(service: &Service, whose: &str, outcome: &str) {
-    for way in WAYS {
+    assert_ways(service, &WAYS, whose, outcome).await;
+}
+
+async fn assert_ways(service: &Service, ways: &[&str], whose: &str, outcome: &str) {
+    for way in ways {
         let path = format!("/{whose}/{way}");
         assert_eq!(
             page(&service.following(None), read(&path)).await,
@@ -62,7 +66,9 @@ async fn a_service_of_version_7_keeps_serving_with_a_warning_until_it_adopts_the
         )
     };
     let mut service = command(&["-f", &version(7)]).start().await;
-    assert_all_ways(&service, "main", "sent").await;
+    // Outside a pod, a reader's connection to another process's port counts as a call to another service.
+    let allowed: Vec<_> = WAYS.into_iter().filter(|it| *it != "tcp").collect();
+    assert_ways(&service, &allowed, "main", "sent").await;
     warns(&service, "has used stream").await;
     service.stop().await;
 
