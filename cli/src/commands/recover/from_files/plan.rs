@@ -102,8 +102,8 @@ impl Choice<'_> {
         let too_few = || {
             failure(
                 "too few replicas have kept files after a replay that differed",
-                "start the service, which keeps the files before it replays; if it does not \
-                 become ready, `byz status` names the next step",
+                "start the service, which keeps the files before it replays; then follow the \
+                 advice of `byz status` while the service runs",
             )
         };
         let count = copies.len();
