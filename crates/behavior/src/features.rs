@@ -136,7 +136,7 @@ features! {
 
     /// Only a response that a quorum gave is certified, and an outvoted app votes until its repair.
     QuorumResponses: 8, Adoptable;
-    /// A reader reaches no socket of the main process, and a write that leaves a hot journal counts as a crash.
+    /// A reader reaches no socket of the main process, and a write that leaves a hot journal and no response counts as a crash.
     SeparateReaders: 8, Adoptable;
     /// A response that its connection cuts off is a lost answer.
     CutResponses: 8, Adoptable;

@@ -9,7 +9,7 @@ use byzantine_recovery::differences::Event;
 use byzantine_recovery::replay::MAX_ATTEMPTS;
 
 use super::Executor;
-use super::app::caller::{CallResult, OrderedCall, interposed, may_have_lost_worker};
+use super::app::caller::{CallResult, OrderedCall, interposed};
 use super::app::failure::CallFailure;
 use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
@@ -153,7 +153,7 @@ impl Executor {
             .await;
         let mut outcomes = Vec::with_capacity(sent.len());
         for (position, Sent { base, result }) in (first..).zip(sent) {
-            if result.is_err() || may_have_lost_worker(&result) {
+            if result.is_err() {
                 return (outcomes, Some((instance, result)));
             }
             let item = &execution.items[position];
@@ -221,7 +221,7 @@ impl Executor {
                 attempts += 1;
                 continue;
             }
-            let result = self.recovery.unless_unfinished(&mut self.app, result).await;
+            let result = self.recovery.unless_unfinished(&self.app, result).await;
             let counts = !matches!(result, Err(CallFailure::BodyUnreadable(_)));
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,

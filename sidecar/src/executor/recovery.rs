@@ -29,7 +29,7 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::replay::Event;
 
 use super::app::app_state::AppState;
-use super::app::caller::{CallResult, Caller, may_have_lost_worker};
+use super::app::caller::{CallResult, Caller};
 use super::app::failure::CallFailure;
 use super::app::health::Health;
 use super::app::instance::Instance;
@@ -115,19 +115,21 @@ impl Recovery {
 
     /// The result of the main process's last call, unless that has left files which readers cannot read
     /// until the next write. It then counts as a crash, which a rebuild undoes.
+    ///
+    /// A call with a response is never undone. A proxy in the app may respond before or after its worker
+    /// has died, so only some replicas would undo what that worker had committed.
     pub(super) async fn unless_unfinished(
         &mut self,
-        app: &mut Caller,
+        app: &Caller,
         result: CallResult,
     ) -> CallResult {
-        if may_have_lost_worker(&result)
+        if matches!(result, Err(CallFailure::Dropped))
             && app.separates_readers(self.tracker.executing)
             && let Some(readers) = self.readers()
             && let Some(journal) = readers.hot_journal(app.last_sent()).await
         {
             return Err(CallFailure::Unfinished(journal));
         }
-        app.confirm_response();
         result
     }
 

@@ -90,8 +90,6 @@ pub(in crate::executor) struct Caller {
     late_timeout: Duration,
     late: Option<LateCall>,
     last_sent: SystemTime,
-    /// The last call, if its response may still count as a crash.
-    responded: Option<u64>,
     /// The last call, if the app dropped its connection and has responded to none since.
     dropped: Option<u64>,
     /// Whether the last call failed on a reused connection, which may have been the cause.
@@ -143,15 +141,6 @@ pub(in crate::executor) struct OrderedCall<'a> {
     pub(in crate::executor) ordinal: u64,
 }
 
-/// Whether the process that had the call may have died, although the app runs: the connection has
-/// ended early, or the status is that of a proxy in front of that process.
-pub(in crate::executor) fn may_have_lost_worker(result: &CallResult) -> bool {
-    match result {
-        Ok(received) => matches!(received.response.status.as_u16(), 502..=504),
-        Err(failure) => matches!(failure, CallFailure::Dropped | CallFailure::Cut(_)),
-    }
-}
-
 /// A response as the replica reports it, which is another only in tests.
 pub(in crate::executor) fn interposed(mut received: Received, by: &dyn Interposer) -> Received {
     let response = &mut received.response;
@@ -185,7 +174,6 @@ impl Caller {
             late_timeout: parts.late_timeout,
             late: None,
             last_sent: SystemTime::now(),
-            responded: None,
             dropped: None,
             has_failed_on_reuse: false,
             unanswered: Vec::new(),
@@ -237,13 +225,6 @@ impl Caller {
     /// What this reader has reached since its last start.
     pub(in crate::executor) fn reach(&self) -> Reach {
         (self.app.determinism.as_ref()).map_or(Reach::Unwatched, |it| Reach::of(&it.page))
-    }
-
-    /// Records that the app's files have the last call, if the app has responded to it.
-    pub(in crate::executor) fn confirm_response(&mut self) {
-        if let Some(ordinal) = self.responded.take() {
-            self.serving.finish(ordinal);
-        }
     }
 
     /// When the last call was sent.
@@ -453,11 +434,8 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let result = progress.within(self.app.timeout, &mut exchange).await;
-        let has_responded = matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_))));
-        self.responded = has_responded.then_some(ordinal);
-        // Files that claim a call which is then abandoned would stop every replay.
-        if self.reader_paths.is_none() || !result.as_ref().is_ok_and(may_have_lost_worker) {
-            self.confirm_response();
+        if matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_)))) {
+            self.serving.finish(ordinal);
         }
         self.inputs.leave();
         let drift = self.page().and_then(|it| it.drift().ok()?);

@@ -13,7 +13,7 @@ use byzantine_consensus::Execution;
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_proof::RequestBase;
 
-use super::caller::{CallResult, Caller, OrderedCall, may_have_lost_worker};
+use super::caller::{CallResult, Caller, OrderedCall};
 use super::instance::Instance;
 use super::outgoing::Outgoing;
 use super::stamp::{Stamp, ordinal};
@@ -108,9 +108,7 @@ impl Prepared {
         let mut sent = Vec::with_capacity(self.0.len());
         while let Some((ordinal, next)) = self.send_next(app, occasion, instance, has_watcher).await
         {
-            let is_followed = next.result.as_ref().is_ok_and(is_short)
-                && !may_have_lost_worker(&next.result)
-                && goes_on(ordinal);
+            let is_followed = next.result.as_ref().is_ok_and(is_short) && goes_on(ordinal);
             sent.push(next);
             if !is_followed || started.elapsed() >= PASS_TIME {
                 break;

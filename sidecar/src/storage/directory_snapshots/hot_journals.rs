@@ -1,25 +1,19 @@
 //! Finds the rollback journal of a `SQLite` transaction whose process has died.
 
 use std::ffi::OsStr;
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Read as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 
 use super::scan::walk;
 
 /// `SQLite` writes it before it changes the database, and removes it at the end of the transaction.
 const MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
-
-const DATABASE_MAGIC: &[u8] = b"SQLite format 3\0";
-
-/// The byte of a database that a process locks while it has a transaction that writes.
-const RESERVED: libc::off_t = 0x4000_0001;
 
 /// File times lag behind the clock by up to one tick of the kernel.
 const TICK: Duration = Duration::from_millis(10);
@@ -35,9 +29,8 @@ pub(crate) fn hot_journal(root: &Path, since: SystemTime) -> Option<PathBuf> {
         let (about, path) = (&child.about, Path::new(OsStr::from_bytes(&child.path)));
         if let Some(database) = child.path.strip_suffix(b"-journal")
             && (about.ctime(), about.ctime_nsec()) >= since
-            && open_with_start(&root.join(path), &MAGIC).is_some()
-            && open_with_start(&root.join(OsStr::from_bytes(database)), DATABASE_MAGIC)
-                .is_some_and(|it| !is_being_written(&it))
+            && is_hot(&root.join(path))
+            && root.join(OsStr::from_bytes(database)).is_file()
         {
             found = Some(path.to_owned());
         }
@@ -46,23 +39,11 @@ pub(crate) fn hot_journal(root: &Path, since: SystemTime) -> Option<PathBuf> {
     found
 }
 
-fn open_with_start(path: &Path, magic: &[u8]) -> Option<File> {
-    let (mut options, mut start) = (OpenOptions::new(), vec![0; magic.len()]);
+fn is_hot(path: &Path) -> bool {
+    let (mut options, mut start) = (OpenOptions::new(), [0; MAGIC.len()]);
     options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK);
-    let mut file = options.read(true).open(path).ok()?;
-    (file.read_exact(&mut start).is_ok() && start == magic).then_some(file)
-}
-
-fn is_being_written(database: &File) -> bool {
-    let mut wanted = libc::flock {
-        l_type: libc::F_RDLCK.try_into().unwrap_or_default(),
-        l_whence: 0,
-        l_start: RESERVED,
-        l_len: 1,
-        l_pid: 0,
-    };
-    fcntl(database, FcntlArg::F_OFD_GETLK(&mut wanted)).is_ok()
-        && i32::from(wanted.l_type) != libc::F_UNLCK
+    let file = options.read(true).open(path);
+    file.and_then(|mut it| it.read_exact(&mut start)).is_ok() && start == MAGIC
 }
 
 #[cfg(test)]
@@ -76,7 +57,7 @@ mod tests {
         std::fs::write(root.path().join("persistent-journal"), [0; 512]).unwrap();
         std::fs::write(root.path().join("upload-journal"), MAGIC).unwrap();
         for database in ["db", "persistent"] {
-            std::fs::write(root.path().join(database), DATABASE_MAGIC).unwrap();
+            std::fs::write(root.path().join(database), []).unwrap();
         }
         assert_eq!(hot_journal(root.path(), before), None);
         std::fs::write(root.path().join("db-journal"), MAGIC).unwrap();

@@ -83,19 +83,13 @@ async fn reads_go_on_after_a_worker_has_died_within_a_transaction_on_all_replica
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_go_on_after_a_proxy_in_the_app_has_responded_for_such_a_worker() {
-    reads_go_on_after(launch("DELETE").start().await, "/data/a?proxy").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn neither_an_upload_nor_an_open_transaction_counts_as_such_a_death() {
+async fn a_write_with_a_response_is_not_undone_if_only_two_apps_leave_a_journal() {
     let mut service = launch("DELETE").start().await;
     let client = service.client();
     assert_eq!(page(&client, post("/data/a")).await, 1);
-    for path in ["/data/a?upload", "/data/a?open"] {
-        assert_eq!(client.call(&post(path), 0).await.status(), 503, "{path}");
-        assert_eq!(page(&client, read("/data/a?only")).await, 1);
-    }
+    assert_eq!(client.call(&post("/data/a?proxy"), 0).await.status(), 504);
+    assert_eq!(page(&client, post("/data/a")).await, 3);
+    assert_eq!(page(&client, read("/data/a?only")).await, 3);
     service.stop().await;
 }
 
