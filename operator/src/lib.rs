@@ -9,6 +9,7 @@ mod adoption;
 pub mod assess;
 mod claim_names;
 pub mod cluster;
+mod containers;
 pub mod controller;
 mod copies;
 pub mod crd;

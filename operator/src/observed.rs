@@ -32,7 +32,7 @@ const CAUSES: &str = "byzantine.dev/causes";
 pub(crate) struct Architectures {
     /// That of each node that runs a replica, as far as known.
     pub(crate) nodes: BTreeMap<String, String>,
-    /// Until a replica has a node: the one with room for more replicas than the other.
+    /// Until a replica has a node: the one with more nodes than the other.
     pub(crate) commonest: Option<String>,
 }
 
@@ -144,6 +144,12 @@ impl Observed {
     pub(crate) fn words(&self) -> String {
         let service = &self.service;
         format!("{} -n {}", service.name_any(), service.namespace_name())
+    }
+
+    /// The command that prints the log of a container.
+    pub(crate) fn log_command(&self, pod: &str, container: &str) -> String {
+        let namespace = self.service.namespace_name();
+        format!("kubectl logs {pod} -n {namespace} -c {container}")
     }
 
     /// The pods by ordinal, but only those that the replica's own `StatefulSet` made.

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use byzantine_status::Cause;
 use serde_json::Value;
 
+use crate::containers::{self, APP, SIDECAR};
 use crate::names;
 use crate::object::Existing;
 use crate::report::quoted;
@@ -144,14 +145,12 @@ impl Trouble {
                 "add a node, request fewer resources, or change nodeSelector, affinity and \
                  tolerations in spec.template"
             }
-            Self::Crashing { container, detail }
-                if container == "app" && output::mentions_refused_access(detail) =>
-            {
+            Self::Crashing { .. } if self.container_to_read().is_none() => {
                 "by default the app runs as user 65532 with a read-only root file system; list the \
                  directories that it writes in spec.app.writablePaths, and \
                  set spec.app.securityContext.runAsUser to the image's user, which may be 0"
             }
-            Self::Crashing { .. } => "read its log with kubectl logs --previous",
+            Self::Crashing { .. } => "read its log with kubectl logs POD -c CONTAINER --previous",
             Self::Launcher { .. } => {
                 "check spec.app.command, and see LauncherFailed in the runbook"
             }
@@ -178,6 +177,15 @@ impl Trouble {
                  spec.app.state.replay: Report"
             }
         }
+    }
+
+    /// The crashing container, unless its last words already tell the cause.
+    pub(crate) fn container_to_read(&self) -> Option<&str> {
+        let Self::Crashing { container, detail } = self else {
+            return None;
+        };
+        let is_explained = container == APP && output::mentions_refused_access(detail);
+        (!is_explained).then_some(container.as_str())
     }
 
     /// Whether only nodes that cannot take the pod have its volumes.
@@ -282,15 +290,13 @@ impl PodView {
     /// Reads a pod.
     pub fn of(pod: &Existing) -> Self {
         let status = pod.body.get("status").unwrap_or(&Value::Null);
-        let containers = containers(status);
+        let containers: Vec<_> = containers::statuses(status).collect();
         let running = |container: &&Value| container.pointer("/state/running").is_some();
-        let app = containers
-            .iter()
-            .find(|container| text(container, "/name") == Some("app"));
+        let [app, sidecar] = [APP, SIDECAR].map(|it| containers::status_of(status, it));
         let owned = |value: Option<&str>| value.map(str::to_owned);
         let ready = condition(status, "Ready").is_some_and(is_true) && !pod.is_going();
         let timeline = Timeline::of(&pod.body);
-        let lasting = containers.iter().filter(|it| !has_completed(it));
+        let mut lasting = containers.iter().filter(|it| !has_completed(it));
         Self {
             name: pod.name().to_owned(),
             uid: pod.uid().to_owned(),
@@ -302,16 +308,16 @@ impl PodView {
                 .to_owned(),
             going: pod.is_going(),
             ready,
-            running: containers.len() >= 2 && lasting.clone().all(running),
-            app_image_id: app.and_then(|app| owned(text(app, "/imageID"))),
+            running: running(&app) && running(&sidecar) && lasting.clone().all(running),
+            app_image_id: owned(text(app, "/imageID")),
             trouble: if ready {
                 None
             } else {
                 trouble(&pod.body["spec"], status, &containers)
             },
             timeline,
-            last_crash: app.and_then(|app| repeated_crash(app, timeline)),
-            has_other_containers: lasting.filter(|it| !is_reader(it)).count() > 2,
+            last_crash: repeated_crash(app, timeline),
+            has_other_containers: lasting.any(|it| !is_ours(it) && !is_reader(it)),
         }
     }
 }
@@ -325,12 +331,6 @@ pub(crate) fn is_on_lost_node(pod: &Existing, now: i64) -> bool {
         && pod.body["spec"]["readinessGates"].is_null();
     let deadline = Timeline::of(&pod.body).deadline;
     is_marked || deadline.is_some_and(|it| now.saturating_sub(it) >= REMOVAL)
-}
-
-fn containers(status: &Value) -> Vec<&Value> {
-    let lists = ["initContainerStatuses", "containerStatuses"];
-    let lists = lists.iter().filter_map(|key| status.get(key)?.as_array());
-    lists.flatten().collect()
 }
 
 fn trouble(spec: &Value, status: &Value, containers: &[&Value]) -> Option<Trouble> {
@@ -348,14 +348,17 @@ fn trouble(spec: &Value, status: &Value, containers: &[&Value]) -> Option<Troubl
     containers.find_map(|container| launcher_failure(container).or_else(|| waiting(container)))
 }
 
+fn is_ours(container: &Value) -> bool {
+    matches!(text(container, "/name"), Some(APP | SIDECAR))
+}
+
 fn is_reader(container: &Value) -> bool {
     text(container, "/name").is_some_and(names::is_reader)
 }
 
 /// An init container that has done its work.
 fn has_completed(container: &Value) -> bool {
-    let is_ours = matches!(text(container, "/name"), Some("app" | "sidecar"));
-    !is_ours && container["state"]["terminated"]["exitCode"] == 0
+    !is_ours(container) && container["state"]["terminated"]["exitCode"] == 0
 }
 
 /// Between two back-offs the kubelet shows a crashing container as running or terminated.
@@ -471,6 +474,16 @@ mod tests {
         ));
         let well = json!({"conditions": [{"type": "Ready", "status": "True"}]});
         assert!(view(&well).ready);
+    }
+
+    #[test]
+    fn injected_containers_do_not_stand_in_for_the_sidecar_and_the_app() {
+        let running = |names: [&str; 2]| {
+            let all = names.map(|name| json!({"name": name, "state": {"running": {}}}));
+            view(&json!({"containerStatuses": all})).running
+        };
+        assert!(running([SIDECAR, APP]));
+        assert!(!running(["proxy", "export"]));
     }
 
     #[test]

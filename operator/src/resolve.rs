@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::adoption::{Record, Volume, Workload};
 use crate::assess;
+use crate::containers::{self, APP};
 use crate::copies::{self, Copies};
 use crate::crd::adoption::AdoptionStage;
 use crate::names;
@@ -155,7 +156,7 @@ fn changed_user(observed: &Observed, spec: &Spec) -> Option<Problem> {
     let mut assigned = (0..spec.replica_count()).filter_map(|it| revisions.assigned(it));
     let pod = &assigned.next()?.revision.template["spec"];
     let default = pod["securityContext"]["runAsUser"].as_u64();
-    let before = pod["containers"][0]["securityContext"]["runAsUser"].as_u64();
+    let before = containers::named(pod, APP)["securityContext"]["runAsUser"].as_u64();
     let now = spec.app.security_context.run_as_user.map(u64::from);
     let show = |user: Option<u64>| user.map_or("unset".to_owned(), |it| it.to_string());
     (before.or(default) != now.or(default)).then(|| {

@@ -195,7 +195,11 @@ pub(super) fn described(situation: &Situation<'_>, ordinal: u32, trouble: &Troub
             pod.and_then(|it| Some(Placement::of(&it.body["spec"]).next_step()?.to_owned()))
         }
         Trouble::ReplayMismatch { .. } => step_after_mismatch(situation, ordinal),
-        _ => None,
+        _ => trouble.container_to_read().and_then(|container| {
+            let pod = situation.pod_object(ordinal)?.name();
+            let command = situation.observed.log_command(pod, container);
+            Some(format!("read its log with {command} --previous"))
+        }),
     };
     format!(
         "{trouble}. Next: {}",

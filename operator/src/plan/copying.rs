@@ -6,13 +6,15 @@ use serde_json::Value;
 use super::objects;
 use crate::action::Action;
 use crate::adoption::Record;
-use crate::object::{Existing, Kind, Object, items};
+use crate::containers;
+use crate::object::{Existing, Kind, Object};
 use crate::observed::Observed;
 use crate::pod::PodView;
-use crate::render::{seed, seed_pods};
+use crate::render::seed;
+use crate::render::seed_pods::{self, COPIER, EXPORTER};
 use crate::report::quoted;
 
-/// How far the first container of the pod on the Deployment's volume is.
+/// How far the copier in the pod on the Deployment's volume is.
 pub(super) enum Outcome {
     /// With what keeps the pod from running, as the end of a sentence.
     Pending(String),
@@ -60,11 +62,11 @@ pub(super) fn removal(observed: &Observed) -> Vec<Action> {
 /// The outcome of the `copy` command with that name.
 pub(super) fn outcome(observed: &Observed, command: &str) -> Outcome {
     let pod = pod_of(observed, &seed::name(&observed.service.name_any()));
-    let runs = |pod: &&Existing| pod.body["spec"]["initContainers"][0]["args"][1] == command;
+    let runs = |pod: &&Existing| containers::named(&pod.body["spec"], COPIER)["args"][1] == command;
     let Some(pod) = pod.filter(runs).filter(|it| !it.is_going()) else {
         return Outcome::Pending(format!("; waiting for the pod {}", pod_name(observed)));
     };
-    let container = &pod.body["status"]["initContainerStatuses"][0];
+    let container = containers::status_of(&pod.body["status"], COPIER);
     let ended = &container["state"]["terminated"];
     if ended["exitCode"] == 0 {
         return Outcome::Done(quoted(ended["message"].as_str().unwrap_or_default()));
@@ -74,15 +76,15 @@ pub(super) fn outcome(observed: &Observed, command: &str) -> Outcome {
     }
     Outcome::Pending(match PodView::of(pod).trouble {
         Some(trouble) => format!("; pod {}: {trouble}", pod.name()),
-        None => format!("; see kubectl logs {} -c copy", pod.name()),
+        None => format!("; see {}", observed.log_command(pod.name(), COPIER)),
     })
 }
 
-/// Why the first container of a `StatefulSet`'s pod has failed.
+/// Why the exporter in a `StatefulSet`'s pod has failed.
 pub(super) fn failure_in(observed: &Observed, set: &str) -> Option<String> {
     let pod = pod_of(observed, set)?;
     pod.annotation(seed_pods::TEMPLATE_ANNOTATION)?;
-    let container = items(&pod.body["status"]["containerStatuses"]).first()?;
+    let container = containers::status_of(&pod.body["status"], EXPORTER);
     failure(container).filter(|_| container["ready"] != true)
 }
 

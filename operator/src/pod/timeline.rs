@@ -3,7 +3,8 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{condition, containers, text};
+use super::{condition, text};
+use crate::containers;
 
 /// Seconds by which the kubelet's first conditions may follow the pod's start time.
 const FIRST_REPORT: i64 = 2;
@@ -28,7 +29,7 @@ impl Timeline {
         let created = time(pod, "/metadata/creationTimestamp");
         let readiness = transition("Ready");
         let changed = created.max(transition("PodScheduled")).max(readiness);
-        let starts = containers(status).into_iter();
+        let starts = containers::statuses(status);
         let started = starts.filter_map(|it| time(it, "/state/running/startedAt"));
         let accepted = readiness.zip(time(status, "/startTime"));
         Self {

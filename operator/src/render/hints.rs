@@ -5,15 +5,19 @@
 use serde_json::{Value, json};
 
 use super::seed;
+use crate::containers;
 use crate::names::{ADMIN_PORT, PEER_PORT};
 
 /// Without it, a pod with an `emptyDir` keeps its node from being removed.
 const LOCAL_VOLUMES: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
-const INBOUND: [&str; 2] = [
-    "traffic.sidecar.istio.io/excludeInboundPorts",
-    "config.linkerd.io/skip-inbound-ports",
-];
+/// Istio sends even the probes of excluded ports through its proxy. Unless that is a native sidecar,
+/// it starts only after the sidecar's startup probe has passed, so the pod would never start.
+const REWRITE_PROBES: &str = "sidecar.istio.io/rewriteAppHTTPProbers";
+
+const ISTIO_INBOUND: &str = "traffic.sidecar.istio.io/excludeInboundPorts";
+
+const INBOUND: [&str; 2] = [ISTIO_INBOUND, "config.linkerd.io/skip-inbound-ports"];
 
 const OUTBOUND: [&str; 2] = [
     "traffic.sidecar.istio.io/excludeOutboundPorts",
@@ -33,6 +37,8 @@ pub(super) fn added(template: &Value) -> Value {
     }
     let inbound = [&outbound[..], &[ADMIN_PORT.to_string()]].concat();
 
+    let probed = probed_ports(&template["spec"]);
+
     let mut template = template.clone();
     let annotations = &mut template["metadata"]["annotations"];
     extend(annotations, LOCAL_VOLUMES, &local);
@@ -41,7 +47,25 @@ pub(super) fn added(template: &Value) -> Value {
             extend(annotations, key, &ports);
         }
     }
+    // Mutual TLS would refuse a direct probe of any other port.
+    let excluded = annotations[ISTIO_INBOUND].as_str().unwrap_or_default();
+    let is_excluded = |port: &String| excluded.split(',').any(|it| it == port);
+    if probed.iter().all(is_excluded) && annotations.get(REWRITE_PROBES).is_none() {
+        annotations[REWRITE_PROBES] = json!("false");
+    }
     template
+}
+
+/// The ports to which the kubelet connects for probes and hooks.
+fn probed_ports(pod: &Value) -> Vec<String> {
+    let handlers = containers::all(pod).flat_map(|it| {
+        let probes = ["startupProbe", "livenessProbe", "readinessProbe"].map(|key| &it[key]);
+        let hooks = ["postStart", "preStop"].map(|key| &it["lifecycle"][key]);
+        probes.into_iter().chain(hooks)
+    });
+    let actions = handlers.flat_map(|it| ["httpGet", "tcpSocket", "grpc"].map(|key| &it[key]));
+    let ports = actions.filter_map(|it| it.get("port"));
+    ports.map(Value::to_string).collect()
 }
 
 /// Adds items to a comma-separated list that the user may have started.
@@ -52,5 +76,27 @@ fn extend(annotations: &mut Value, key: &str, items: &[String]) {
     let all: Vec<&str> = given.chain(items.iter().map(String::as_str)).collect();
     if !all.is_empty() {
         annotations[key] = json!(all.join(","));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rewriting(port: &Value, given: &Value) -> Value {
+        let helper = json!({"readinessProbe": {"tcpSocket": {"port": port}}});
+        let template =
+            json!({"metadata": {"annotations": given}, "spec": {"containers": [helper]}});
+        added(&template)["metadata"]["annotations"][REWRITE_PROBES].take()
+    }
+
+    #[test]
+    fn istio_rewrites_probes_only_if_one_needs_its_proxy_or_the_user_asks() {
+        let (admin, other, none) = (json!(ADMIN_PORT), json!(9090), json!({}));
+        assert_eq!(rewriting(&admin, &none), "false");
+        assert_eq!(rewriting(&other, &none), Value::Null);
+        assert_eq!(rewriting(&json!("metrics"), &none), Value::Null);
+        assert_eq!(rewriting(&other, &json!({ISTIO_INBOUND: "9090"})), "false");
+        assert_eq!(rewriting(&admin, &json!({REWRITE_PROBES: "true"})), "true");
     }
 }

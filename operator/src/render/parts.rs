@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::append;
+use crate::containers::{self, APP};
 
 /// The parts of a pod template that can change the app's responses, and so belong to its version.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,7 +42,7 @@ impl Extras {
 
     /// Adds them to a replica's pod spec.
     pub(super) fn add_to(&self, pod: &mut Value) {
-        let app = &mut pod["containers"][0];
+        let app = containers::named_mut(pod, APP);
         for (key, value) in &self.app {
             match value.as_array() {
                 Some(items) => items

@@ -26,6 +26,7 @@ use super::{
     AppVersion, Parts, Subject, archive, launcher, placement, readers, secret, seed,
     state_directory, verbatim, writable,
 };
+use crate::containers::{APP, SIDECAR};
 use crate::names;
 use crate::object::compact;
 
@@ -176,7 +177,7 @@ fn sidecar(subject: Subject<'_>, ordinal: u32) -> Container {
         &ordinal,
     ];
     Container {
-        name: "sidecar".to_owned(),
+        name: SIDECAR.to_owned(),
         image: Some(image.unwrap_or(&subject.settings.sidecar_image).clone()),
         restart_policy: Some("Always".to_owned()),
         args: Some(specs::strings(&args)),
@@ -243,7 +244,7 @@ fn application(subject: Subject<'_>, ordinal: u32, version: &AppVersion) -> Cont
         ..LifecycleHandler::default()
     };
     Container {
-        name: "app".to_owned(),
+        name: APP.to_owned(),
         image: Some(version.image.clone()),
         command: specs::non_empty(&version.command),
         args: specs::non_empty(&version.args),

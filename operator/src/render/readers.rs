@@ -10,6 +10,7 @@ use byzantine_resource::{Application, Determinism};
 use serde_json::{Value, json};
 
 use super::{append, launcher, specs};
+use crate::containers::{self, APP, SIDECAR};
 use crate::names;
 use crate::object::items;
 
@@ -40,7 +41,7 @@ pub(super) fn processes(app: &Application, count: u32) -> Vec<Reader> {
 pub(super) fn add(pod: &mut Value, app: &Application, count: u32) {
     let original = pod.clone();
     for index in 0..count {
-        let mut reader = original["containers"][0].clone();
+        let mut reader = containers::named(&original, APP).clone();
         reader["name"] = json!(names::reader(index));
         if let Some(fields) = reader.as_object_mut() {
             fields.remove("ports");
@@ -102,8 +103,8 @@ fn private_volume<'a>(pod: &'a Value, name: &Value) -> Option<&'a Value> {
     let volume = items(&pod["volumes"])
         .iter()
         .find(|it| it["name"] == *name)?;
-    let others = items(&pod["containers"]).iter().skip(1);
-    let mut others = others.chain(items(&pod["initContainers"])).flat_map(mounts);
+    let others = containers::all(pod).filter(|it| it["name"] != APP);
+    let mut others = others.flat_map(mounts);
     let is_private = name == "tmp"
         || WITH_SIDECAR.iter().any(|it| name == it)
         || others.all(|it| it["name"] != *name);
@@ -122,7 +123,8 @@ fn add_copy(pod: &mut Value, volume: &Value, index: u32) -> String {
     append(&mut pod["volumes"], copy);
     if WITH_SIDECAR.contains(&original) {
         let mount = specs::mount(&name, &format!("{MOUNTS}/{name}"));
-        append(&mut pod["initContainers"][0]["volumeMounts"], json!(mount));
+        let sidecar = containers::named_mut(pod, SIDECAR);
+        append(&mut sidecar["volumeMounts"], json!(mount));
     }
     name
 }

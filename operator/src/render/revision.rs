@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::{AppVersion, Origins, Subject, append, config, placement, pod, secret, specs};
 use crate::claim_names::{ClaimNames, mounted_ledger};
+use crate::containers::{self, APP, SIDECAR};
 use crate::digest;
 use crate::names;
 use crate::object::{Existing, Object};
@@ -76,7 +77,7 @@ impl Revision {
     /// Adds the parts of a pod that earlier releases lack, and for which alone no pod is replaced.
     pub(crate) fn with_optional_parts(mut self, subject: Subject<'_>) -> Self {
         // The status of the resource quotes the last error of an app that keeps failing.
-        let app = &mut self.template["spec"]["containers"][0];
+        let app = containers::named_mut(&mut self.template["spec"], APP);
         app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
         placement::prefer_own_node(&mut self.template["spec"], subject);
         self.extend_termination(subject);
@@ -100,7 +101,7 @@ impl Revision {
     /// releases ignore the mount and the variable.
     fn watching_volume_of(mut self, app: &Application) -> Self {
         if app.state.kind == StateType::Durable {
-            let sidecar = &mut self.template["spec"]["initContainers"][0];
+            let sidecar = containers::named_mut(&mut self.template["spec"], SIDECAR);
             let mount = json!(specs::read_only_mount("app", APP_VOLUME));
             append(&mut sidecar["volumeMounts"], mount);
             let variable = json!(specs::variable("BYZANTINE_APP_VOLUME", APP_VOLUME));
@@ -132,7 +133,7 @@ impl Revision {
 
     /// The image of its sidecar.
     pub(crate) fn sidecar_image(&self) -> &Value {
-        &self.template["spec"]["initContainers"][0]["image"]
+        &containers::named(&self.template["spec"], SIDECAR)["image"]
     }
 
     /// The pod template, with the annotation that names this revision.

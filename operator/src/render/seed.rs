@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
 use super::{Subject, secret, specs};
+use crate::containers::{self, SIDECAR};
 use crate::object::compact;
 
 /// The port on which files are served.
@@ -85,7 +86,7 @@ fn copier(name: &str, words: &[String], mount: VolumeMount) -> Container {
 
 /// Gives a container the image, limits and security context of the pod's sidecar.
 fn like_sidecar(pod: &Value, container: &Container) -> Value {
-    let (sidecar, mut container) = (&pod["initContainers"][0], json!(container));
+    let (sidecar, mut container) = (containers::named(pod, SIDECAR), json!(container));
     container["image"] = sidecar["image"].clone();
     container["resources"]["limits"] = sidecar["resources"]["limits"].clone();
     container["securityContext"] = sidecar["securityContext"].clone();

@@ -17,6 +17,12 @@ use crate::{digest, names};
 /// The digest of the template from which a copying pod was made.
 pub(crate) const TEMPLATE_ANNOTATION: &str = "byzantine.dev/copy";
 
+/// The container that reads or replaces the files on the Deployment's volume.
+pub(crate) const COPIER: &str = "copy";
+
+/// The container that serves a replica's snapshot.
+pub(crate) const EXPORTER: &str = "export";
+
 const VOLUME: &str = "/volume";
 
 /// The volume of a Deployment.
@@ -106,7 +112,7 @@ pub(crate) fn exporter(
     words.extend(["--snapshot", export.snapshot, "--data", &data].map(str::to_owned));
     words.extend(["--label", export.label].map(str::to_owned));
     let mut pod = replica_pod(subject, ordinal);
-    pod["containers"] = json!([container(&pod, "export", &words, ledger_mount())]);
+    pod["containers"] = json!([container(&pod, EXPORTER, &words, ledger_mount())]);
     pod["initContainers"] = Value::Null;
     let ledger = specs::claim_volume("ledger", ledger, false);
     let labels = names::replica_labels(&subject.name(), ordinal);
@@ -121,9 +127,13 @@ fn on_origin(subject: Subject<'_>, origin: Origin<'_>, job: &Job, runs: bool) ->
     };
     let mut pod = replica_pod(subject, 0);
     pod["containers"] = json!([container(&pod, "serve", &job.then, mount.clone())]);
-    pod["initContainers"] = json!([container(&pod, "copy", &job.first, mount)]);
+    pod["initContainers"] = json!([container(&pod, COPIER, &job.first, mount)]);
     pod["nodeSelector"] = json!(subject.service.spec.template.node_selector);
+    // It is no replica, and may have to share the node of the volume with one.
     pod["topologySpreadConstraints"] = Value::Null;
+    if let Some(Value::Object(affinity)) = pod.get_mut("affinity") {
+        affinity.remove("podAntiAffinity");
+    }
     // Another `fsGroup` than the Deployment's would change the owners of its files.
     pod["securityContext"] = json!(PodSecurityContext {
         run_as_non_root: Some(true),

@@ -8,14 +8,15 @@ use k8s_openapi::api::core::v1::LocalObjectReference;
 use serde_json::{Value, json};
 
 use super::{AppVersion, Parts, Subject, append, placement};
+use crate::containers::{self, APP, SIDECAR};
 use crate::object::{compact, is_empty};
 use crate::settings::Settings;
 
 /// Adds them to a replica's pod spec.
 pub(super) fn add(pod: &mut Value, subject: Subject<'_>, app: &AppVersion, parts: &Parts) {
     let spec = &subject.service.spec;
-    pod["initContainers"][0]["resources"] = json!(spec.sidecar.resources);
-    let container = &mut pod["containers"][0];
+    containers::named_mut(pod, SIDECAR)["resources"] = json!(spec.sidecar.resources);
+    let container = containers::named_mut(pod, APP);
     if !spec.app.resources.is_empty() {
         container["resources"] = json!(spec.app.resources);
     }

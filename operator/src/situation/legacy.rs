@@ -6,6 +6,7 @@ use byzantine_proof::HttpSettings;
 use byzantine_resource::{Additions, Http, Spec};
 use serde_json::Value;
 
+use crate::containers::{self, SIDECAR};
 use crate::crd::ByzantineService;
 use crate::facts::count;
 use crate::names;
@@ -101,12 +102,8 @@ pub(super) fn is_old(observed: &Observed, ordinal: u32) -> bool {
 /// The name of a sidecar's image and what it was resolved to: a tag may have moved.
 fn sidecar_image(observed: &Observed, ordinal: u32) -> Option<[Option<&Value>; 2]> {
     let pod = observed.object(Kind::Pod, &names::pod(&observed.subject().name(), ordinal))?;
-    let field = |list: &str, field: &str| {
-        let mut containers = pod.body.pointer(list)?.as_array()?.iter();
-        containers.find(|it| it["name"] == "sidecar")?.get(field)
-    };
     Some([
-        field("/spec/initContainers", "image"),
-        field("/status/initContainerStatuses", "imageID"),
+        containers::named(&pod.body["spec"], SIDECAR).get("image"),
+        containers::status_of(&pod.body["status"], SIDECAR).get("imageID"),
     ])
 }

@@ -16,6 +16,7 @@ use byzantine_switch::{Settings, Terms};
 use kube::ResourceExt as _;
 use serde_json::Value;
 
+use crate::containers::{self, APP};
 use crate::crd::ByzantineService;
 use crate::membership::Pinned;
 use crate::observed::Observed;
@@ -151,7 +152,7 @@ fn rendered(revision: &Revision) -> Option<Rendered> {
     state.restart_every = directory["restartEvery"].as_u64();
     state.exclude = serde_json::from_value(directory["exclude"].clone()).unwrap_or_default();
     state.replay = serde_json::from_value(config["replay"].clone()).unwrap_or_default();
-    let container = &revision.template["spec"]["containers"][0];
+    let container = containers::named(&revision.template["spec"], APP);
     let mounts = container["volumeMounts"].as_array();
     let mount = mounts.into_iter().flatten().find(|it| it["name"] == "app");
     let path = mount.and_then(|it| it["mountPath"].as_str());

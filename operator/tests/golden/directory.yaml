@@ -947,7 +947,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: e531e19fcd
+    byzantine.dev/applied: 851eefa3d8
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -980,6 +980,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:
@@ -1193,7 +1194,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 726011eefb
+    byzantine.dev/applied: 59a7af0b80
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1226,6 +1227,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:

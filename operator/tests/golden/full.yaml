@@ -1190,7 +1190,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 32565d653d
+    byzantine.dev/applied: c6e559d47e
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1223,6 +1223,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:
@@ -1436,7 +1437,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 35be6d06a3
+    byzantine.dev/applied: dba8cbd445
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1469,6 +1470,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:

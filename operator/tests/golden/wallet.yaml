@@ -841,7 +841,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 5e332294f9
+    byzantine.dev/applied: 9d1d2c3a2a
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -874,6 +874,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:
@@ -1061,7 +1062,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: c41d22b7d4
+    byzantine.dev/applied: e776b480c6
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1094,6 +1095,7 @@ spec:
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
+        sidecar.istio.io/rewriteAppHTTPProbers: 'false'
         traffic.sidecar.istio.io/excludeInboundPorts: 15081,15082
         traffic.sidecar.istio.io/excludeOutboundPorts: '15081'
       labels:

@@ -56,6 +56,35 @@ fn service() -> Value {
     json!({"clusterIP": "192.0.2.7", "selector": {"app": "web"}, "ports": [port]})
 }
 
+/// A container of a pod, or null.
+fn container<'a>(pod: &'a Value, name: &str) -> &'a Value {
+    let lists = ["initContainers", "containers"].map(|it| pod["spec"][it].as_array());
+    let mut all = lists.into_iter().flatten().flatten();
+    all.find(|it| it["name"] == name).unwrap_or(&Value::Null)
+}
+
+/// Puts a mesh's containers first, and starts the pod. A copier ends with this message.
+fn start_in_mesh(pod: &mut Value, message: &str) {
+    pod["status"] = json!({"conditions": [{"type": "Ready", "status": "True"}]});
+    for (list, statuses, injected) in [
+        ("initContainers", "initContainerStatuses", "mesh-init"),
+        ("containers", "containerStatuses", "mesh-proxy"),
+    ] {
+        let mut all = vec![json!({"name": injected})];
+        all.extend(pod["spec"][list].as_array().into_iter().flatten().cloned());
+        let status = |container: &Value| {
+            let state = match container["name"].as_str().unwrap() {
+                "mesh-init" => json!({"terminated": {"exitCode": 0}}),
+                "copy" => json!({"terminated": {"exitCode": 0, "message": message}}),
+                _ => json!({"running": {}}),
+            };
+            json!({"name": container["name"], "state": state})
+        };
+        pod["status"][statuses] = all.iter().map(status).collect();
+        pod["spec"][list] = all.into();
+    }
+}
+
 impl Namespace {
     fn new(model: &Observed, seed: u64) -> Self {
         let mut observed = model.clone();
@@ -196,20 +225,10 @@ impl Namespace {
             if self.has(Kind::Pod, &name) {
                 continue;
             }
-            self.imported |= pod["spec"]["initContainers"][0]["args"][1] == "import";
+            self.imported |= container(&pod, "copy")["args"][1] == "import";
             let digest = Digest::of(self.files.as_bytes()).to_string();
-            let ended = json!({"exitCode": 0, "message": digest});
-            let first = if name == WRITER {
-                json!({"terminated": ended})
-            } else {
-                json!({"running": {}})
-            };
             pod["metadata"]["ownerReferences"] = json!([{"controller": true, "uid": set}]);
-            pod["status"] = json!({
-                "conditions": [{"type": "Ready", "status": "True"}],
-                "initContainerStatuses": [{"state": first}],
-                "containerStatuses": [{"state": {"running": {}}}],
-            });
+            start_in_mesh(&mut pod, &digest);
             self.put(Kind::Pod, &name, pod);
         }
     }
@@ -284,11 +303,10 @@ fn a_deployment_is_adopted_and_released_wherever_the_operator_is_killed() {
         assert_eq!(spec["selector"], json!({"byzantine.dev/service": "wallet"}));
         assert_eq!(spec["ports"][0]["targetPort"], 15080);
         let pod = namespace.body(Kind::Pod, "wallet-0-0");
-        assert_eq!(
-            pod["spec"]["containers"][0]["ports"][0]["containerPort"],
-            9000
-        );
-        assert_eq!(pod["spec"]["initContainers"][1]["name"], "seed");
+        assert_eq!(container(pod, "app")["ports"][0]["containerPort"], 9000);
+        assert_eq!(pod["spec"]["initContainers"][2]["name"], "seed");
+        let rewrites = "sidecar.istio.io/rewriteAppHTTPProbers";
+        assert_eq!(pod["metadata"]["annotations"][rewrites], "false");
         let labels = &pod["metadata"]["labels"];
         assert_eq!(
             [&labels["app"], &labels["team"]],
@@ -373,8 +391,22 @@ fn files_that_differ_on_all_replicas_return_only_from_a_chosen_one() {
     namespace.until(|it| it.stall().contains("releaseFrom"));
     namespace.reference().release_from = Some(2);
     namespace.until(|it| it.imported);
-    let words = namespace.body(Kind::Pod, WRITER)["spec"]["initContainers"][0]["args"].to_string();
+    let words = container(namespace.body(Kind::Pod, WRITER), "copy")["args"].to_string();
     assert!(words.contains(&Digest::of(b"c").to_string()), "{words}");
+}
+
+#[test]
+fn the_pod_on_the_volume_may_share_a_node_with_a_replica() {
+    let mut namespace = Namespace::new(&model(), 1);
+    let apart = json!({"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "a"}]});
+    let affinity = &mut namespace.observed.service.spec.0.template.affinity;
+    affinity.insert("podAntiAffinity".to_owned(), apart.clone());
+    namespace.until(|it| it.has(Kind::Pod, WRITER));
+    let affinity = &namespace.body(Kind::Pod, WRITER)["spec"]["affinity"];
+    assert_eq!(affinity["podAntiAffinity"], Value::Null);
+    namespace.reach(Stage::Adopted);
+    let affinity = &namespace.body(Kind::Pod, "wallet-0-0")["spec"]["affinity"];
+    assert_eq!(affinity["podAntiAffinity"], apart);
 }
 
 #[test]

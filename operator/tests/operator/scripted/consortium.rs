@@ -263,7 +263,7 @@ impl Site {
         let body = pod.map_or(&set.body["spec"]["template"], |it| &it.body);
         let mut body = body.clone();
         body["metadata"]["ownerReferences"] = json!([{"controller": true, "uid": set.uid()}]);
-        let running = json!([{"state": {"running": {}}}, {"state": {"running": {}}}]);
+        let running = ["sidecar", "app"].map(|it| json!({"name": it, "state": {"running": {}}}));
         body["status"] = json!({
             "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}],
             "containerStatuses": self.running().contains(&ordinal).then_some(running),

@@ -82,12 +82,12 @@ fn a_crashing_app_is_quoted_by_its_last_error() {
         (
             node.to_owned(),
             "Error: Cannot find module 'x'",
-            "kubectl logs",
+            "-c app --previous",
         ),
         (
             "a\n\x1b[2Jgood bye\n\n".to_owned(),
             "[2Jgood bye",
-            "kubectl logs",
+            "-c app --previous",
         ),
     ] {
         let mut scene = Scene::new_service();

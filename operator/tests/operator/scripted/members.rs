@@ -283,7 +283,8 @@ impl World {
             }
             self.put(Kind::Pod, &name, body.clone());
             let ready = if self.votes(ordinal) { "True" } else { "False" };
-            let running = json!([{"state": {"running": {}}}, {"state": {"running": {}}}]);
+            let running =
+                ["sidecar", "app"].map(|it| json!({"name": it, "state": {"running": {}}}));
             body["status"] = json!({
                 "conditions": [{"type": "Ready", "status": ready}],
                 "containerStatuses": self.ledger(ordinal).map(|_| running),

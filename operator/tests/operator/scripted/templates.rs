@@ -206,6 +206,10 @@ fn pods_fit_clusters_with_assigned_users_autoscalers_and_meshes() {
         annotations["config.linkerd.io/skip-inbound-ports"],
         "25,15081,15082"
     );
+    assert_eq!(
+        annotations["sidecar.istio.io/rewriteAppHTTPProbers"],
+        "false"
+    );
     let volumes = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
     assert_eq!(annotations[volumes], "inputs,tmp");
 }
