@@ -94,7 +94,8 @@ impl<'a> CopyPods<'a> {
         self.created = pods.iter().map(|it| name_of(it).to_owned()).collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": pods});
         kubectl.create(&list, &[]).await?;
-        let pending = || async move { obstacle(&kubectl.list("pods", selector).await?) };
+        let own = &pods;
+        let pending = || async move { obstacle(&kubectl.list("pods", selector).await?, own) };
         wait_for("the pods that copy the volumes", pending).await
     }
 
@@ -183,20 +184,29 @@ impl<'a> CopyPods<'a> {
     }
 }
 
-/// Why the pods do not all run yet.
-fn obstacle(pods: &[Value]) -> Result<Option<String>, CliError> {
+/// Why the pods do not all run yet. Only the containers in `created` count, and no injected one.
+fn obstacle(pods: &[Value], created: &[Value]) -> Result<Option<String>, CliError> {
     for pod in pods {
         let (name, status) = (name_of(pod), &pod["status"]);
-        let containers = || items(&status["containerStatuses"]).map(|it| &it["state"]);
+        let asked = created.iter().filter(|it| name_of(it) == name);
+        let own: Vec<_> = asked
+            .flat_map(|it| items(&it["spec"]["containers"]))
+            .collect();
+        let containers = || {
+            items(&status["containerStatuses"]).filter_map(|it| {
+                let container = own.iter().find(|own| own["name"] == it["name"])?;
+                Some((&container["image"], &it["state"]))
+            })
+        };
         let cannot_pull = |state: &Value| state["waiting"]["reason"] == "ImagePullBackOff";
-        if containers().any(|it| it["terminated"].is_object() || cannot_pull(it)) {
-            let image = &pod["spec"]["containers"][0]["image"];
+        let failed = containers().find(|(_, it)| it["terminated"].is_object() || cannot_pull(it));
+        if let Some((image, _)) = failed {
             return Err(failure(
                 format_args!("pod {name} cannot pull {image}, or run `volume hold` in it"),
                 "name the sidecar image of this release with --image",
             ));
         }
-        if status["phase"] != "Running" || !containers().all(|it| it["running"].is_object()) {
+        if status["phase"] != "Running" || !containers().all(|(_, it)| it["running"].is_object()) {
             let messages = items(&status["conditions"]).filter_map(|it| it["message"].as_str());
             let messages: Vec<_> = messages.collect();
             return Ok(Some(format!(
@@ -267,8 +277,7 @@ impl Stream {
     }
 
     async fn exec(&self, arguments: &[&str], reads: bool) -> Result<Exec, CliError> {
-        let place = [&self.pod, "--container", self.role.name()];
-        Ok(Exec::start(&self.kubectl, &place, arguments, reads).await?)
+        Ok(Exec::start(&self.kubectl, &self.pod, self.role.name(), arguments, reads).await?)
     }
 
     fn advance(&self, bytes: &mut u64, count: usize) {
@@ -276,5 +285,28 @@ impl Stream {
         if before / PROGRESS_BYTES < *bytes / PROGRESS_BYTES {
             output::note(format_args!("copying {}: {} MiB", self.file, *bytes >> 20));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_injected_container_is_not_taken_for_the_one_that_copies() {
+        let [own, proxy] = ["ledger", "proxy"].map(|it| json!({"name": it, "image": it}));
+        let created = [json!({"metadata": {"name": "a"}, "spec": {"containers": [own]}})];
+        let found = |states: [&str; 2]| {
+            let all = ["proxy", "ledger"].into_iter().zip(states);
+            let all = all.map(|(name, state)| json!({"name": name, "state": {state: {}}}));
+            let status = json!({"phase": "Running", "containerStatuses": all.collect::<Value>()});
+            let spec = json!({"containers": [proxy, own]});
+            let pod = json!({"metadata": {"name": "a"}, "spec": spec, "status": status});
+            obstacle(&[pod], &created)
+        };
+        assert_eq!(found(["terminated", "running"]).unwrap(), None);
+        assert!(found(["running", "waiting"]).unwrap().is_some());
+        let error = found(["running", "terminated"]).unwrap_err().to_string();
+        assert!(error.contains("cannot pull \"ledger\""), "{error}");
     }
 }

@@ -39,14 +39,17 @@ pub(super) struct Printed {
 }
 
 impl Exec {
-    /// `place` names the pod and its container. `reads` says whether the subcommand has an input.
+    /// The container is always named, because a mesh may have put its own first.
+    /// `reads` says whether the subcommand has an input.
     pub(super) async fn start(
         kubectl: &Kubectl,
-        place: &[&str],
+        pod: &str,
+        container: &str,
         arguments: &[&str],
         reads: bool,
     ) -> Result<Self, KubectlError> {
-        let program = [place, &["--", CONTAINER_PROGRAM]].concat();
+        let container = format!("--container={container}");
+        let program = [pod, &container, "--", CONTAINER_PROGRAM];
         let mut ending = JoinSet::new();
         if !has_relay(kubectl, &program).await? {
             let stdin = format!("--stdin={reads}");

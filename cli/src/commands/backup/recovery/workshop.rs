@@ -21,6 +21,8 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::{KubectlError, failure};
 use crate::output;
 
+const CONTAINER: &str = "recovery";
+
 /// Has the mounts `old`, `new` and `scratch`.
 const ROOT: &str = "/recovery";
 
@@ -207,7 +209,7 @@ impl Workshop<'_> {
     async fn exec(&self, ordinal: usize, arguments: &[&str]) -> Result<Exec, CliError> {
         let pod = self.name(ordinal);
         let reads = !arguments.contains(&"export") && !arguments.contains(&"complete");
-        Ok(Exec::start(self.task.kubectl, &[&pod], arguments, reads).await?)
+        Ok(Exec::start(self.task.kubectl, &pod, CONTAINER, arguments, reads).await?)
     }
 
     fn ordinals(&self) -> impl Iterator<Item = usize> {
@@ -250,7 +252,7 @@ impl Workshop<'_> {
         }
         spec["volumes"] = json!(volumes);
         spec["containers"] = json!([{
-            "name": "recovery",
+            "name": CONTAINER,
             "image": image,
             "args": ["volume", "hold"],
             "resources": template.resources,
@@ -278,17 +280,20 @@ fn in_pod(ordinal: usize) -> impl Fn(KubectlError) -> CliError {
         let (said, _) = said
             .split_once("\ncommand terminated")
             .unwrap_or((said, ""));
-        let Some((why, next)) = said.split_once("\n  next: ") else {
+        let Some((why, next)) = said.rsplit_once("\n  next: ") else {
             let next = "correct the cause, and run the command again; the sidecar image must be \
                         of this release";
             return failure(
-                format_args!("in the pod of replica {ordinal}: {said}"),
+                format_args!(
+                    "in the pod of replica {ordinal}: {}",
+                    output::foreign::line(said)
+                ),
                 next,
             );
         };
         let next = next
             .replace("move its directories away", "add --without with its number")
             .replace("`byz reconfigure`", "`byz replace`");
-        failure(why, next)
+        failure(output::foreign::line(why), next)
     }
 }
