@@ -63,6 +63,9 @@ resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}
 
+# -- Set this if the cluster assigns user and group IDs, as OpenShift does. The chart's pods and the
+# service of `helm test` then name none.
+clusterAssignsUser: false
 # -- Pod security context. The default meets the restricted Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true

@@ -88,6 +88,20 @@ fn chart_makes_what_it_is_asked_for_and_no_more() {
     );
 }
 
+/// `OpenShift` refuses a pod that names its user.
+#[test]
+fn chart_names_no_user_where_the_cluster_assigns_one() {
+    let [plain, assigned] = ["false", "true"]
+        .map(|it| chart::template(&["crds.enabled=false", &format!("clusterAssignsUser={it}")]));
+    for field in ["runAsUser: 65532", "runAsGroup: 65532"] {
+        let counts = [&plain, &assigned].map(|it| it.matches(field).count());
+        assert_eq!(counts, [2, 0], "{field}");
+    }
+    assert_eq!(assigned.matches("runAsNonRoot: true").count(), 2);
+    assert!(assigned.contains("  template:\n    clusterAssignsUser: true\n"));
+    assert!(!plain.contains("clusterAssignsUser"));
+}
+
 /// Git for Windows changes line endings, and writes a link as a file that names its target.
 #[test]
 fn chart_from_a_windows_clone_keeps_the_definition_or_is_refused() {
@@ -127,9 +141,11 @@ fn alerts_pass_their_rule_tests() {
         println!("    NOT CHECKED: BYZANTINE_WITHOUT_PROMETHEUS is set");
         return;
     }
-    let tests = programs::repository().join("helm/tests/alerts.yaml");
-    let said = command::run("promtool", &["test", "rules", &tests.to_string_lossy()], "");
-    assert!(said.expected().contains("SUCCESS"));
+    for file in ["helm/tests/alerts.yaml", "helm/tests/serving.yaml"] {
+        let tests = programs::repository().join(file);
+        let said = command::run("promtool", &["test", "rules", &tests.to_string_lossy()], "");
+        assert!(said.expected().contains("SUCCESS"));
+    }
 }
 
 /// What a user runs after installing.

@@ -90,3 +90,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
   resources: [nodes]
   verbs: [get, list]
 {{- end }}
+
+{{/* The security context of the chart's pods. */}}
+{{- define "byzantine-operator.podSecurityContext" -}}
+{{- if .Values.clusterAssignsUser }}
+{{- toYaml (omit (.Values.podSecurityContext | default dict) "runAsUser" "runAsGroup" "fsGroup") }}
+{{- else }}
+{{- toYaml .Values.podSecurityContext }}
+{{- end }}
+{{- end }}

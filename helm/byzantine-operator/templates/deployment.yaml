@@ -45,7 +45,7 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+        {{- include "byzantine-operator.podSecurityContext" . | nindent 8 }}
       containers:
         - name: operator
           image: {{ include "byzantine-operator.image" (list .Values.image .Chart.AppVersion) }}

@@ -18,10 +18,15 @@ spec:
     image: {{ .Values.test.appImage }}
     state: {type: Durable, appliedPath: /byzantine/applied, mountPath: /data}
   storage: {retention: Delete}
-  {{- with $pullSecrets }}
+  {{- if or $pullSecrets .Values.clusterAssignsUser }}
   template:
+    {{- if .Values.clusterAssignsUser }}
+    clusterAssignsUser: true
+    {{- end }}
+    {{- with $pullSecrets }}
     imagePullSecrets:
       {{- toYaml . | nindent 6 }}
+    {{- end }}
   {{- end }}
 ---
 # Sends a request and verifies the proof. The pod starts once the ConfigMap with the policy exists,
@@ -47,7 +52,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   securityContext:
-    {{- toYaml .Values.podSecurityContext | nindent 4 }}
+    {{- include "byzantine-operator.podSecurityContext" . | nindent 4 }}
   containers:
     - name: call
       image: {{ .Values.test.byzImage }}
