@@ -20,7 +20,8 @@ pub(super) fn independent(assessment: &Assessment<'_>) -> Verdict {
     if let Some((zone, count)) = most_shared(&zones(assessment)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run in zone {zone}, but only {f} may fail at a time. Next: add nodes \
-             in other zones"
+             in other zones if there are too few, set spec.template.topologySpreadConstraints, and \
+             move a replica with kubectl byz replace"
         );
         return Verdict::no(Reason::SharedZone, message);
     }
@@ -32,7 +33,7 @@ fn nodes(assessment: &Assessment<'_>) -> Vec<String> {
     pods.filter_map(|pod| pod.node.clone()).collect()
 }
 
-/// The zones of the pods, if there is more than one zone at all.
+/// The zones of the pods, if the cluster is known to have more than one.
 fn zones(assessment: &Assessment<'_>) -> Vec<String> {
     let known = &assessment.situation.observed.zones;
     if known.values().collect::<BTreeSet<_>>().len() < 2 {
@@ -83,8 +84,10 @@ fn images(assessment: &Assessment<'_>) -> Verdict {
         );
         return Verdict::no(Reason::ImageNotPinned, message);
     }
-    Verdict::yes(
-        Reason::Spread,
-        "no node or zone runs more than faultTolerance replicas",
-    )
+    let message = if zones(assessment).is_empty() {
+        "no node runs more than faultTolerance replicas; no second zone is known"
+    } else {
+        "no node or zone runs more than faultTolerance replicas"
+    };
+    Verdict::yes(Reason::Spread, message)
 }

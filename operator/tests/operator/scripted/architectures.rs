@@ -257,3 +257,20 @@ fn replicas_that_an_earlier_operator_has_just_created_get_no_selector() {
         "{planned}"
     );
 }
+
+#[test]
+fn replicas_in_one_zone_are_reported_if_the_cluster_has_another() {
+    let pinned = format!("wallet@sha256:{}", "0".repeat(64));
+    let mut observed = world(|spec| spec.app.image = pinned).observed;
+    let independence = |observed: &Observed| {
+        let status = plan(observed).statement.unwrap().status;
+        let condition = status.condition("FaultsIndependent").unwrap();
+        format!("{}: {}", condition.reason, condition.message)
+    };
+    observed.zones = nodes().into_keys().map(|it| (it, "a".into())).collect();
+    let alone = independence(&observed);
+    assert!(alone.starts_with("Spread: no node runs"), "{alone}");
+    observed.zones.insert("unused".into(), "b".into());
+    let shared = independence(&observed);
+    assert!(shared.starts_with("SharedZone: 4 replicas"), "{shared}");
+}
