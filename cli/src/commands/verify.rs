@@ -152,20 +152,18 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
         notes.push("a line end follows the body in the file; it is not part of the response");
         result = Ok(verified);
     }
-    match result {
-        Ok((verified, body)) => print(format, &verified, &body, &inputs.policy, &notes),
-        Err(error @ VerifyError::Body { .. }) if !codings.is_empty() => {
-            Ok(rejection::refused(format, &error, Some(rejection::coded())))
+    let error = match result {
+        Ok((verified, body)) => return print(format, &verified, &body, &inputs.policy, &notes),
+        Err(error) => error,
+    };
+    let advice = match error {
+        VerifyError::Body { .. } if !codings.is_empty() => Some(rejection::coded()),
+        VerifyError::Body { .. } if !is_examined => None,
+        _ => {
+            (inputs.advice(&file, &saved, &error)).or_else(|| epoch::advice(&epochs.get(), &error))
         }
-        Err(error @ VerifyError::Body { .. }) if !is_examined => {
-            Ok(rejection::refused(format, &error, None))
-        }
-        Err(error) => {
-            let advice = inputs.advice(&file, &saved, &error);
-            let advice = advice.or_else(|| epoch::advice(&epochs.get(), &error));
-            Ok(rejection::refused(format, &error, advice))
-        }
-    }
+    };
+    Ok(rejection::refused(format, &error, advice))
 }
 
 /// A file, and as much of its start as is held in memory.
@@ -247,7 +245,8 @@ impl VerifyArguments {
 fn opens_as_archive(file: &Body) -> Result<bool, SpoolError> {
     const SEARCHED_BYTES: usize = 128 << 10;
     let end = file.skip(file.len().saturating_sub(SEARCHED_BYTES as u64));
-    Ok(memchr::memmem::find(&end.prefix(SEARCHED_BYTES)?, b"PK\x05\x06").is_some())
+    let end = end.prefix(SEARCHED_BYTES)?;
+    Ok(end.windows(4).any(|it| it == b"PK\x05\x06"))
 }
 
 /// Everything but the response. Each input is read once, since it may be a pipe.

@@ -45,7 +45,9 @@ impl Lineage {
         let recoveries = proofs(file).filter_map(Recovery::of);
         lineage.recoveries = recoveries.filter(|it| is_accepted(&it.digest)).collect();
         let digests: Vec<_> = lineage.recoveries.iter().map(|it| it.digest).collect();
-        digests.iter().for_each(|it| lineage.epochs.accept(*it));
+        for digest in &digests {
+            lineage.epochs.accept(*digest);
+        }
         lineage.epochs.load(file).map_err(invalid)?;
         let followed = lineage.trust.follow_accepting(file, &digests);
         followed.map_err(invalid).map(|()| lineage)

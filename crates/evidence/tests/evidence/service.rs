@@ -100,7 +100,9 @@ impl Service {
         let old = self.chain.current();
         let members = membership("wallet", self.membership().epoch() + 1, keys);
         let mut seats = old.seats().to_vec();
-        seats.iter_mut().for_each(|it| it.incarnation += 1);
+        for seat in &mut *seats {
+            seat.incarnation += 1;
+        }
         let recovery = Recovery::new(self.tree(log.head()), Vec::new());
         let text = old.recovered(recovery, members, seats).unwrap().to_text();
         let (last, signed) = (log.last.clone(), self.cosignatures(log.head(), &[0, 1, 2]));

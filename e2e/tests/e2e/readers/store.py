@@ -1,7 +1,7 @@
 """An app whose main process starts a database server, on a Unix socket and on loopback.
 
-Every request to /socket or /loopback tries to add a row through that server. A GET of /lock leaves a
-transaction open on the database's file. Each response has the number of rows.
+Every request to /socket or /loopback tries to add a row through that server. A GET of /lock leaves
+a transaction open on the database's file. Each response has the number of rows.
 """
 
 import os

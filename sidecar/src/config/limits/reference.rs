@@ -203,6 +203,7 @@ fn page() -> String {
 }
 
 /// What the first table lacks: when it is held, what it is, its bytes, and what happens at the limit.
+#[expect(clippy::too_many_lines, reason = "it is one table")]
 fn further_rows() -> Vec<(&'static str, Row)> {
     let row = |when, what: &str, bytes, then| (when, (what.to_owned(), bytes, then));
     let batch = BATCH_REQUESTS * (INLINE_BYTES + 4_800);

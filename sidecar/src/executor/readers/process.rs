@@ -239,10 +239,10 @@ impl Process {
         self.telemetry.metrics().reader_starts.inc();
         let instances = self.app.shared_instances();
         let instance = self.supervisor.start(stopped, instances).await;
-        let (prober, probed) = (self.app.prober().clone(), instance.clone());
+        let (prober, target) = (self.app.prober().clone(), instance.clone());
         let probe = tokio::spawn(async move {
             let unseen = Health::new(watch::Sender::default());
-            (prober.wait_for_start(&probed, &unseen, Duration::ZERO)).await
+            (prober.wait_for_start(&target, &unseen, Duration::ZERO)).await
         });
         self.starting = Some(Start {
             instance,

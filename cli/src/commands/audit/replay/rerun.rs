@@ -146,7 +146,7 @@ impl<'a> Replays<'a> {
         loop {
             let (mut running, mut progress) = (None, Progress::new(task, last, "calls"));
             *counts = Counts::default();
-            let ended = self.walk(&mut running, last, counts, &mut progress).await;
+            let ended = Box::pin(self.walk(&mut running, last, counts, &mut progress)).await;
             if let Some(Running { app, .. }) = running {
                 app.finish().await?;
             }
