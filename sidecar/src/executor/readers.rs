@@ -326,9 +326,9 @@ impl Readers {
             return;
         }
         let warning = self.processes.iter().find_map(|it| match it.reach()? {
-            Reach::Watched => None,
             Reach::Unwatched => Some(warnings::unwatched()),
             Reach::Foreign(address) => Some(warnings::foreign(&address, self.is_separate)),
+            _ => None,
         });
         if let Some(warning) = warning {
             self.store.warn(Topic::ReaderSockets, warning);
