@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use serde::de::DeserializeOwned;
 
+use crate::output::foreign::line;
+
 /// The mode of a file that only its owner can read.
 pub(crate) const PRIVATE: u32 = 0o600;
 
@@ -22,10 +24,10 @@ const MAX_INPUT_BYTES: u64 = 64 << 20;
 pub(crate) enum FileError {
     #[error(
         "cannot read {}: {source}\n  next: check the path and its permissions",
-        .path.display()
+        line(.path.display())
     )]
     Read { path: PathBuf, source: io::Error },
-    #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", .path.display())]
+    #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", line(.path.display()))]
     Write { path: PathBuf, source: io::Error },
     #[error(
         "{} is larger than {limit} bytes\n  next: check that it is the right file",

@@ -1,11 +1,12 @@
 //! Standard output and error of the process.
 //!
 //! Much of what is printed comes from gateways, replicas and apps. None of it may steer a terminal,
-//! where it could draw a success that never was.
+//! where it could draw a success that never was, or [begin a line](foreign).
 //!
 //! A failed write never ends the process, which may be halfway through a change or have a failure
 //! still to report. It is recorded here, and decides the exit code only of a command that succeeds.
 
+pub(crate) mod foreign;
 pub(crate) mod hangup;
 pub(crate) mod instant;
 pub(crate) mod prompt;
@@ -138,14 +139,20 @@ pub(crate) fn printable(text: impl Display) -> String {
 /// A replica's text within a line of ours: it cannot begin another line, or fill the screen.
 pub(crate) fn quoted(text: &str) -> String {
     const SHOWN: usize = 500;
-    let start: String = text.chars().take(SHOWN).collect();
-    start.replace('\n', " ")
+    foreign::line(format_args!("{text:.SHOWN$}"))
+}
+
+/// One line for each item, whatever it contains.
+pub(crate) fn lines(items: &[String], separator: &str) -> String {
+    let lines: Vec<String> = items.iter().map(foreign::line).collect();
+    lines.join(separator)
 }
 
 fn steers(letter: char) -> bool {
     let turns = matches!(letter, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}'
         | '\u{2066}'..='\u{2069}');
-    turns || (letter.is_control() && !matches!(letter, '\n' | '\t'))
+    let separates = matches!(letter, '\u{2028}' | '\u{2029}');
+    turns || separates || (letter.is_control() && !matches!(letter, '\n' | '\t'))
 }
 
 /// Text in a style, where standard error shows styles.
@@ -169,7 +176,7 @@ pub(crate) fn summary(items: &[impl Display]) -> String {
 
 /// Like [`summary`], with at most `limit` items.
 pub(crate) fn abridged(items: &[impl Display], limit: usize) -> String {
-    let shown: Vec<String> = items.iter().take(limit).map(ToString::to_string).collect();
+    let shown: Vec<String> = items.iter().take(limit).map(foreign::line).collect();
     match items.len().saturating_sub(limit) {
         0 => shown.join(", "),
         more => format!("{} and {more} more", shown.join(", ")),
@@ -184,6 +191,13 @@ mod tests {
     fn only_one_is_singular() {
         let texts = [0, 1, 2].map(|count| counted(count, "call", "calls"));
         assert_eq!(texts, ["0 calls", "1 call", "2 calls"]);
+    }
+
+    #[test]
+    fn no_item_begins_a_line() {
+        let items = ["a\nb".to_owned(), "c\u{2028}d\u{85}e".to_owned()];
+        assert_eq!(printable(summary(&items)), "a b, c\\u2028d\\u0085e");
+        assert_eq!(printable(lines(&items, "\n")), "a b\nc\\u2028d\\u0085e");
     }
 
     #[test]

@@ -14,7 +14,6 @@ use hyper_util::rt::TokioExecutor;
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use crate::error::CliError;
 use connector::Connector;
@@ -220,18 +219,7 @@ pub(crate) fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'
 /// The JSON document of a response. Its texts become one line each, so that none can pass for a
 /// line of ours.
 pub(crate) fn document<T: DeserializeOwned>(response: &Response<Bytes>) -> Option<T> {
-    let mut document = serde_json::from_slice(response.body()).ok()?;
-    join_lines(&mut document);
-    serde_json::from_value(document).ok()
-}
-
-fn join_lines(value: &mut Value) {
-    match value {
-        Value::String(text) if text.contains('\n') => *text = text.replace('\n', " "),
-        Value::Array(values) => values.iter_mut().for_each(join_lines),
-        Value::Object(members) => members.values_mut().for_each(join_lines),
-        _ => {}
-    }
+    crate::output::foreign::document(response.body()).ok()
 }
 
 /// Reads the URL of a gateway.

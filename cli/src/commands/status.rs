@@ -189,7 +189,7 @@ fn check_against(directory: &Path, answers: &mut [Option<WholeStatus>]) {
         // What differing answers said stands in a file that only the replicas' owner reads. A
         // replica has written it before it answered.
         let excerpts = std::fs::read(ledger.join(EXCERPTS_FILE)).ok();
-        let excerpts = excerpts.and_then(|text| serde_json::from_slice(&text).ok());
+        let excerpts = excerpts.and_then(|text| output::foreign::document(&text).ok());
         if let (Some(answer), Some(excerpts)) = (answer, excerpts) {
             answer.status.divergences = excerpts;
         }

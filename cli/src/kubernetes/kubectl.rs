@@ -74,7 +74,7 @@ pub(crate) enum KubectlError {
     NotStarted(io::Error),
     #[error("kubectl {verb} timed out")]
     TimedOut { verb: String },
-    #[error("kubectl {verb} failed: {said}")]
+    #[error("kubectl {verb} failed: {}", crate::output::foreign::line(.said))]
     Failed { verb: String, said: String },
 }
 
@@ -152,7 +152,7 @@ impl Kubectl {
         if output.stdout.trim_ascii().is_empty() {
             return Ok(Value::Null);
         }
-        serde_json::from_slice(&output.stdout).map_err(|error| KubectlError::Failed {
+        crate::output::foreign::object(&output.stdout).map_err(|error| KubectlError::Failed {
             verb: verb(&words),
             said: format!("it printed no JSON: {error}"),
         })

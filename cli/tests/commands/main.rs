@@ -24,6 +24,8 @@ mod evidence;
 #[cfg(target_os = "linux")]
 mod fields;
 #[cfg(target_os = "linux")]
+mod forged_lines;
+#[cfg(target_os = "linux")]
 mod four_replicas;
 #[cfg(target_os = "linux")]
 mod guard;

@@ -62,7 +62,7 @@ impl fmt::Display for DirectoryDifference {
             self.ordinal
         )?;
         if !self.files.is_empty() {
-            write!(formatter, ": {}", self.files.join(", "))?;
+            write!(formatter, ": {}", crate::inert(&self.files.join(", ")))?;
         }
         if self.count > self.files.len() {
             write!(formatter, " and {} more", self.count - self.files.len())?;

@@ -34,6 +34,8 @@ pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
+#[doc(hidden)]
+pub use message::inert;
 pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};
 pub use points::{

@@ -2,6 +2,8 @@
 //!
 //! Each sidecar compares its own snapshots with its peers', so a report counts for that replica alone.
 
+use byzantine_status::inert;
+
 use super::wording::listed;
 use super::{Assessment, Reason, Verdict};
 use crate::report::quoted;
@@ -28,7 +30,7 @@ pub(super) fn agree(assessment: &Assessment<'_>) -> Verdict {
          name logs in spec.app.state.logs. Only files that are disposable and \
          no part of a database, such as pid files, belong in spec.app.state.exclude",
         listed(differing.iter().map(|(it, _)| it)),
-        quoted(&listed(files.iter().take(NAMED_FILES)))
+        quoted(&inert(&listed(files.iter().take(NAMED_FILES))))
     );
     Verdict::no(Reason::DirectoriesDiffer, message)
 }

@@ -100,7 +100,7 @@ impl Target {
             self.statuses.lock().await.count(answer.status());
             Ok(took)
         } else {
-            let body = String::from_utf8_lossy(answer.body());
+            let body = crate::output::quoted(&String::from_utf8_lossy(answer.body()));
             let why = format!("{} without a proof: {body}", answer.status());
             let next = if answer.status().is_client_error() {
                 "correct the request or its headers, as the response says"

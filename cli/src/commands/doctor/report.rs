@@ -95,7 +95,7 @@ pub(super) fn text(
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
     lines.extend(recommended.into_iter().flat_map(recommendation));
     lines.push(format!("next       {}", next(settings, diagnosis)));
-    lines.join("\n")
+    crate::output::lines(&lines, "\n")
 }
 
 fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {

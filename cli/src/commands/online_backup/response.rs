@@ -92,7 +92,7 @@ async fn next(
     if line.read_until(b'\n', &mut bytes).await.is_err() || !bytes.ends_with(b"\n") {
         return Ok(None);
     }
-    let message = serde_json::from_slice(&bytes).map_err(|_| malformed())?;
+    let message = output::foreign::document(&bytes).map_err(|_| malformed())?;
     let length = match message {
         BackupMessage::Data(length) if length > MAX_MESSAGE_BYTES => return Err(malformed()),
         BackupMessage::Data(length) => length,

@@ -35,7 +35,7 @@ use crate::host::app::saving::Saving;
 use crate::host::app::shared_port::{FALLBACK, SharedPort};
 use crate::host::app::transcript::Transcript;
 use crate::host::project::ProjectCopy;
-use crate::output::{printable, summary};
+use crate::output::{foreign, summary};
 
 /// How long a sidecar may take to answer what it accepted.
 const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -493,7 +493,7 @@ impl ProcessMonitor {
                 "the app has written files, such as {}, which --state memory resets at every \
                  start; the earlier ones are kept in {}\n  next: if they hold its state, use \
                  --state directory; `byz doctor` checks that, and --switch converts this service",
-                printable(file.display()),
+                foreign::line(file.display()),
                 copy.directory().display(),
             );
             self.shared.console.announce(text).await;

@@ -9,7 +9,7 @@ use byzantine_proof::Digest;
 use super::plan::Plan;
 use super::sealing::SECRET_FILE;
 use crate::host::project::Scan;
-use crate::output::{abridged, printable};
+use crate::output::abridged;
 
 /// The app does not inherit these, or they differ between any two logins.
 const IGNORED: [&str; 9] = [
@@ -62,6 +62,6 @@ fn changes(first: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> 
     let all = modified
         .chain(removed.map(|it| (it, "removed")))
         .chain(added.map(|it| (it, "added")));
-    all.map(|(name, how)| format!("{} ({how})", printable(name)))
+    all.map(|(name, how)| format!("{name} ({how})"))
         .collect()
 }

@@ -78,8 +78,7 @@ impl Report<'_> {
 
 /// Conditions with one message.
 fn finding(group: &[&Condition]) -> Finding {
-    let message = group[0].message.replace('\n', " ");
-    let (text, advice) = split_advice(&message);
+    let (text, advice) = split_advice(&group[0].message);
     let name = |it: &&Condition| format!("{}={} {}", it.kind, it.status, it.reason);
     let names: Vec<String> = group.iter().map(name).collect();
     let is_notable = |it: &&Condition| {

@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use crate::files::FileError;
+use crate::output::foreign::line;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProjectError {
@@ -23,7 +24,7 @@ pub(crate) enum ProjectError {
     Mount { source: io::Error },
     #[error(
         "{} has more than {limit} to copy for each replica; the largest part is {}\n  next: {next}",
-        .directory.display(), .largest.display()
+        .directory.display(), line(.largest.display())
     )]
     TooLargeToCopy {
         directory: PathBuf,

@@ -64,7 +64,7 @@ pub(crate) async fn status(kubectl: &Kubectl, name: &str) -> Result<ResourceStat
             "check the name, --namespace and --context; `kubectl get bzs -A` lists the services",
         ),
     })?;
-    let resource = serde_json::from_slice::<Resource>(&output.stdout);
+    let resource = crate::output::foreign::object::<Resource>(&output.stdout);
     resource
         .map(|it| it.status)
         .map_err(|error| CliError::Kubectl {

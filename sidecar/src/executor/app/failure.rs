@@ -39,7 +39,7 @@ pub(in crate::executor) enum CallFailure {
     #[error("{CutOff}")]
     Cut(#[source] hyper::Error),
     /// A worker of an app with readers has died within a transaction, which no reader can roll back.
-    #[error("a process of the app ended within a transaction, and left {}", .0.display())]
+    #[error("a process of the app ended within a transaction, and left {}", byzantine_status::inert(&.0.to_string_lossy()))]
     Unfinished(std::path::PathBuf),
     /// The response is an event stream without an end, which was closed: it was executed.
     #[error("the app responded with an event stream")]

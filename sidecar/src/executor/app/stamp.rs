@@ -148,7 +148,7 @@ pub(in crate::executor) fn summary(item: &ExecutionItem) -> String {
 /// The beginning of `text`, without control characters.
 pub(in crate::executor) fn shown(text: &str) -> String {
     let printable = |letter: char| if letter.is_control() { '?' } else { letter };
-    text.chars().take(SHOWN).map(printable).collect()
+    byzantine_status::inert(&text.chars().take(SHOWN).map(printable).collect::<String>())
 }
 
 #[cfg(test)]

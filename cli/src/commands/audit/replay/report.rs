@@ -195,7 +195,7 @@ fn described(finding: &Finding) -> String {
     let parts = [call, Some(place), finding.request.clone()];
     let title: Vec<String> = parts.into_iter().flatten().collect();
     let differences = finding.differences.iter().map(|it| {
-        let place = it.place().replace('\n', "\\n");
+        let place = it.place();
         format!(
             "{place:.200}: certified {}, replayed {}",
             it.ours, it.theirs
@@ -203,7 +203,7 @@ fn described(finding: &Finding) -> String {
     });
     let details = finding.detail.iter().cloned().chain(differences);
     let lines: Vec<String> = std::iter::once(title.join(", ")).chain(details).collect();
-    lines.join("\n  ")
+    output::lines(&lines, "\n  ")
 }
 
 fn finding_json(finding: &Finding) -> Value {
