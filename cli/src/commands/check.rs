@@ -13,8 +13,9 @@ use crate::output::{self, OutputFormat, counted};
 
 const DETAILS: &str = "\
 Each ByzantineService in a file is checked against the rules of `byz run -f`, the API server and the
-operator. A file may hold several YAML documents, JSON or a List, and has at most 1 MiB. Objects of
-other kinds are skipped and counted, but a file without a ByzantineService is invalid.
+operator. A file may hold several YAML documents, JSON or a List, and has at most 1 MiB, 128 levels
+of nesting and 250,000 elements. Objects of other kinds are skipped and counted, but a file without a
+ByzantineService is invalid.
 
 A finding is printed as `FILE:LINE:COLUMN: error: FIELD: CAUSE`, followed by the next step. A
 missing field has the position of its parent. Rules that involve several fields are checked once no

@@ -124,3 +124,40 @@ fn run_and_reconfigure_warn_about_a_surprising_schedule() {
         assert_eq!(printed.matches(warning).count(), 1, "{printed}");
     }
 }
+
+/// The limit is on processor time, which a busy machine does not change.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_megabyte_of_brackets_is_refused_with_little_time_and_memory() {
+    let directory = tempfile::tempdir().unwrap();
+    let deep = "[".repeat(500_000) + &"]".repeat(500_000);
+    let nested = "nested more than 128 levels";
+    for (line, text, cause) in [
+        ("check", format!("{VALID}    args: {deep}"), nested),
+        ("check", "{\"a\":".repeat(200_000), nested),
+        (
+            "check",
+            format!("kind: A\nb: \"c\nd\"\ne: {deep}"),
+            "invalid YAML",
+        ),
+        ("check", "[\"]\",".repeat(200_000), nested),
+        ("check", "- ".repeat(500_000), nested),
+        ("check", format!("[{}]", "[],".repeat(330_000)), "250000"),
+        (
+            "check",
+            format!("{{\"a\":[{}1]}}", "[[[1]]],".repeat(125_000)),
+            "250000",
+        ),
+        ("run -f", deep.clone(), nested),
+        ("sidecar --config", deep.clone(), nested),
+    ] {
+        fs::write(directory.path().join("file"), text).unwrap();
+        let script = format!("ulimit -t 10; ulimit -d 262144; exec \"$0\" {line} file 2>&1");
+        let mut command = Command::new("sh");
+        command.args(["-c", &script, env!("CARGO_BIN_EXE_byz")]);
+        let ran = command.current_dir(&directory).output().unwrap();
+        let printed = String::from_utf8(ran.stdout).unwrap();
+        let is_refused = matches!(ran.status.code(), Some(1..=3)) && printed.contains(cause);
+        assert!(is_refused, "{line}: {}: {printed}", ran.status);
+    }
+}

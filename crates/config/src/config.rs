@@ -168,7 +168,11 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
         return Err(ConfigError::TooLarge { path, bytes });
     }
     let text = std::fs::read_to_string(path).map_err(unreadable)?;
-    serde_yaml::from_str(&text).map_err(|source| ConfigError::Malformed {
+    let read = match crate::yaml_excess(&text) {
+        Some((line, what)) => Err(serde::de::Error::custom(format!("line {line} has {what}"))),
+        None => serde_yaml::from_str(&text),
+    };
+    read.map_err(|source| ConfigError::Malformed {
         path: path.to_owned(),
         source,
     })

@@ -21,6 +21,7 @@ mod sections;
 mod state_directory;
 mod tentative;
 mod warnings;
+mod yaml_limits;
 
 pub use app::{APP_VOLUME_VARIABLE, App, AppState, Determinism, ReplayCheck, StateKind};
 pub use config::{Config, Listen, UNNUMBERED, read};
@@ -38,3 +39,5 @@ pub use sections::{
 pub use state_directory::{StateDirectory, StateRoot};
 #[doc(hidden)]
 pub use warnings::UNORDERED_PATHS_WARNING;
+#[doc(hidden)]
+pub use yaml_limits::yaml_excess;

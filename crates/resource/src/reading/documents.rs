@@ -15,6 +15,9 @@ use crate::service::KIND;
 /// The kinds whose items are read: what `kubectl get` prints, and what the API server returns.
 const LISTS: [&str; 2] = ["List", "ByzantineServiceList"];
 
+/// The most values in JSON that is not read as YAML, counted by brackets and commas.
+const MAX_JSON_VALUES: usize = 125_000;
+
 /// An object of any kind.
 pub(crate) struct Object {
     /// Its kind, or a description of what it is instead.
@@ -81,7 +84,7 @@ fn is_our_group(api_version: &str) -> bool {
 
 /// All objects in a file.
 pub(crate) fn objects(text: &str) -> Result<Vec<Object>, Refusal> {
-    let documents = match check_syntax(text) {
+    let documents = match check_limits(text).and_then(|()| check_syntax(text)) {
         Ok(()) => yaml(text)?,
         Err(error) => json(text).ok_or(error)?,
     };
@@ -90,6 +93,19 @@ pub(crate) fn objects(text: &str) -> Result<Vec<Object>, Refusal> {
         document.flatten_into(&mut objects);
     }
     Ok(objects)
+}
+
+fn check_limits(text: &str) -> Result<(), Refusal> {
+    let Some((line, what)) = byzantine_config::yaml_excess(text) else {
+        return Ok(());
+    };
+    let next_step = "correct that, or move the ByzantineService to a file of its own".to_owned();
+    let error = ResourceError::Stray {
+        line,
+        what,
+        next_step,
+    };
+    Err((error, Position { line, column: 1 }))
 }
 
 fn check_syntax(text: &str) -> Result<(), Refusal> {
@@ -182,6 +198,9 @@ fn sources(text: &str) -> Vec<(&str, Position)> {
 
 /// JSON that is not also YAML: several values in a row, or escaped surrogate pairs.
 fn json(text: &str) -> Option<Vec<Object>> {
+    if text.matches(['[', '{', ',']).count() > MAX_JSON_VALUES {
+        return None;
+    }
     let loader = Loader::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Value>();
     let (mut objects, mut from, mut start) = (Vec::new(), 0, Position::START);
