@@ -23,11 +23,14 @@ field is misplaced, missing or unreadable. A valid service is printed with its n
 and state type.
 
 What `byz run` accepts but Kubernetes rejects or reads differently is an error, such as an unquoted
-`no` or `8080` where a string belongs. A warning marks a schedule whose meaning may surprise, a
-service that a file has twice, or a sidecar image with which it may get behavior version 2.
+`no` or `8080` where a string belongs, or a pod's invalid label, toleration or resources. A warning
+marks an invalid image name, a schedule whose meaning may surprise, a service that a file has twice,
+or a sidecar image with which it may get behavior version 2. With spec.app.local.command, it also
+marks a variable with $(NAME) or $$, which only Kubernetes expands.
 
 Not checked: whether an existing service may change in this way, whether images, Secrets and storage
-classes exist, and the values in spec.template.spec, of which only the structure is checked.
+classes exist, and the other values in affinities and spec.template.spec, of which only the structure
+is checked.
 
 The JSON output has `valid` and `files`. Each file has `file`, `valid`, `services`, `skipped` and
 `findings`, or an `error` if it is unreadable. Each finding has `line`, `column`, `severity`,

@@ -2,10 +2,12 @@
 
 mod kubectl;
 mod labels;
+mod pods;
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use serde_json::json;
 
 use crate::error::ResourceError;
 use crate::problem::{Problem, excerpt};
@@ -193,9 +195,17 @@ impl<'a> Inspection<'a> {
             };
             let problems = problems(service, is_partial).into_iter();
             self.extend(Severity::Error, problems.filter(is_read));
+            let manifest = json!(service);
+            let refused = pods::refused(&manifest).into_iter();
+            self.extend(Severity::Error, refused.filter(is_read));
             // `byz run` only warns about these, but the API server rejects them.
             self.extend(Severity::Error, service.warnings());
             self.extend(Severity::Warning, surprising_schedules(service));
+            let images = pods::invalid_images(&manifest).into_iter();
+            self.extend(Severity::Warning, images.filter(is_read));
+            if !service.view().app.local.command.is_empty() {
+                self.extend(Severity::Warning, service.variable_references());
+            }
             let spec = &service.spec;
             self.extend(
                 Severity::Warning,

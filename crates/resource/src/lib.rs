@@ -23,6 +23,7 @@ mod outbound;
 mod problem;
 mod proofs;
 mod reading;
+mod references;
 mod replica_override;
 mod rollout;
 mod schedule;

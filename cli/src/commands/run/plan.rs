@@ -158,6 +158,8 @@ impl Plan {
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
             warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());
         }
+        let references = self.service.variable_references();
+        warnings.extend(references.iter().map(ToString::to_string));
         if !app.files.is_empty() {
             warnings.push("spec.app.files requires Kubernetes and is ignored".to_owned());
         }

@@ -11,25 +11,44 @@ use crate::service::Metadata;
 const WORD: &str = "up to 63 letters, digits and `-_.`, with a letter or digit at both ends";
 
 pub(super) fn problems(metadata: &Metadata) -> Vec<Problem> {
-    let path = |section: &str, key: &str| format!("metadata.{section}.{}", excerpt(key));
-    let labels = metadata.labels.keys();
-    let labels = labels.filter(|it| !is_key(it)).map(|it| path("labels", it));
+    let [labels, annotations] = [&metadata.labels, &metadata.annotations]
+        .map(|all| all.iter().map(|(key, it)| (key.as_str(), it.as_str())));
+    let mut found = of_labels("metadata.labels", labels);
+    found.extend(of_annotations("metadata.annotations", annotations));
+    found
+}
+
+pub(super) fn of_labels<'a>(
+    path: &str,
+    labels: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Vec<Problem> {
+    let problems = labels.filter_map(|(key, value)| {
+        if !is_key(key) {
+            return Some(invalid_key(path, key));
+        }
+        (!value.is_empty() && !is_word(value)).then(|| {
+            let why = "Kubernetes does not allow this value in a label";
+            let next = format!("write {WORD}, or use an annotation");
+            let path = format!("{path}.{}", excerpt(key));
+            Problem::new(path, format!("\"{value}\""), why, next)
+        })
+    });
+    problems.collect()
+}
+
+pub(super) fn of_annotations<'a>(
+    path: &str,
+    annotations: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Vec<Problem> {
     // Only the prefix of an annotation may have upper-case letters.
-    let annotations = metadata.annotations.keys();
-    let annotations = annotations.filter(|it| !is_key(&it.to_ascii_lowercase()));
-    let keys = labels.chain(annotations.map(|it| path("annotations", it)));
-    let keys = keys.map(|path| {
-        let next = format!("write an optional DNS name and `/`, then {WORD}");
-        Problem::new(path, "", "Kubernetes does not allow this key", next)
-    });
-    let values = metadata.labels.iter();
-    let values = values.filter(|(_, value)| !value.is_empty() && !is_word(value));
-    let values = values.map(|(key, value)| {
-        let why = "Kubernetes does not allow this value in a label";
-        let next = format!("write {WORD}, or use an annotation");
-        Problem::new(path("labels", key), format!("\"{value}\""), why, next)
-    });
-    keys.chain(values).collect()
+    let invalid = annotations.filter(|(key, _)| !is_key(&key.to_ascii_lowercase()));
+    invalid.map(|(key, _)| invalid_key(path, key)).collect()
+}
+
+fn invalid_key(path: &str, key: &str) -> Problem {
+    let next = format!("write an optional DNS name and `/`, then {WORD}");
+    let path = format!("{path}.{}", excerpt(key));
+    Problem::new(path, "", "Kubernetes does not allow this key", next)
 }
 
 fn is_key(key: &str) -> bool {

@@ -115,7 +115,9 @@ fn the_types_and_the_labels_of_kubernetes_are_checked() {
         "5:24 Error metadata.labels.a b",
         "9:17 Error spec.app.resources.limit",
         "9:39 Error spec.app.resources.requests.cpu",
+        "9:62 Error spec.app.resources.requests.a",
         "9:68 Error spec.app.resources.requests.b",
+        "10:28 Error spec.template.tolerations[0]",
         "11:26 Error spec.template.spec.containers[0].imgae",
     ];
     assert_eq!(found(&text), expected);
@@ -255,4 +257,87 @@ fn a_sidecar_image_of_an_unknown_release_is_a_warning_until_a_version_is_named()
     assert_eq!(found(&manifest("sidecar:0.2.0", "behavior: 3")), [""; 0]);
     let too_late = manifest("sidecar:0.2.0", "behavior: 4");
     assert_eq!(found(&too_late), ["7:10 Warning spec.http.behavior"]);
+}
+
+/// The severity and the path of each finding about a `spec` on one line.
+fn found_in(spec: &str) -> Vec<String> {
+    let findings = check(&with_spec(&format!("  {{{spec}}}"))).findings;
+    let described = findings.iter().map(|it| (it.severity, &it.path));
+    described
+        .map(|(it, path)| format!("{it:?} {path}"))
+        .collect()
+}
+
+#[test]
+fn what_kubernetes_refuses_in_a_pod_is_an_error() {
+    let resources = |it| format!("app: {{image: a, resources: {{{it}}}}}");
+    let template = |it| format!("app: {{image: a}}, template: {{{it}}}");
+    for (spec, path) in [
+        (
+            resources("requests: {memory: 2Gi}, limits: {memory: 2G}"),
+            "app.resources.requests.memory",
+        ),
+        (
+            resources("requests: {cpu: '0.6'}, limits: {cpu: 500m}"),
+            "app.resources.requests.cpu",
+        ),
+        (resources("limits: {mem: 1Gi}"), "app.resources.limits.mem"),
+        (template("labels: {a: b c}"), "template.labels.a"),
+        (
+            template("annotations: {a b: c}"),
+            "template.annotations.a b",
+        ),
+        (
+            template("nodeSelector: {a: b c}"),
+            "template.nodeSelector.a",
+        ),
+        (
+            template("tolerations: [{key: a, operator: exists}]"),
+            "template.tolerations[0].operator",
+        ),
+        (
+            template("tolerations: [{key: a, operator: Exists, value: b}]"),
+            "template.tolerations[0]",
+        ),
+        (
+            template("spec: {tolerations: [{key: a, effect: noschedule}]}"),
+            "template.spec.tolerations[0].effect",
+        ),
+    ] {
+        assert_eq!(found_in(&spec), [format!("Error spec.{path}")], "{spec}");
+    }
+    for spec in [
+        resources("requests: {cpu: 500m, memory: 1G}, limits: {cpu: '0.5', memory: 1Gi, a.b/c: 1}"),
+        resources("requests: {cpu: 999m, memory: 1024Mi}, limits: {cpu: 1, memory: 1Gi}"),
+        template("tolerations: [{operator: Exists}, {key: a, value: b, effect: NoExecute}]"),
+    ] {
+        assert_eq!(found_in(&spec), [""; 0], "{spec}");
+    }
+}
+
+#[test]
+fn an_image_that_cannot_be_pulled_is_a_warning() {
+    let image = |it: &str| found_in(&format!("app: {{image: '{it}'}}"));
+    for name in "a.b/c:${TAG} a.b/c: https://a.b/c:1 a.b/C:1 a@sha256:12 a//b".split(' ') {
+        assert_eq!(image(name), ["Warning spec.app.image"], "{name}");
+    }
+    let pinned = format!("A.b:5000/c/d__e-f:V1.0@sha256:{}", "0a".repeat(32));
+    for name in ["a", "localhost:5000/a", "[::1]:5000/a:_b", &pinned] {
+        assert_eq!(image(name), [""; 0], "{name}");
+    }
+}
+
+#[test]
+fn a_variable_that_only_kubernetes_expands_is_a_warning_if_the_app_runs_locally() {
+    let env = "env: [{name: A, value: 'a$b $(date) $(B)'}, {name: B, value: '$(A)/b'}, \
+               {name: C, value: 'se$$cret'}]";
+    let overrides = "overrides: [{ordinal: 0, env: [{name: D, value: '$(C)'}]}]";
+    let spec = |local| format!("app: {{image: a, {env}{local}}}, {overrides}");
+    let local = spec(", local: {command: [a]}");
+    let expected = ["app.env[1]", "app.env[2]", "overrides[0].env[0]"];
+    let expected = expected.map(|it| format!("Warning spec.{it}.value"));
+    assert_eq!(found_in(&local), expected);
+    let findings = check(&with_spec(&format!("  {{{local}}}"))).findings;
+    assert!(!format!("{findings:?}").contains("cret"), "{findings:?}");
+    assert_eq!(found_in(&spec("")), [""; 0]);
 }
