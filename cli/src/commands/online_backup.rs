@@ -39,7 +39,7 @@ pub(crate) struct OnlineBackupArguments {
     path: PathBuf,
     #[command(flatten)]
     replicas: ReplicaArguments,
-    /// The public key to encrypt to; repeat it for several
+    /// The public key to encrypt to; for several, repeat the option or give one per line
     #[arg(short, long, value_name = "AGE1...", required = true)]
     recipient: Vec<String>,
     /// Then delete all but so many of the backups with this service's ID there, at least 1
@@ -55,10 +55,10 @@ pub(crate) async fn execute(arguments: OnlineBackupArguments) -> Result<ExitCode
 }
 
 async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError> {
-    arguments.recipient.iter().try_for_each(|it| check(it))?;
+    let recipients = recipients(&arguments.recipient)?;
     let destination = Destination::new(&arguments.path, arguments.keep)?;
     let mut service = arguments.replicas.find().await?;
-    service.request.recipients.clone_from(&arguments.recipient);
+    service.request.recipients = recipients;
     let mut attempts = Vec::new();
     for replica in &service.replicas {
         let (number, mut part) = (replica.number, destination.begin()?);
@@ -92,6 +92,21 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
     }
     let attempts = attempts.join("\n");
     Err(CliError::NoBackup { attempts })
+}
+
+/// The keys in the values of `--recipient`, each of which may be the text of a recipients file.
+fn recipients(values: &[String]) -> Result<Vec<String>, CliError> {
+    let mut all = Vec::new();
+    for value in values {
+        let lines = value.trim_start_matches('\u{feff}').split(['\n', '\r']);
+        let lines = lines.filter(|it| !it.trim_start().starts_with('#'));
+        let keys: Vec<&str> = lines.flat_map(str::split_whitespace).collect();
+        // An empty value is a key that has gone missing, even beside others.
+        check(keys.first().unwrap_or(&""))?;
+        keys.iter().skip(1).try_for_each(|it| check(it))?;
+        all.extend(keys.into_iter().map(str::to_owned));
+    }
+    Ok(all)
 }
 
 /// The message does not repeat the text, which may be a secret key.

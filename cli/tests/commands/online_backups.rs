@@ -315,3 +315,19 @@ fn a_hangup_interrupts_a_backup_unless_it_is_ignored() {
         assert_eq!(said.contains("interrupted"), !ignores, "{said}");
     }
 }
+
+#[test]
+fn recipients_may_have_white_space_and_comments_around_them() {
+    let (cluster, line) = cluster();
+    respond(&cluster, 0, &complete("sealed"));
+    let (start, key) = line.rsplit_once(' ').unwrap();
+    for (value, code) in [
+        (format!("{key}\r"), 0),
+        (format!("\u{feff}# two keys\r\n {key}\r\n\r\n{key}\n"), 0),
+        (format!("{key}\n{key}q"), 2),
+        (" \n".to_owned(), 2),
+    ] {
+        let ran = cluster.byz(start).arg(&value).output().unwrap();
+        assert_eq!(ran.status.code(), Some(code), "{value:?}: {ran:?}");
+    }
+}
