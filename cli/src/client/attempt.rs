@@ -136,10 +136,7 @@ impl Client {
                 refused(incoming)
             }
             VerifyError::NoProof { link: None } if is_own_error(incoming) => own_error(incoming),
-            error @ VerifyError::NoProof { link: None } => Failure {
-                unproven: !incoming.status().is_server_error(),
-                ..error.into()
-            },
+            VerifyError::NoProof { link: None } => Failure::without_proof(incoming.status()),
             error => error.into(),
         }
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use byzantine_proof::{Origin, VerifyError};
-use http::Uri;
+use http::{StatusCode, Uri};
 
 use super::refusal::Refusal;
 use crate::client::http_client::TransferError;
@@ -18,8 +18,8 @@ pub(super) struct Failure {
     pub(super) why: String,
     /// A response came, and it is not what it claims to be.
     pub(super) unverified: bool,
-    /// The response has no proof and is no server error, as on an unordered path.
-    pub(super) unproven: bool,
+    /// The status of a response that has no proof, and is no error of the gateway's own.
+    pub(super) unproven: Option<StatusCode>,
     /// What the gateway asked to wait.
     pub(super) pause: Duration,
     /// The gateway says that the service is paused for an app switch.
@@ -56,6 +56,14 @@ impl Failure {
         Self {
             unverified: true,
             ..Self::unanswered(why)
+        }
+    }
+
+    pub(super) fn without_proof(status: StatusCode) -> Self {
+        let why = format_args!("E_NO_PROOF: the response has status {status} and no proof");
+        Self {
+            unproven: Some(status),
+            ..Self::unverified(why)
         }
     }
 }
@@ -161,8 +169,17 @@ impl CallFailure {
 
     /// Whether responses came, and all look like those of an unordered path.
     pub(crate) fn is_unproven(&self) -> bool {
+        self.all_lack_proof(|status| !is_proxy_error(status))
+    }
+
+    /// Whether responses came, and all look like the error page of a proxy in front of a gateway.
+    pub(crate) fn is_from_proxy(&self) -> bool {
+        self.all_lack_proof(is_proxy_error)
+    }
+
+    fn all_lack_proof(&self, has_status: fn(StatusCode) -> bool) -> bool {
         let mut unverified = self.failures.iter().filter(|(_, it)| it.unverified);
-        self.is_unverified() && unverified.all(|(_, it)| it.unproven)
+        self.is_unverified() && unverified.all(|(_, it)| it.unproven.is_some_and(has_status))
     }
 
     /// The origin of the proofs, if all that came are for one other than the policy's.
@@ -172,6 +189,10 @@ impl CallFailure {
         let first = origins.next()??;
         origins.all(|it| it == Some(first)).then_some(first)
     }
+}
+
+fn is_proxy_error(status: StatusCode) -> bool {
+    status.is_server_error() || matches!(status.as_u16(), 408 | 429)
 }
 
 /// Each reason once, after the gateways that it applies to.

@@ -357,6 +357,10 @@ fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> St
              no gateway has a proof for it: request it from a gateway with curl. For any other \
              path, check that the address is a gateway's; {repeat}"
         ),
+        None if failure.is_from_proxy() => format!(
+            "if a proxy or load balancer has this address, check that it reaches the gateways, and \
+             that its limits allow the request; {repeat}, here or at another gateway"
+        ),
         None if failure.is_unverified() => format!(
             "{repeat} at another gateway, and tell the operator that a response did not verify"
         ),

@@ -126,16 +126,34 @@ fn max_time_names_the_key() {
     assert!(message.contains("--max-time") && message.contains("--key k"));
 }
 
-#[test]
-fn a_response_without_a_proof_is_not_written() {
-    let (child, listener, directory) = call("-o lines -D head");
+/// Responds to every request with this status, and without a proof.
+pub(crate) fn respond(listener: TcpListener, status: u16) {
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let _ = stream.read(&mut [0; 4096]);
-            let response = b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 1\r\n\r\nx";
-            let _ = stream.write_all(response);
+            let rest = "connection: close\r\ncontent-length: 1\r\n\r\nx";
+            let _ = stream.write_all(format!("HTTP/1.1 {status} X\r\n{rest}").as_bytes());
         }
     });
+}
+
+#[test]
+fn the_error_page_of_a_proxy_is_named_by_its_status() {
+    for (status, name) in [(502, "502 Bad Gateway"), (429, "429 Too Many Requests")] {
+        let (child, listener, _directory) = call("");
+        respond(listener, status);
+        let output = child.wait_with_output().unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{message}");
+        assert!(message.contains(name), "{message}");
+        assert!(message.contains("proxy or load balancer"), "{message}");
+    }
+}
+
+#[test]
+fn a_response_without_a_proof_is_not_written() {
+    let (child, listener, directory) = call("-o lines -D head");
+    respond(listener, 200);
     let output = child.wait_with_output().unwrap();
     let message = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{message}");
