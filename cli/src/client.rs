@@ -16,6 +16,7 @@ pub(crate) mod identity;
 pub(crate) mod input;
 mod key;
 mod largest;
+mod local_policy;
 mod offer;
 pub(crate) mod pace;
 mod proven;
@@ -70,8 +71,8 @@ const DEPRIORITIZED_MS: u64 = 60_000;
 #[derive(Debug, Clone, Args)]
 #[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(crate) struct ClientOptions {
-    /// The trusted policy, from `byz policy` or the data directory of `byz run` [default for NAME:
-    /// that in the service's ConfigMap]
+    /// The trusted policy, from `byz policy` or the data directory of `byz run` [default: that of
+    /// the service in .byzantine that has these gateways; for NAME, that in its ConfigMap]
     #[arg(long, env = "BYZANTINE_POLICY", value_name = "FILE")]
     policy: Option<PathBuf>,
     /// The file that stores the latest checkpoint, to detect forks [default: the policy's path with

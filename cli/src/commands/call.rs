@@ -29,6 +29,8 @@ The request goes to the first URL. If that gateway is down or slow, or its respo
 verify, the request goes to the next one with the same Idempotency-Key, so it runs at most once.
 Only a certified response is printed.
 
+Without --policy, the gateways of a service in .byzantine are verified with that service's policy.
+
 With NAME /path it goes to a service on Kubernetes: kubectl fetches the policy and forwards ports to
 the pods. That trusts the cluster with the policy, and stores no checkpoint, unless you add --policy.
 
@@ -37,7 +39,7 @@ in curl, --output selects the format and only -o the file. A body that is valid 
 application/json, and any other single -d as application/octet-stream; use --data for a form.
 
 Examples:
-  byz call http://127.0.0.1:15080/balances --policy policy
+  byz call http://127.0.0.1:15080/balances
   byz call wallet /accounts/alice -n shop
   byz call -X POST http://127.0.0.1:15080/transfers http://127.0.0.1:15090 \\
       --json '{\"amount\":5}' --policy policy --key order-17
@@ -93,12 +95,8 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
             cluster::check_unused(&arguments.kubectl)?;
             signals::exit_by_signal()?;
             let method = arguments.method(named)?;
-            (
-                method,
-                Client::new(&arguments.client, &urls)?,
-                urls[0].clone(),
-                urls,
-            )
+            let options = arguments.client.clone().or_local_policy(&urls)?;
+            (method, Client::new(&options, &urls)?, urls[0].clone(), urls)
         };
     let client = client.with_progress();
     arguments.report.check()?;

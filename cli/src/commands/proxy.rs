@@ -68,14 +68,18 @@ Both have the header Byzantine-Verified: false.
 With NAME it serves a service on Kubernetes: kubectl fetches the policy and forwards ports to the
 pods. That trusts the cluster with the policy, and stores no checkpoint, unless you add --policy.
 
+Without --policy, the gateways of a service in .byzantine are verified with that service's policy.
+
 Examples:
+  byz proxy
   byz proxy wallet -n shop
   byz proxy --data .byzantine/wallet
   byz proxy --policy policy http://127.0.0.1:15080 http://127.0.0.1:15090 &
   curl http://127.0.0.1:15000/balances")]
 pub(crate) struct ProxyArguments {
-    /// The gateways: scheme, host and port; or the NAME of a service on Kubernetes
-    #[arg(value_name = "GATEWAY", required_unless_present = "data")]
+    /// The gateways: scheme, host and port; or the NAME of a service on Kubernetes [default: those
+    /// of the only service in .byzantine]
+    #[arg(value_name = "GATEWAY")]
     gateways: Vec<String>,
     /// The data directory of `byz run`, whose gateways and policy to use
     #[arg(long, value_name = "DIR")]
@@ -140,10 +144,20 @@ async fn connect(arguments: &ProxyArguments) -> Result<(Option<Cluster>, Client)
     if let Some(directory) = &arguments.data {
         addresses = ServiceRecord::read(&data::find(Some(directory))?)?.gateways();
         options = options.or_policy(directory.join("policy"));
+    } else if addresses.is_empty() {
+        if data::all().is_empty() || cluster::check_unused(&arguments.kubectl).is_err() {
+            return Err(CliError::Usage {
+                problem: "no gateway and no service was given".to_owned(),
+                next: "give the gateways, the NAME of a service on Kubernetes, or --data DIR; in \
+                       the directory of `byz run`, none is needed",
+            });
+        }
+        addresses = ServiceRecord::read(&data::find(None)?)?.gateways();
     }
     let gateways: Result<Vec<_>, _> = addresses.iter().map(|it| gateway(it)).collect();
     let gateways = gateways?;
     cluster::check_unused(&arguments.kubectl)?;
+    let options = options.or_local_policy(&gateways)?;
     Ok((None, Client::new(&options, &gateways)?))
 }
 

@@ -280,7 +280,6 @@ pub(crate) fn lock(path: &Path) -> Result<File, CliError> {
 /// # Errors
 /// [`CliError::NoData`] or [`CliError::SeveralServices`].
 pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
-    let is_data = |path: &Path| path.join(SERVICE_FILE).exists();
     let absent = |directory: &Path, next| CliError::NoData {
         directory: directory.to_owned(),
         next,
@@ -301,21 +300,28 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
             ))
         };
     }
-    let parent = Path::new(DEFAULT_PARENT);
-    let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
-    let mut found: Vec<PathBuf> = entries
-        .map(|entry| entry.path())
-        .filter(|path| is_data(path))
-        .collect();
-    found.sort();
+    let mut found = all();
     match found.len() {
         0 => Err(absent(
-            parent,
+            Path::new(DEFAULT_PARENT),
             "start a service with `byz run`, or use --data DIR",
         )),
         1 => Ok(found.remove(0)),
         _ => Err(CliError::SeveralServices { directories: found }),
     }
+}
+
+/// The data directories that `byz run` has created in the working directory by default.
+pub(crate) fn all() -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(DEFAULT_PARENT).into_iter().flatten();
+    let paths = entries.flatten().map(|entry| entry.path());
+    let mut found: Vec<PathBuf> = paths.filter(|path| is_data(path)).collect();
+    found.sort();
+    found
+}
+
+fn is_data(path: &Path) -> bool {
+    path.join(SERVICE_FILE).exists()
 }
 
 #[cfg(test)]
