@@ -65,8 +65,8 @@ const RUN: Layout = Layout {
         ),
         (
             "Requests",
-            "host max-body-bytes client-signatures read-only-path tentative-execution schedule \
-             no-schedules",
+            "host cors-origin max-body-bytes client-signatures read-only-path tentative-execution \
+             schedule no-schedules",
         ),
         (
             "Replicas and their ledgers",

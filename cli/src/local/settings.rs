@@ -33,6 +33,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     row("--faults", "spec.faultTolerance", UntilReconfigured).when(SameSize),
     row("--replicas", "spec.replicas", UntilReconfigured).when(SameSize),
     row("--host", "spec.http.hosts", UntilReconfigured),
+    row("--cors-origin", "spec.http.cors.allowOrigins", UntilReconfigured).form(Pattern),
     row("--client-signatures", "spec.http.clientSignatures", UntilReconfigured),
     row("--agreed-timing", "spec.app.agreedTiming", UntilReconfigured),
     row("--outbound-replays", "spec.outbound.replays", UntilAllowed).form(Word),

@@ -177,7 +177,9 @@ impl Identity {
             // It is not serialized while it is off.
             parts["http.clientSignatures"] = http.client_signatures.into();
             parts["http.publicLedger"] = json!(http.public_ledger);
-            for (name, value) in fields.into_iter().filter(|(name, _)| name != "hosts") {
+            parts["http.cors.allowOrigins"] = json!(http.cors.allow_origins);
+            let is_other = |name: &str| !matches!(name, "hosts" | "cors");
+            for (name, value) in fields.into_iter().filter(|(name, _)| is_other(name)) {
                 parts[format!("http.{name}")] = value;
             }
         }

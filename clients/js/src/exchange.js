@@ -34,8 +34,24 @@ export async function exchange(settings, url, init, limit, raise) {
     if (cause instanceof ByzantineError) throw cause
     // Node reports the network error as the cause of a generic `TypeError`.
     const error = /** @type {Error & { cause?: Error }} */ (cause)
-    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
+    const message = (error?.cause ?? error)?.message + corsHint(settings, url)
+    throw new ByzantineError('E_UNREACHABLE', message, { cause })
   }
+}
+
+/**
+ * A browser reports a request that it has blocked like a gateway that is down.
+ * @param {Pick<Received, 'partial'>} settings
+ * @param {string} url
+ * @returns {string}
+ */
+function corsHint({ partial }, url) {
+  const { origin } = globalThis
+  if (!partial || !origin || url.startsWith(`${origin}/`)) return ''
+  return (
+    `. If the gateway is up, the browser may have blocked the request (CORS): allow ${origin} ` +
+    'with `byz run --cors-origin` or spec.http.cors.allowOrigins'
+  )
 }
 
 /**

@@ -259,6 +259,30 @@ async function runVectors(outcome, vectors) {
   return JSON.stringify(results)
 }
 
+test('a call that the browser blocks names CORS, and the flag allows it', PATIENT, async (t) => {
+  const closed = await startWallet(t, '--faults', '0')
+  const [home] = closed.servers
+  const opened = await startWallet(t, '--faults', '0', '--cors-origin', home)
+  const page = await browser.newPage()
+  t.after(() => page.close())
+  const callFrom = async (origin, { servers, policy }) => {
+    await page.goto(`${origin}${HOME}service`)
+    return page.evaluate(
+      async ([module, options]) => {
+        const { createClient } = await import(module)
+        const stop = new AbortController()
+        const onEvent = ({ error }) => error?.code === 'E_UNREACHABLE' && stop.abort(error.message)
+        const call = createClient({ ...options, onEvent }).fetch('/total', { signal: stop.signal })
+        return call.then(({ status }) => status, String)
+      },
+      [`${HOME}byzantine.js`, { servers, policy }],
+    )
+  }
+  assert.equal(await callFrom(home, opened), 200)
+  const [other] = opened.servers
+  assert.match(await callFrom(other, closed), RegExp(`CORS.*allow ${other} .*--cors-origin`))
+})
+
 test('the vectors end alike in the browser, and quickly', PATIENT, async (t) => {
   const page = await open(t, (await puppetsWithPage(t)).servers[0])
   const run = async (vectors) =>

@@ -90,6 +90,11 @@ pub(super) struct ServiceOptions {
     /// loopback]
     #[arg(long, value_name = "HOST")]
     host: Vec<String>,
+    /// An origin whose pages may call the service from a browser, such as http://localhost:5173, or
+    /// '*' for all, without cookies; may be repeated [default: none]
+    #[arg(long, value_name = "ORIGIN")]
+    #[allow(clippy::doc_markdown, rustdoc::bare_urls, reason = "it is a help text")]
+    cors_origin: Vec<String>,
     /// The size limit of request and response bodies, such as 500MB, up to 1GiB; can be
     /// changed later [default: 128MiB for new services]
     #[arg(long, visible_alias = "max-body", value_name = "SIZE")]
