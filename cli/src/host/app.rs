@@ -27,6 +27,7 @@ pub(crate) mod renewal;
 pub(crate) mod saving;
 pub(crate) mod shared_files;
 pub(crate) mod shared_port;
+mod startup;
 pub(crate) mod transcript;
 mod wrappers;
 mod write_log;

@@ -90,7 +90,7 @@ fn signal(guard: Pid, signal: Signal) -> Vec<Pid> {
 }
 
 /// The guard collects orphans, so even a daemon stays below it.
-fn below(guard: Pid) -> Vec<Pid> {
+pub(super) fn below(guard: Pid) -> Vec<Pid> {
     let (mut pending, mut found) = (vec![guard], Vec::new());
     let program = |process| fs::read_link(format!("/proc/{process}/exe")).ok();
     let ours = program(guard);
@@ -106,7 +106,7 @@ fn below(guard: Pid) -> Vec<Pid> {
     found
 }
 
-fn threads(process: Pid) -> impl Iterator<Item = Pid> {
+pub(super) fn threads(process: Pid) -> impl Iterator<Item = Pid> {
     let entries = fs::read_dir(format!("/proc/{process}/task"));
     let names = entries.into_iter().flatten().flatten();
     (names.filter_map(|it| it.file_name().to_str()?.parse().ok())).map(Pid::from_raw)

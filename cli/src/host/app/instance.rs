@@ -9,15 +9,10 @@ use tokio::time::{Instant, sleep};
 use super::AppError;
 use super::process::{Echo, Ending, Launch, Process, describe_exit, is_orderly};
 use super::shared_port::FALLBACK;
+use super::startup::{Stall, Startup};
 use super::transcript::Transcript;
 use crate::host::console::Console;
 use crate::output;
-
-/// How long an app may take to listen. It gets as long again whenever it has computed for
-/// [`BUSY`] meanwhile, up to [`LONGEST_START`].
-const START: Duration = Duration::from_secs(20);
-const BUSY: Duration = Duration::from_secs(1);
-const LONGEST_START: Duration = Duration::from_mins(5);
 
 /// Between two tries to connect; there is no event for another process's listening.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -103,8 +98,7 @@ impl Instance {
     }
 
     async fn listening(&mut self) -> Result<(), Failure> {
-        let started = Instant::now();
-        let (mut allowed, mut used) = (START, Duration::ZERO);
+        let (started, mut startup) = (Instant::now(), Startup::default());
         while TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
             .await
             .is_err()
@@ -113,15 +107,12 @@ impl Instance {
                 status = self.process.ended() => return Err(Failure::Ended(describe_exit(&status))),
                 () = sleep(PAUSE) => {}
             }
-            if started.elapsed() > allowed {
-                let before = std::mem::replace(&mut used, self.process.processor_time());
-                if used < before + BUSY || allowed >= LONGEST_START {
-                    return Err(Failure::Silent(allowed));
-                }
-                if allowed == START {
-                    output::note("waiting for the app, which is still starting");
-                }
-                allowed += START;
+            let (waited, was_slow) = (started.elapsed(), startup.is_slow());
+            if let Some(stall) = startup.check(self.process.id(), waited) {
+                return Err(Failure::Silent(stall, waited));
+            }
+            if startup.is_slow() && !was_slow {
+                output::note("waiting for the app, which does not listen yet");
             }
         }
         Ok(())
@@ -132,7 +123,7 @@ impl Instance {
 enum Failure {
     Ended(String),
     /// After this time.
-    Silent(Duration),
+    Silent(Stall, Duration),
 }
 
 impl Failure {
@@ -145,12 +136,12 @@ impl Failure {
                 stderr,
                 next: "run the command by hand to see why it does not keep running",
             },
-            Self::Silent(waited) => AppError::Unhealthy {
+            Self::Silent(stall, waited) => AppError::Unhealthy {
                 what,
                 port,
-                waited,
+                waited: Duration::from_secs(waited.as_secs()),
                 stderr,
-                next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
+                next: stall.advice(),
             },
         }
     }

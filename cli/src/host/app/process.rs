@@ -17,7 +17,6 @@ use tokio::time::error::Elapsed;
 
 use super::AppError;
 use super::log_file::LogFile;
-use super::process_table;
 use super::shared_port::SharedPort;
 use super::transcript::Transcript;
 use crate::host::console::{Console, Label};
@@ -146,12 +145,6 @@ impl Process {
     /// Its process id.
     pub(crate) const fn id(&self) -> Pid {
         self.group
-    }
-
-    /// The processor time that its process group has used.
-    pub(super) fn processor_time(&self) -> Duration {
-        let members = process_table::all().filter(|it| it.group == self.group);
-        Duration::from_millis(10 * members.map(|it| it.ticks).sum::<u64>())
     }
 
     /// Waits for its end; dropping this future changes nothing.

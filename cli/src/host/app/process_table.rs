@@ -10,7 +10,6 @@ const STATE: usize = 3;
 const PARENT: usize = 4;
 const GROUP: usize = 5;
 const FLAGS: usize = 9;
-const TIMES: [usize; 4] = [14, 15, 16, 17];
 const SIGNAL_MASKS: [usize; 3] = [32, 33, 34];
 
 /// The flag of a process that has begun to exit.
@@ -27,8 +26,6 @@ pub(crate) struct Entry {
     pub(super) has_ended: bool,
     /// Whether it blocks, ignores or catches SIGTERM.
     pub(super) handles_sigterm: bool,
-    /// The processor time of it and of the children that it has collected, in hundredths of a second.
-    pub(super) ticks: u64,
 }
 
 impl Entry {
@@ -50,7 +47,6 @@ impl Entry {
             has_ended: count(FLAGS)? & EXITING != 0,
             handles_sigterm: masks.fold(0, |all, it| all | it) >> (Signal::SIGTERM as i32 - 1) & 1
                 == 1,
-            ticks: TIMES.into_iter().filter_map(count).sum(),
         })
     }
 }
