@@ -22,6 +22,10 @@ const MAX_PATTERN_BYTES: usize = 256;
 /// Where git fetches from any repository.
 const GIT_FETCH: &str = "/**/git-upload-pack";
 
+/// The last segments of paths at which a POST searches, without a leading underscore. `query` is none,
+/// because databases also take statements that write there.
+const SEARCHES: [&str; 4] = ["find", "msearch", "multi-search", "search"];
+
 /// The paths at which a POST only reads. Each is a whole path, in which `*` stands for any part of
 /// one segment, and `**` for any number of segments.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,14 +65,18 @@ impl ReadPaths {
         certified >= 400 || replayed < 400
     }
 
-    /// A pattern that would declare this request. It needs no escaping within single quotes.
+    /// A pattern that would declare this request, if it is evidently a read: a fetch of git, a GraphQL
+    /// query or a search. Any other POST may be a login or create something. The pattern needs no
+    /// escaping within single quotes.
     pub fn suggestion(method: &str, target: &str, body: &[u8]) -> Option<String> {
         let path = declarable_path(method, target, body)?;
         if covers(GIT_FETCH, path) {
             return Some(GIT_FETCH.to_owned());
         }
-        let is_push = path.ends_with("/git-receive-pack");
-        (is_pattern(path) && !path.contains(['*', '\'', '`']) && !is_push).then(|| path.to_owned())
+        let last = path.trim_end_matches('/').rsplit('/').next()?;
+        let is_read = SEARCHES.contains(&last.trim_start_matches('_'))
+            || last == "graphql" && graphql::has_document(body);
+        (is_read && is_pattern(path) && !path.contains(['*', '\'', '`'])).then(|| path.to_owned())
     }
 
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
@@ -191,13 +199,23 @@ mod tests {
         for (target, pattern) in [
             ("/a/b.git/git-upload-pack", GIT_FETCH),
             ("/search?token=secret", "/search"),
-            ("/", "/"),
+            ("/books/_find/", "/books/_find/"),
+            ("/v1/graphql", "/v1/graphql"),
         ] {
-            let suggested = ReadPaths::suggestion("POST", target, b"").unwrap();
+            let suggested = ReadPaths::suggestion("POST", target, br#"{"query":"{a}"}"#).unwrap();
             assert_eq!(suggested, pattern);
             assert!(paths(pattern).check().is_ok() && paths(pattern).declares("POST", target, b""));
         }
-        for target in ["/a/git-receive-pack", "/a'b", "/a/*", "/a/../b", "/a,b"] {
+        for target in ["/a'b/search", "/*/search", "/a/../search", "/a,b/search"] {
+            assert_eq!(ReadPaths::suggestion("POST", target, b""), None, "{target}");
+        }
+    }
+
+    #[test]
+    fn nothing_is_suggested_for_what_may_log_in_or_create() {
+        let others = "/ /login /api/auth/token /notes /search/jobs /research /notes?a=/search \
+                      /db/query /graphql /a/git-receive-pack";
+        for target in others.split(' ') {
             assert_eq!(ReadPaths::suggestion("POST", target, b""), None, "{target}");
         }
     }

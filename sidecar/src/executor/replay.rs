@@ -517,7 +517,9 @@ impl Replayer {
             return Ok(());
         }
         let how = match remedy {
-            None | Some(Remedy::Repair(_)) => declared.explain(how, remedy.is_some()),
+            None | Some(Remedy::Repair(_)) => {
+                declared.explain(how, expected.status(), remedy.is_some())
+            }
             _ => how,
         };
         let finding = Finding {

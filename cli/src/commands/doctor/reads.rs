@@ -9,7 +9,7 @@ use super::settings::Settings;
 use super::traffic;
 use crate::local::exchange::Exchange;
 
-/// The pattern that would declare a request.
+/// The pattern that would declare a request, if it is evidently a read.
 pub(super) fn pattern(exchange: &Exchange) -> Option<String> {
     ReadPaths::suggestion(&exchange.method, &exchange.target, exchange.content())
 }

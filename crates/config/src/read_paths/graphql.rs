@@ -18,6 +18,11 @@ pub(super) fn has_mutation(body: &[u8]) -> bool {
     })
 }
 
+/// Whether a body has its operations as text in JSON. An identifier alone may stand for a mutation.
+pub(super) fn has_document(body: &[u8]) -> bool {
+    String::from_utf8_lossy(body).contains("\"query\"")
+}
+
 const fn is_name(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || letter == '_'
 }

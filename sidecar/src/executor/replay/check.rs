@@ -49,6 +49,10 @@ impl<'a> Expected<'a> {
         self.leaf.status >= 500
     }
 
+    pub(super) const fn status(&self) -> u16 {
+        self.leaf.status
+    }
+
     /// Whether a declared read may give this answer instead.
     pub(super) fn tolerates(&self, replayed: &Answer) -> bool {
         leaf(replayed).is_some_and(|it| ReadPaths::tolerates(self.leaf.status, it.status))

@@ -43,20 +43,33 @@ impl Declared {
         }
     }
 
-    /// `how` a replay went, with what the setting has to do with whether it `stops`.
-    pub(super) fn explain(&self, how: String, stops: bool) -> String {
+    /// `how` a replay went, with what the setting has to do with whether it `stops`. A call whose
+    /// certified `status` is not 200, such as 201, may have written.
+    pub(super) fn explain(&self, how: String, status: u16, stops: bool) -> String {
         match (self, stops) {
             (Self::Read, false) => format!(
                 "{how}. The replay went on, because this is a read path. If such a request can \
                  write, check the app's data, and remove the path from spec.http.readPaths \
                  (--read-path)"
             ),
-            (Self::Possible(pattern), true) => format!(
+            (Self::Possible(pattern), true) if status == 200 => format!(
                 "{how}. If this request only reads, add `--read-path '{pattern}'` \
                  (spec.http.readPaths)"
             ),
             (Self::Failed, true) => format!("{how}. Its read path does not excuse a new error"),
             _ => how,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_read_path_is_advised_for_a_call_that_has_created_something() {
+        let possible = Declared::Possible("/search".to_owned());
+        let [found, created] = [200, 201].map(|it| possible.explain(String::new(), it, true));
+        assert!(found.contains("--read-path") && created.is_empty());
     }
 }
