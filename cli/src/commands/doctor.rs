@@ -7,9 +7,11 @@
 
 mod choice;
 mod comparison;
+mod counters;
 mod crash_safety;
 mod diagnosis;
 mod examination;
+mod fields;
 mod finding;
 mod generators;
 mod history;
@@ -38,6 +40,7 @@ mod series;
 mod settings;
 mod shell;
 mod sidecar;
+mod snapshots;
 mod traffic;
 mod trial;
 mod warm_up;

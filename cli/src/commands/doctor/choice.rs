@@ -6,7 +6,6 @@
 use clap::ValueEnum as _;
 
 use super::examination::Examination;
-use super::outcome::Outcome;
 use super::settings::Settings;
 use crate::host::app::options::StateOption;
 
@@ -20,9 +19,8 @@ impl Choice {
     pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
         let pair = examination.replicas(settings);
         let mut outcomes = settings.exchanges.iter().zip(pair.outcomes()[0]);
-        let is_ok = |outcome: &Outcome| outcome.status().is_some_and(|it| it < 400);
         let has_write =
-            outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && is_ok(outcome));
+            outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && outcome.is_success());
         let memory = |reason| (StateOption::Memory, reason);
         let (state, reason) = match &examination.restart_point {
             _ if settings.is_state_given => (settings.state, "given with --state"),

@@ -19,7 +19,8 @@ const SQLITE_HEADER: &[u8] = b"SQLite format 3\0";
 const SQLITE_ENDINGS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// The files by which the directory of `LevelDB` or `RocksDB`, or that of `PostgreSQL`, is known.
-const DIRECTORY_MARKS: [[&str; 2]; 2] = [["CURRENT", "LOCK"], ["PG_VERSION", "pg_wal"]];
+const COMPACTED_MARKS: [&str; 2] = ["CURRENT", "LOCK"];
+const DIRECTORY_MARKS: [[&str; 2]; 2] = [COMPACTED_MARKS, ["PG_VERSION", "pg_wal"]];
 
 const BENEFIT: &str = "the repair of a replica from the live ones needs that";
 
@@ -28,6 +29,8 @@ const BENEFIT: &str = "the repair of a replica from the live ones needs that";
 pub(super) struct Storage {
     journaled: BTreeSet<PathBuf>,
     others: BTreeSet<PathBuf>,
+    /// Whether it has a database that compacts its files in the background.
+    pub(super) is_compacted: bool,
 }
 
 /// The advice.
@@ -41,6 +44,8 @@ impl Storage {
         let mut storage = Self::default();
         for name in written.iter().filter(|it| !is_log(copy, it)) {
             let (root, inside) = locate(copy, name);
+            let is_beside = |mark: &&str| root.join(inside).with_file_name(mark).exists();
+            storage.is_compacted |= COMPACTED_MARKS.iter().all(is_beside);
             match database(&root, inside) {
                 Some(path) => storage.journaled.insert(path),
                 None => storage.others.insert(name.clone()),
@@ -57,9 +62,8 @@ impl Storage {
     pub(super) fn needs_kill(&self, settings: &Settings, point: &Effects) -> bool {
         let reads = settings.exchanges.iter().filter(|it| settings.is_read(it));
         let has_both = (1..settings.exchanges.len()).contains(&reads.count());
-        let has_passed = point.failed_stop.is_none() && point.losses.is_empty();
         let is_journaled = !self.journaled.is_empty() && self.others.is_empty();
-        has_passed && (settings.is_crash_safe || is_journaled && has_both)
+        point.has_passed() && (settings.is_crash_safe || is_journaled && has_both)
     }
 }
 

@@ -25,9 +25,6 @@ use crate::local::exchange::Exchange;
 use crate::output::summary;
 use crate::service::outbound_advice::IF_BLOCKED;
 
-const ADD_TIMING: &str = "add --agreed-timing, with which these responses were equal: the app shows \
-    its monotonic clock or a duration, or works on after a response";
-
 const SLOW_START: &str = "this was the app's first request: if it listens before it can serve, add \
     --health-path, here and in `byz run`";
 
@@ -50,7 +47,7 @@ pub(super) struct Diagnosis {
     pub(super) added: Option<Vec<Finding>>,
     /// What requests to unordered paths do, if any were sent.
     pub(super) unordered: Option<Vec<Finding>>,
-    /// Whether agreed timing ends the differences, if it was tried.
+    /// Whether agreed timing ends the differences, if it was tried. If so, all else was found with it.
     pub(super) timing_helps: Option<bool>,
     /// Whether a warm-up or the time limit has ended the examination.
     pub(super) is_cut_short: bool,
@@ -123,6 +120,7 @@ impl Diagnosis {
         diagnosis.add_unordered(settings);
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(settings, examination);
+        diagnosis.add_snapshots(examination);
         let unfinished = examination.unfinished.iter();
         let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
         diagnosis.findings.extend(unfinished);
@@ -236,9 +234,7 @@ impl Diagnosis {
             let observed = observed.filter(|_| finding.kind == Kind::Difference);
             let observed = observed.map(|it| format!("{it} (see the warnings)"));
             let cause = finding.drift.map(|it| format!("that {it}")).or(observed);
-            if examination.timing_helps == Some(true) {
-                ADD_TIMING.clone_into(&mut finding.advice);
-            } else if let Some(cause) = cause {
+            if let Some(cause) = cause {
                 finding.advice = format!("the likely cause is {cause}. If not: {}", finding.advice);
             }
             let read = unsteady.iter().find(|it| it.to_string() == finding.request);
@@ -335,6 +331,14 @@ impl Diagnosis {
         self.idle = Some(idle.changes.clone());
     }
 
+    fn add_snapshots(&mut self, examination: &Examination) {
+        if let Some(snapshots) = &examination.snapshots {
+            let known = BTreeSet::from_iter(self.differing_files.drain(..));
+            self.differing_files.extend(&known | &snapshots.differing);
+            self.logs.extend(snapshots.logs.iter().cloned());
+        }
+    }
+
     /// Its effects are problems only for a `Directory` app.
     fn add_restart_point(&mut self, settings: &Settings, examination: &Examination) {
         let Some(effects) = &examination.restart_point else {
@@ -347,6 +351,9 @@ impl Diagnosis {
             let redrawn = effects.redrawn.iter().filter(|request| is_new(request));
             let redrawn = redrawn.map(|request| Warning::start_up_randomness(request));
             self.warnings.extend(redrawn);
+            let restarted = effects.restarted.iter().filter(|it| is_new(&it.request));
+            self.warnings
+                .extend(restarted.map(Warning::restarted_counter));
             self.findings.extend(losses);
             let (survives, is_declared) = (examination.survives_kill, settings.is_crash_safe);
             let storage = &examination.replicas(settings).storage;
@@ -381,6 +388,7 @@ fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> 
 fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
     let pair = examination.replicas(settings);
     let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
+    warnings.extend((examination.timing_helps == Some(true)).then(Warning::agreed_timing));
     warnings.extend(pair.has_workers.then(Warning::workers));
     // A file that is created once is written by the first pair only.
     let shared = &examination.provided.shared | &examination.own.shared;
@@ -401,7 +409,7 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
     let replay = examination.replay.as_ref();
     let failed_stop = replay.and_then(|it| it.failed_stop.as_deref());
     warnings.extend(failed_stop.map(Warning::unclean_stop));
-    warnings.extend(response_warnings(settings, pair));
+    warnings.extend(response_warnings(settings, pair, &examination.own));
     let slow = examination.slow_requests(settings).into_iter();
     warnings.extend(slow.map(|(index, least)| Warning::slow(&exchanges[index], least)));
     let mut excused: Vec<_> = settings.comparison.excused.iter().collect();
@@ -411,7 +419,7 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
 }
 
 /// Responses that are equal everywhere but of no use.
-fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
+fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warning> {
     let mut statuses = settings
         .exchanges
         .iter()
@@ -427,6 +435,10 @@ fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
             return Some(Warning::unhealthy(exchange, best.as_u16()));
         }
         if best.as_u16() >= 400 {
+            let mut unchanged = own.series[0].of(index, settings.exchanges.len());
+            if exchange.recorded.is_none() && unchanged.any(Outcome::is_success) {
+                return Some(Warning::agreed_error(exchange, best.as_u16()));
+            }
             // Clients ask for what does not exist, or try without credentials first.
             let is_usual = has_success && exchange.recorded_status() == Some(best.as_u16());
             return (!is_usual).then(|| Warning::error_status(exchange, best.as_u16()));

@@ -3,8 +3,9 @@
 //! A [pair](super::pair) runs twice: with its own clock and randomness, and with the agreed ones. One
 //! instance is then restarted and gets the same requests without pauses, as in a replay. An app that
 //! is never replayed is instead restarted before the last round, with the files that it has by then.
-//! If responses differ, agreed timing is tried. If not, the [trials](super::trial) follow, and for
-//! an app that survives a kill the [one with readers](super::reader_trial).
+//! If responses differ, agreed timing is tried, and these steps are repeated with it if it helps. If
+//! none differ, the [trials](super::trial) follow, then a comparison of [snapshots](super::snapshots),
+//! and for an app that survives a kill the [trial with readers](super::reader_trial).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use byzantine_resource::Determinism;
 
+use super::choice::Choice;
 use super::finding::{Finding, Kind};
 use super::instances::Subject;
 use super::orphans::Orphans;
@@ -22,6 +24,7 @@ use super::readers::ReaderTest;
 use super::restart_point::{self, Effects};
 use super::series::{Pace, Series, slow_requests};
 use super::settings::{ROUNDS, Settings};
+use super::snapshots::Snapshots;
 use super::trial::{self, Idled};
 use super::warm_up::{self, WarmUp};
 use super::{outbound, reader_trial, reads, traffic};
@@ -46,6 +49,8 @@ pub(super) struct Examination {
     pub(super) restart_point: Option<Effects>,
     /// Whether the app responds after a kill as after that point; absent if it was not killed.
     pub(super) survives_kill: Option<bool>,
+    /// Absent if a bounded history is out of the question.
+    pub(super) snapshots: Option<Snapshots>,
     /// Absent if none was tried.
     pub(super) idle: Option<Idled>,
     /// What the requests to unordered paths do; absent if none was sent.
@@ -155,6 +160,29 @@ impl Examination {
             reader_trial::check_support(&copies[0])?;
         }
         self.pairs(settings, places, progress).await?;
+        self.follow_up(settings, copies, progress).await?;
+        if self.timing_helps != Some(true) {
+            return Ok(());
+        }
+        settings.timing.agreed_timing = true;
+        settings.comparison.excused.clear();
+        *self = Self {
+            own: std::mem::take(&mut self.own),
+            timing_helps: self.timing_helps,
+            ..Self::default()
+        };
+        progress.next("starting again with --agreed-timing");
+        self.provided = Pair::run(settings, settings.determinism, copies, &places.outside).await?;
+        self.follow_up(settings, copies, progress).await
+    }
+
+    /// The steps after the pairs.
+    async fn follow_up(
+        &mut self,
+        settings: &mut Settings,
+        copies: &[ProjectCopy; 2],
+        progress: &Progress<'_>,
+    ) -> Result<(), CliError> {
         let pair = self.replicas(settings);
         if !pair.series.iter().all(Series::is_complete) || self.warm_up(settings).is_some() {
             return Ok(());
@@ -170,10 +198,24 @@ impl Examination {
             return Ok(());
         }
         self.trials(settings, &copies[0], progress).await?;
+        if self.may_prune(settings) {
+            progress.next("comparing the files of two instances under load");
+            self.snapshots = Some(Snapshots::examine(settings, copies).await?);
+        }
         if self.survives_kill == Some(true) {
             self.readers = Some(reader_trial::run(settings, &copies[0], progress).await?);
         }
         Ok(())
+    }
+
+    /// Whether nothing so far speaks against certified snapshots.
+    fn may_prune(&self, settings: &Settings) -> bool {
+        let (pair, point) = (self.replicas(settings), self.restart_point.as_ref());
+        point.is_some_and(Effects::has_passed)
+            && Choice::new(settings, self).state == StateOption::Directory
+            && settings.exchanges.iter().any(|it| !settings.is_read(it))
+            && !pair.has_differing_data
+            && !pair.storage.is_compacted
     }
 
     /// The pair that is only for information comes first, and shows what takes long.

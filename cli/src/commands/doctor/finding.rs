@@ -64,7 +64,7 @@ pub(super) struct Finding {
     pub(super) kind: Kind,
     pub(super) request: String,
     differs: Differs,
-    message: String,
+    pub(super) message: String,
     pub(super) advice: String,
     /// What the library saw of the cause.
     pub(super) drift: Option<Drift>,
@@ -234,6 +234,11 @@ impl Finding {
 
     pub(super) fn is_status(&self) -> bool {
         self.differs.part == "status"
+    }
+
+    /// The name of the header field that differs.
+    pub(super) fn header(&self) -> Option<&str> {
+        self.differs.name.as_deref()
     }
 
     fn is_byte_range(&self) -> bool {

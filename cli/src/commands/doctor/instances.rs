@@ -19,7 +19,7 @@ use super::outcome::{Outcome, Response};
 use super::private_files::listing;
 use super::settings::Settings;
 use super::written::Listing;
-use super::{outbound, sidecar};
+use super::{outbound, sidecar, traffic};
 use crate::error::CliError;
 use crate::files::paths::ReplicaDirectory;
 use crate::files::write_error;
@@ -60,6 +60,9 @@ pub(super) enum Variant {
     OtherStart,
     /// Other random numbers in the requests too.
     OtherRequests,
+    /// The time of the first start, and then a request for a missing page in place of each earlier one.
+    /// That restores an uptime or a count of all requests, but no data.
+    Aged,
 }
 
 /// What an instance is started for.
@@ -129,9 +132,25 @@ impl<'a> Subject<'a> {
         ordinal: u64,
         variant: Variant,
     ) -> Result<Self, CliError> {
-        let later = u64::from(variant != Variant::Usual);
-        let purpose = Purpose::Resuming(point(settings, ordinal + later));
+        let start = match variant {
+            Variant::Usual => point(settings, ordinal),
+            Variant::OtherStart | Variant::OtherRequests => point(settings, ordinal + 1),
+            Variant::Aged => RestartPoint {
+                time: settings.time(0),
+                ..point(settings, ordinal)
+            },
+        };
+        let purpose = Purpose::Resuming(start);
         let mut subject = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
+        if variant == Variant::Aged {
+            // A secret that the first request draws must not come back.
+            subject.salt = 1;
+            for (number, exchange) in (1..=ordinal).zip(&settings.exchanges) {
+                if settings.omits(exchange, number).is_none() {
+                    subject.send_as(&traffic::missing(), number).await?;
+                }
+            }
+        }
         subject.ordinal = ordinal;
         subject.salt = u64::from(variant == Variant::OtherRequests);
         Ok(subject)

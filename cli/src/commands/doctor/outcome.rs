@@ -84,6 +84,10 @@ impl Outcome {
         self.response().map(|response| response.status.as_u16())
     }
 
+    pub(super) fn is_success(&self) -> bool {
+        self.status().is_some_and(|it| it < 400)
+    }
+
     pub(super) const fn is_omitted(&self) -> bool {
         matches!(self, Self::Omitted(_))
     }

@@ -1,6 +1,7 @@
 //! The files in an instance's working, data and home directories.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::logs;
@@ -27,11 +28,33 @@ pub(super) fn listing(copy: &ProjectCopy) -> Listing {
 
 /// The `written` files whose content differs between two stopped instances.
 pub(super) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
-    let digest = |copy: &ProjectCopy, name: &Path| {
+    differing_in(copies, written, |path| digest_of(path).ok())
+}
+
+/// The same, with the modification times that the library has set, which a snapshot keeps.
+pub(super) fn differing_in_snapshots(
+    copies: &[ProjectCopy; 2],
+    written: BTreeSet<PathBuf>,
+) -> Vec<PathBuf> {
+    differing_in(copies, written, |path| {
+        let file = path.metadata().ok()?;
+        let modified = (file.mtime(), file.mtime_nsec());
+        let is_agreed =
+            modified.1 % 1_000_000 == 0 && modified != (file.ctime(), file.ctime_nsec());
+        Some((digest_of(path).ok()?, is_agreed.then_some(modified)))
+    })
+}
+
+fn differing_in<T: PartialEq>(
+    copies: &[ProjectCopy; 2],
+    written: BTreeSet<PathBuf>,
+    property: impl Fn(&Path) -> T,
+) -> Vec<PathBuf> {
+    let of = |copy: &ProjectCopy, name: &Path| {
         let (root, inside) = locate(copy, name);
-        digest_of(&root.join(inside)).ok()
+        property(&root.join(inside))
     };
-    let differs = |name: &PathBuf| digest(&copies[0], name) != digest(&copies[1], name);
+    let differs = |name: &PathBuf| of(&copies[0], name) != of(&copies[1], name);
     written.into_iter().filter(differs).collect()
 }
 

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use super::instances::Subject;
 use super::outcome::Outcome;
 use super::recording::{MAX_BYTES, MAX_REQUESTS, Recording};
-use super::settings::Settings;
+use super::settings::{Settings, present};
 use crate::error::CliError;
 use crate::host::project::ProjectCopy;
 use crate::local::exchange::{Exchange, Recorded};
@@ -80,9 +80,9 @@ impl Recorder {
         })
     }
 
-    /// A recording without requests that starts now, or clients would take their cookies for expired.
+    /// A recording without requests.
     pub(super) fn blank(&self) -> Recording {
-        Recording::new(self.address.clone(), now_ms() / 1000 * 1000)
+        Recording::new(self.address.clone(), present())
     }
 
     /// Adds to the `recording` until the user ends it or it is full, and saves it.

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
 use super::finding::{Finding, Kind};
-use super::progress;
 use super::readers::ReaderTest;
 use super::recommendation::Recommendation;
 use super::settings::{ROUNDS, Settings};
+use super::{fields, progress};
 use crate::host::app::options::StateOption;
 use crate::output::abridged;
 
@@ -93,8 +93,13 @@ pub(super) fn text(
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
+    let next = format!("next       {}", next(settings, diagnosis));
+    // The flags of the app's own command set no field.
+    let command = recommended.and_then(|it| it.command.as_deref().ok()?.split(" -- ").next());
+    let table = fields::table(&[&lines.join("\n"), command.unwrap_or(""), &next].join("\n"));
     lines.extend(recommended.into_iter().flat_map(recommendation));
-    lines.push(format!("next       {}", next(settings, diagnosis)));
+    lines.extend(table);
+    lines.push(next);
     crate::output::lines(&lines, "\n")
 }
 
@@ -122,7 +127,13 @@ fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
             "not judged",
         ),
     ];
-    let timing = |helps| if helps { "equal" } else { "no better" };
+    let timing = |helps| {
+        if helps {
+            "used above; responses differ without it"
+        } else {
+            "no better"
+        }
+    };
     let title = "with --agreed-timing";
     lines.extend(
         diagnosis
@@ -274,8 +285,12 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
     {
         "the responses are equal with the agreed time and randomness: add --determinism provided, \
          here and in `byz run`"
+    } else if diagnosis.timing_helps == Some(true) && !diagnosis.findings.is_empty() {
+        "fix the problems above and run `byz doctor` again with --agreed-timing; if a recorded token \
+         is refused, record again with that option"
     } else if diagnosis.timing_helps == Some(true) {
-        "add --agreed-timing, and run `byz doctor` again; a recording must be made with it too"
+        "check the warnings above, and run it with all of the settings shown, including \
+         --agreed-timing"
     } else if diagnosis.readers.is_some()
         && !diagnosis.findings.is_empty()
         && settings.readers.is_asked()

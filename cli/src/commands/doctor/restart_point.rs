@@ -2,12 +2,13 @@
 //!
 //! The app starts there with new random numbers, and without those that it had drawn in advance. So
 //! some responses change although nothing is lost. Trials with yet other numbers show which: what is
-//! lost is missing in all of them.
+//! lost is missing in all of them. Nor is it a loss if one of the [counters](super::counters) starts again.
 
 use std::collections::BTreeSet;
 
 use http::header::LOCATION;
 
+use super::counters::Counters;
 use super::finding::{Finding, Kind};
 use super::instances::Variant;
 use super::outcome::{Outcome, Response};
@@ -34,11 +35,23 @@ pub(super) struct Effects {
     pub(super) losses: Vec<Finding>,
     /// The requests whose responses only follow the time of the start, or the random numbers.
     pub(super) redrawn: Vec<String>,
+    /// The counters and times that start again; at most one for each request.
+    pub(super) restarted: Vec<Finding>,
     /// The sequel of the first trial.
     outcomes: Vec<Outcome>,
 }
 
 impl Effects {
+    pub(super) const fn has_passed(&self) -> bool {
+        self.failed_stop.is_none() && self.losses.is_empty()
+    }
+
+    fn add_restarted(&mut self, change: Finding) {
+        if self.restarted.iter().all(|it| it.request != change.request) {
+            self.restarted.push(change);
+        }
+    }
+
     /// Whether these outcomes of the sequel are those after a clean stop.
     pub(super) fn is_repeated_by(&self, settings: &Settings, outcomes: &[Outcome]) -> bool {
         outcomes.len() == self.outcomes.len()
@@ -55,18 +68,26 @@ pub(super) async fn examine(
     first_round: &[Outcome],
 ) -> Result<Effects, CliError> {
     let (mut effects, mut trials) = (Effects::default(), Vec::new());
+    let mut counters = Counters::default();
     for variant in [Variant::Usual, Variant::OtherStart, Variant::OtherRequests] {
         match trial::with_restart_point(settings, copy, variant).await? {
             Restarted::Served(outcomes) => trials.push(outcomes),
             failure => return Ok(failed(settings, failure)),
         }
-        effects = judge(settings, expected, &trials);
+        effects = judge(settings, expected, &trials, &counters);
         if effects.losses.is_empty() {
             break;
         }
     }
+    if !effects.losses.iter().all(Finding::is_status)
+        && let Some((aged, repeated)) = trial::with_aging(settings, copy).await?
+    {
+        let [usual, aged] = [&trials[0], &aged].map(|it| changes(settings, KIND, [expected, it]));
+        counters = Counters::new(&usual, &aged, &repeated);
+        effects = judge(settings, expected, &trials, &counters);
+    }
     effects.outcomes = trials.swap_remove(0);
-    if effects.losses.is_empty() && !effects.redrawn.is_empty() {
+    if effects.losses.is_empty() && !(effects.redrawn.is_empty() && effects.restarted.is_empty()) {
         // What has changed must still be the same on every replica.
         let again = match trial::with_restart_point(settings, copy, Variant::Usual).await? {
             Restarted::Served(again) => again,
@@ -78,6 +99,17 @@ pub(super) async fn examine(
             loss.remark("both were started at a restart point");
         }
     }
+    within_first_round(settings, copy, [expected, first_round], &counters, effects).await
+}
+
+/// Adds the `effects` of the points within the first round, unless they have a loss already.
+async fn within_first_round(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    [expected, first_round]: [&[Outcome]; 2],
+    counters: &Counters,
+    mut effects: Effects,
+) -> Result<Effects, CliError> {
     let logins = after_logins(&settings.exchanges, &effects.redrawn);
     let unseen = before_last_success(settings, first_round, expected);
     for count in logins
@@ -88,11 +120,24 @@ pub(super) async fn examine(
         if !effects.losses.is_empty() {
             break;
         }
-        let rest = match trial::with_point_after(settings, copy, count).await? {
+        let rest = match trial::with_point_after(settings, copy, count, Variant::Usual).await? {
             Restarted::Served(rest) => rest,
             failure => return Ok(failed(settings, failure)),
         };
-        let mut lost = first_loss(settings, count, [&first_round[count..], &rest]);
+        let loss_in =
+            |rest: &[Outcome]| first_loss(settings, counters, count, [&first_round[count..], rest]);
+        let mut lost = loss_in(&rest);
+        // A counter may look like a loss, or hide a later one.
+        let is_unclear = (lost.as_ref()).map_or(counters.need_aging(), |it| !it.is_status());
+        if is_unclear
+            && let Restarted::Served(aged) =
+                trial::with_point_after(settings, copy, count, Variant::Aged).await?
+        {
+            let restored = std::mem::replace(&mut lost, loss_in(&aged));
+            if let Some(change) = restored.filter(|_| lost.is_none()) {
+                effects.add_restarted(change);
+            }
+        }
         if let Some(lost) = lost.as_mut().filter(|_| logins.contains(&count)) {
             lost.blame_lost_login();
         }
@@ -152,9 +197,8 @@ fn before_last_success(
     let count = settings.exchanges.len();
     let next_round = &sequel[sequel.len().checked_sub(count)?..];
     let all = first_round.iter().zip(next_round).enumerate().skip(1);
-    let unseen = all.filter(|(_, (first, next))| {
-        first.status().is_some_and(|it| it < 400) && first.status() != next.status()
-    });
+    let unseen =
+        all.filter(|(_, (first, next))| first.is_success() && first.status() != next.status());
     let indexes = unseen.map(|(index, _)| index);
     indexes.max_by_key(|index| settings.is_read(&settings.exchanges[*index]))
 }
@@ -163,6 +207,7 @@ fn before_last_success(
 /// that only has other identifiers ends that, because later requests may carry the recorded ones.
 fn first_loss(
     settings: &Settings,
+    counters: &Counters,
     count: usize,
     [usual, rest]: [&[Outcome]; 2],
 ) -> Option<Finding> {
@@ -171,7 +216,7 @@ fn first_loss(
         .zip(usual.iter().zip(rest));
     let (change, [before, after]) = all.find_map(|(exchange, (before, after))| {
         let changes = settings.comparison.compare(KIND, exchange, [before, after]);
-        let mut changes = changes.into_iter();
+        let mut changes = changes.into_iter().filter(|it| !counters.is_in_header(it));
         let change = changes.find(|it| it.is_difference() || before.label() != after.label())?;
         Some((change, [before, after]))
     })?;
@@ -191,8 +236,13 @@ fn has_lost_words(before: &[String], after: &[String]) -> bool {
 }
 
 /// Compares the first of the `trials` with what is `expected`. A change counts as a loss unless one of
-/// the others, which have the further variants, explains it.
-fn judge(settings: &Settings, expected: &[Outcome], trials: &[Vec<Outcome>]) -> Effects {
+/// the others, which have the further variants, or the `counters` explain it.
+fn judge(
+    settings: &Settings,
+    expected: &[Outcome],
+    trials: &[Vec<Outcome>],
+    counters: &Counters,
+) -> Effects {
     let (sequel, comparison) = (trial::sequel(settings), &settings.comparison);
     let second = trials.get(1).map_or(&[][..], Vec::as_slice);
     let drawn = changes(settings, KIND, [&trials[0], second]);
@@ -223,6 +273,9 @@ fn judge(settings: &Settings, expected: &[Outcome], trials: &[Vec<Outcome>]) -> 
         let mut changes = comparison.compare(KIND, exchange, [expected, found]);
         changes.retain(|it| it.kind != Kind::EventStream);
         let request = exchange.to_string();
+        for change in changes.extract_if(.., |it| counters.explain(it)) {
+            effects.add_restarted(change);
+        }
         match changes.iter().find(is_lost) {
             _ if effects.losses.iter().any(|it| it.request == request) => {}
             Some(loss) => effects.losses.push(loss.clone()),

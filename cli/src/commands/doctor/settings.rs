@@ -21,6 +21,7 @@ use crate::host::app::options::StateOption;
 use crate::host::executable;
 use crate::local::exchange::{self, Exchange, GATEWAY};
 use crate::local::timing::TimingOption;
+use crate::output::instant::now_ms;
 
 /// Every request is sent so often to each instance: what is random may be equal once.
 pub(super) const ROUNDS: usize = 3;
@@ -38,7 +39,7 @@ const DEFAULT_TIME: Duration = Duration::from_mins(15);
 const MAX_TIME: Duration = Duration::from_hours(48);
 
 /// How many series of an examination can have pauses.
-const PAUSED_SERIES: usize = 3;
+const PAUSED_SERIES: usize = 5;
 
 /// How long a health check may fail after the app has begun to listen, and the same once it has never
 /// passed.
@@ -172,7 +173,7 @@ impl Settings {
             time_limit: time_limit(arguments, exchanges.len())?,
             exchanges,
             health,
-            start: recording.map_or(exchange::time(0), |it| it.start),
+            start: recording.map_or_else(present, |it| it.start),
             times: recording.map(Recording::times).unwrap_or_default(),
             slow: Vec::new(),
             read_paths: arguments.reads.read_paths.clone(),
@@ -190,6 +191,11 @@ impl Settings {
             comparison: Comparison::default(),
         })
     }
+}
+
+/// Where the agreed clock starts, so that the user's tokens and cookies are valid.
+pub(super) fn present() -> u64 {
+    now_ms() / 1000 * 1000
 }
 
 fn get(path: &str) -> Result<Exchange, CliError> {

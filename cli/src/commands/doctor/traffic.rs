@@ -23,8 +23,16 @@ struct Added {
     probe: Option<&'static str>,
 }
 
+/// A request for a page that no app has.
+pub(super) fn missing() -> Exchange {
+    parsed(MISSING)
+}
+
+fn parsed(text: &str) -> Exchange {
+    Exchange::parse(text).expect("it is a method and a path")
+}
+
 fn requests(settings: &Settings) -> Vec<Added> {
-    let parsed = |text| Exchange::parse(text).expect("it is a method and a path");
     let all = settings.exchanges.iter();
     let usual = all.filter(|it| settings.omits(it, u64::MAX).is_none());
     let first = |methods: &[&str]| usual.clone().find(|it| methods.contains(&&*it.method));
@@ -40,7 +48,7 @@ fn requests(settings: &Settings) -> Vec<Added> {
         ..read
     });
     let probes = [
-        (Some(parsed(MISSING)), "a path that does not exist"),
+        (Some(missing()), "a path that does not exist"),
         (malformed, "with a malformed body"),
         (head.or(Some(parsed("HEAD /"))), "a HEAD"),
     ];

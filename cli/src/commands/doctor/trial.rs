@@ -109,6 +109,30 @@ pub(super) async fn with_restart_point(
     )
 }
 
+/// The sequel of an aged instance, and what differs when it then gets each read twice; `None` if it
+/// does not start.
+pub(super) async fn with_aging(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Option<(Vec<Outcome>, Vec<Finding>)>, CliError> {
+    let subject = begin(settings, copy).await?;
+    let Ok(mut subject) = pass_point(copy, subject, Variant::Aged).await? else {
+        return Ok(None);
+    };
+    subject.skip(settings.idle);
+    let (outcomes, mut repeated) = (send_all(&mut subject, &sequel(settings)).await?, Vec::new());
+    let mut is_serving = !outcomes.last().is_some_and(Outcome::is_final);
+    for read in settings.exchanges.iter().filter(|it| settings.is_read(it)) {
+        if is_serving {
+            let both = [&subject.send(read).await?, &subject.send(read).await?];
+            is_serving = !both[1].is_final();
+            repeated.extend(settings.comparison.compare(Kind::Difference, read, both));
+        }
+    }
+    subject.stop().await;
+    Ok(is_serving.then_some((outcomes, repeated)))
+}
+
 /// The sequel after a restart point at which the app is killed; `None` if it does not start again.
 pub(super) async fn with_kill(
     settings: &Settings,
@@ -128,11 +152,12 @@ pub(super) async fn with_point_after(
     settings: &Settings,
     copy: &ProjectCopy,
     count: usize,
+    variant: Variant,
 ) -> Result<Restarted, CliError> {
     let (before, after) = settings.exchanges.split_at(count);
     let mut subject = Subject::start_for_trial(settings, copy).await?;
     send_all(&mut subject, before).await?;
-    let mut subject = match pass_point(copy, subject, Variant::Usual).await? {
+    let mut subject = match pass_point(copy, subject, variant).await? {
         Ok(subject) => subject,
         Err(failure) => return Ok(failure),
     };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use byzantine_determinism::{reader, workers};
 use serde::Serialize;
 
-use super::finding::{FINISH_FIRST, NO_TIMERS};
+use super::finding::{FINISH_FIRST, Finding, NO_TIMERS};
 use super::generators::Generator;
 use super::instances::Activity;
 use super::linkage::Unreached;
@@ -93,6 +93,23 @@ impl Warning {
         }
     }
 
+    pub(super) fn restarted_counter(change: &Finding) -> Self {
+        let advice = "that is harmless for a request counter or an uptime, because all replicas \
+                      restart after the same request. If clients or stored data rely on the value, \
+                      make the app keep it in a file, or use --state memory";
+        Self {
+            request: Some(change.request.clone()),
+            ..Self::new("restarted-counter", change.message.clone(), advice)
+        }
+    }
+
+    pub(super) fn agreed_timing() -> Self {
+        let message = "responses differ without --agreed-timing, so the doctor went on with it";
+        let advice = "always run the app with --agreed-timing, which adds at least 5 ms to each \
+                      request: it shows its monotonic clock or a duration, or works on after a response";
+        Self::new("agreed-timing", message.to_owned(), advice)
+    }
+
     pub(super) fn random_source(path: &Path, generator: Generator) -> Self {
         let (name, (what, advice)) = (path.display(), generator.explain());
         let message = format!("{name} has {what}; the value that differs may come from there");
@@ -166,6 +183,17 @@ impl Warning {
         };
         let message = format!("the status is {status}, so only an error response was compared");
         Self::new("error-status", message, advice).of(exchange)
+    }
+
+    /// An error that the app does not give with its own clock and random numbers.
+    pub(super) fn agreed_error(exchange: &Exchange, status: u16) -> Self {
+        let advice = "the request succeeds with the app's own clock and random numbers. The \
+                      doctor's agreed clock starts now, or when the recording was made, and gains a \
+                      second with each request: use a token that is valid then, or log in with --record";
+        Self {
+            advice,
+            ..Self::error_status(exchange, status)
+        }
     }
 
     pub(super) fn unhealthy(exchange: &Exchange, status: u16) -> Self {

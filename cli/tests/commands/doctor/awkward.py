@@ -12,6 +12,7 @@ from pathlib import Path
 FLAW = sys.argv[1]
 REPLICA = os.environ["BYZANTINE_REPLICA"]
 NOTES = Path("notes")
+STARTED = time.time()
 calls: Counter[str] = Counter()
 times = {"login": 0.0, "last": 0.0}
 identifiers: list[str] = []
@@ -35,8 +36,10 @@ class Handler(BaseHTTPRequestHandler):
             note = identifier()
             with NOTES.open("a") as file:
                 file.write(note + "\n")
+            if FLAW == "load" and calls[self.path] > 8:
+                Path("merged").write_text(str(time.monotonic()))
             self.respond(201, f"{note} {calls[self.path] if FLAW == 'counting' else ''}")
-        elif self.path == "/search":
+        elif self.path in ("/search", "/token"):
             self.respond(200, REPLICA if calls[self.path] == 2 else "found")
         elif self.path == "/logout":
             times["login"] = 0.0
@@ -64,6 +67,14 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, identifier())
         elif self.path == "/visits":
             self.respond(200, str(calls["/visit"]))
+        elif self.path == "/hits":
+            self.respond(200, str(calls[self.path]))
+        elif self.path == "/served":
+            self.respond(200, f"{sum(calls.values())} requests")
+        elif self.path == "/uptime":
+            self.respond(200, "up" + " a second" * int(time.time() - STARTED))
+        elif self.path.startswith("/issued/"):
+            self.respond(200 if 0 <= time.time() - int(self.path[8:]) < 43200 else 401, "")
         elif self.path == "/monotonic":
             self.respond(200, str(time.monotonic()))
         elif self.path == "/hang":
@@ -86,11 +97,17 @@ class Handler(BaseHTTPRequestHandler):
             threading.Timer(0.5, loaded.set).start()
             status, text = 503, "starting"
         self.send_response(status)
+        if FLAW == "request-id" and status != 404:
+            routed = sum(calls.values()) - calls["/byz-doctor-missing"]
+            self.send_header("request-id", str(routed))
         self.send_header("content-length", str(len(text)))
         self.end_headers()
         self.wfile.write(text.encode())
 
 
+if FLAW == "compacted":
+    for name in ("CURRENT", "LOCK"):
+        Path(name).touch()
 if FLAW == "stop":
     signal.signal(signal.SIGTERM, lambda *_: os._exit(3))
 ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()

@@ -1,5 +1,7 @@
 //! The doctor finds what only the traffic, the speed or the stops of a service would show.
 
+use std::time::UNIX_EPOCH;
+
 use serde_json::{Value, json};
 
 use super::{doctor, kinds};
@@ -73,6 +75,64 @@ fn identifiers_that_are_drawn_in_advance_are_no_state_but_a_counter_beside_them_
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_counter_or_a_time_that_starts_again_is_a_warning() {
+    for (flaw, read) in [
+        ("request-id", "GET /notes"),
+        ("none", "GET /served"),
+        ("none", "GET /uptime"),
+    ] {
+        let report = report(flaw, "", &["POST /notes", read]);
+        assert_says(&report, "/command", "--state directory");
+        let warning = format!("restarted-counter {read}");
+        assert!(kinds(&report["warnings"]).contains(&warning), "{report:#}");
+    }
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_count_of_one_page_is_lost_although_a_request_counter_is_beside_it() {
+    let requests = ["POST /notes", "GET /served", "GET /hits"];
+    let report = report("request-id", "--state=directory", &requests);
+    assert_found(&report, &["restart-point GET /hits"]);
+    assert_says(&report, "/findings/0/where", "content");
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_bounded_history_needs_equal_files_after_many_writes() {
+    for (flaw, request, reason) in [
+        ("load", "POST /notes", "under load, files other than logs"),
+        ("compacted", "POST /notes", "compacts its files"),
+        ("none", "GET /", "no files were compared"),
+    ] {
+        let report = report(flaw, "--state=directory", &[request]);
+        assert_eq!(report["history"], "keep", "{report:#}");
+        assert_says(&report, "/historyReason", reason);
+        assert_eq!(
+            report["differingFiles"] == json!(["merged"]),
+            flaw == "load"
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_token_of_today_is_valid_unless_the_clock_is_that_of_an_old_recording() {
+    let issued = UNIX_EPOCH.elapsed().unwrap().as_secs() - 60;
+    let (project, request) = (project(), format!("GET /issued/{issued}"));
+    let today = report_in(&project, "none", "", &[&request]);
+    assert_eq!(today["statuses"][0]["rounds"], json!(["200", "200", "200"]));
+    let entry = json!({"method": "GET", "target": "/", "headers": [], "body": "", "status": 200});
+    let recording = json!({
+        "format": "byzantine-recording/1", "host": "localhost", "start": 1000, "requests": [entry],
+    });
+    project.write("recording", &recording.to_string());
+    let old = report_in(&project, "none", "--recording ../recording", &[&request]);
+    assert_says(&old, "/warnings/0/advice", "agreed clock");
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_warm_up_is_one_problem_that_a_health_path_solves() {
     let early = report("warm-up", "", &NOTES);
     assert_found(&early, &["warm-up POST /notes"]);
@@ -123,13 +183,11 @@ fn a_session_in_memory_is_found_although_the_client_logs_out() {
     });
     let project = project();
     project.write("recording", &recording.to_string());
-    let report = report_in(
-        &project,
-        "none",
-        "--recording ../recording --state=directory",
-        &[],
-    );
-    assert_found(&report, &["restart-point GET /account"]);
+    for flaw in ["none", "request-id"] {
+        let options = "--recording ../recording --state=directory";
+        let report = report_in(&project, flaw, options, &[]);
+        assert_found(&report, &["restart-point GET /account"]);
+    }
 }
 
 #[test]
@@ -178,7 +236,9 @@ fn an_unordered_request_must_draw_nothing_and_change_nothing() {
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_read_path_is_suggested_and_excuses_a_post_that_sometimes_differs() {
-    let strict = report("none", "", &["POST /search"]);
+    let strict = report("none", "", &["POST /search", "POST /token"]);
+    let login = &strict["findings"][1];
+    assert!(login["request"] == "POST /token" && !login.to_string().contains("--read-path"));
     assert_says(&strict, "/findings/0/advice", "--read-path '/search'");
     let declared = report("none", "--read-path=/search", &["POST /search"]);
     assert_eq!(kinds(&declared["warnings"]), ["unsteady-read POST /search"]);
@@ -189,8 +249,9 @@ fn a_read_path_is_suggested_and_excuses_a_post_that_sometimes_differs() {
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn agreed_timing_is_found_to_hide_the_monotonic_clock() {
     let plain = report("none", "", &["GET /monotonic"]);
-    assert_says(&plain, "/findings/0/advice", "add --agreed-timing, with");
-    assert_found(&report("none", "--agreed-timing", &["GET /monotonic"]), &[]);
+    assert_says(&plain, "/command", " --agreed-timing ");
+    assert_eq!(kinds(&plain["warnings"]), ["agreed-timing -"]);
+    assert_eq!(plain["agreedTimingHelps"], true);
 }
 
 #[test]

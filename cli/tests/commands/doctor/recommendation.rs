@@ -64,6 +64,13 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     let start = "byz run --state directory --state-logs /a.log --outbound-replays block \
                  --history bounded --view copy -- sh -c 'echo ";
     assert!(line.is_some_and(|it| it.starts_with(start)), "{printed}");
+    let mut rows = printed
+        .lines()
+        .map(|it| Vec::from_iter(it.split_whitespace()));
+    assert!(
+        rows.any(|it| it == ["--state-logs", "spec.app.state.logs"]),
+        "{printed}"
+    );
     let manifest =
         &printed[printed.find("  apiVersion").unwrap()..printed.find("\nrun  ").unwrap()];
     let service = byzantine_resource::read(manifest).unwrap();

@@ -63,7 +63,7 @@ async fn late_work_survives_restart_points_replays_and_an_audit() {
 }
 
 #[test]
-fn the_doctor_advises_it_and_then_prints_it() {
+fn the_doctor_goes_on_with_it_and_prints_it() {
     let project = project();
     let doctor = |options: &[&str]| {
         let start = [
@@ -75,11 +75,7 @@ fn the_doctor_advises_it_and_then_prints_it() {
         let requests = ["--request=POST / 1", "--request=GET /", "--"];
         byz([&start[..], options, &requests, &APP].concat())
     };
-    let plain = doctor(&["--state=memory"]);
-    assert_eq!(plain.code, Some(1), "{plain:#?}");
-    assert!(plain.output.contains("add --agreed-timing"), "{plain:#?}");
-
-    let timed = doctor(&[FLAG, "--output=json"]);
+    let timed = doctor(&["--output=json"]);
     assert_eq!(timed.code, Some(0), "{timed:#?}");
     let report: Value = serde_json::from_str(&timed.output).unwrap();
     let [command, manifest] = ["command", "manifest"].map(|it| report[it].as_str().unwrap());

@@ -11,7 +11,7 @@ use super::stages::{Outcome, ROUNDS};
 use super::workspace::Workspace;
 use crate::programs::program;
 
-/// What the report advises for responses that differ.
+/// What the report advises if a recording is not valid with agreed timing.
 const SECOND_TRY: &[&str] = &["--agreed-timing"];
 
 impl Server {
