@@ -2,6 +2,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod admin;
+pub(crate) mod availability;
 pub(crate) mod data;
 pub(crate) mod last_copies;
 pub(crate) mod membership;

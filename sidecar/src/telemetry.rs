@@ -3,6 +3,7 @@
 //! Metric names are an interface and golden-tested. Label values come from closed sets, so that
 //! nobody outside can make series grow; observations and divergences are bounded lists.
 
+mod calls;
 mod convictions;
 pub(crate) mod detail;
 mod divergences;
@@ -18,8 +19,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Drift;
 use byzantine_evidence::Verdict;
-use byzantine_proof::Membership;
-use byzantine_status::Differences;
+use byzantine_proof::{Configuration, Membership};
+use byzantine_status::{Differences, RecentCalls};
 
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
@@ -44,6 +45,7 @@ struct Seen {
     observations: observations::Observations,
     divergences: divergences::Divergences,
     pages: pages::Pages,
+    calls: calls::Calls,
     /// The most members that a configuration with differences has had.
     members: usize,
     /// By sequence and index.
@@ -117,6 +119,26 @@ impl Telemetry {
             }
         }
         found
+    }
+
+    /// Notes certified calls of this agreed time, and whether each got a certified 502.
+    pub(crate) fn note_calls(&self, failures: impl Iterator<Item = bool>, time_ms: u64) {
+        let (calls, time_ms) = (
+            &mut lock(&self.seen).calls,
+            time_ms.min(unix_milliseconds()),
+        );
+        failures.for_each(|has_failed| calls.add(has_failed, time_ms));
+    }
+
+    /// The latest calls of this configuration.
+    pub(crate) fn recent_calls(&self) -> RecentCalls {
+        lock(&self.seen).calls.recent(unix_milliseconds())
+    }
+
+    /// Begins a configuration, whose app may be another.
+    pub(crate) fn configure(&self, configuration: &Configuration) {
+        lock(&self.seen).calls = calls::Calls::default();
+        self.metrics.configure(configuration);
     }
 
     /// Notes why the own app's answer to a request may depend on this machine.
@@ -221,7 +243,7 @@ pub fn unix_milliseconds() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_proof::{Configuration, Reconfiguration};
+    use byzantine_proof::Reconfiguration;
 
     use super::*;
 

@@ -34,7 +34,8 @@ use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::output::instant::now_ms;
 use crate::output::{self, OutputFormat};
 use crate::service::activity::has_no_sidecar;
-use crate::service::admin::{ask, faults_left, statuses_of};
+use crate::service::admin::{ask, statuses_of};
+use crate::service::availability::faults_left;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;
 use crate::service::target::data_words;
@@ -218,13 +219,11 @@ fn service_words(arguments: &StatusArguments) -> String {
 
 fn as_json(page: &Page<'_>) -> Value {
     let statuses = page.statuses;
-    let first = statuses.iter().flatten().next();
-    let tolerated = first.map_or(0, |status| status.fault_tolerance);
     let replicas = page.addresses.iter().zip(page.answers);
     let replica = |(address, answer)| json!({"admin": address, "status": answer});
     let replicas: Vec<Value> = replicas.map(replica).collect();
     json!({
-        "state": Verdict::of(page.answers), "faultsLeft": faults_left(statuses, tolerated),
+        "state": Verdict::of(page.answers), "faultsLeft": faults_left(page.answers),
         "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(statuses),
         "differences": differences::Agreed::of(page.answers, statuses),

@@ -40,12 +40,6 @@ pub(crate) fn claimed<C: Copy + Eq>(
     (most.1 > reports().map(|it| it.status.fault_tolerance).max()?).then_some(most)
 }
 
-/// f less those that do not serve.
-pub(crate) fn faults_left(statuses: &[Option<Status>], tolerated: usize) -> usize {
-    let well = |status: &&Option<Status>| status.as_ref().is_some_and(|status| status.ready);
-    tolerated.saturating_sub(statuses.len() - statuses.iter().filter(well).count())
-}
-
 /// The middle one of the numbers that the replicas report, which a minority cannot choose.
 pub(crate) fn median(statuses: &[Option<Status>], number: fn(&Status) -> usize) -> usize {
     let mut numbers: Vec<usize> = statuses.iter().flatten().map(number).collect();

@@ -70,6 +70,27 @@ fn sidecars_that_have_seen_one_toss_get_no_replica_named_and_inflate_no_count() 
 }
 
 #[test]
+fn the_service_does_not_serve_while_most_requests_get_a_502() {
+    for (failed, code, state, start) in [
+        ([0, 0, 0, 16], 0, "serving", ": serving\n"),
+        ([3; 4], 0, "serving", ": serving, but 3 of the last 16 "),
+        ([0, 15, 15, 16], 1, "apps-fail", ": FAILING REQUESTS: 15 of"),
+    ] {
+        let reports = |status: &mut Status| {
+            let (mut it, failed) = (coin(status), failed[usize::from(status.replica)]);
+            it["recentCalls"] = json!({"count": 16, "failed": failed});
+            it
+        };
+        let text = status_with("", code, reports);
+        assert!(text.starts_with(start), "{text}");
+        assert!(steps(&text)[0].starts_with("next: make the app"), "{text}");
+        let found = status_with(" --output json", code, reports);
+        let found: Value = serde_json::from_str(&found).unwrap();
+        assert_eq!(found["state"], state);
+    }
+}
+
+#[test]
 fn the_name_of_a_page_stays_text() {
     for options in ["", " --output json"] {
         let text = status_with(options, 0, |it| {

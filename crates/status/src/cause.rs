@@ -11,6 +11,8 @@ pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the o
 const OPPOSED: &str = "Other replicas gave another response than this app. It keeps serving, and is \
                        repaired if that is safe.";
 
+const NO_READER: &str = "No reader runs, so this replica answers no read that is meant for one";
+
 /// A fact about a replica on which `byz` or the operator acts. It displays as the sidecar's words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
@@ -65,6 +67,8 @@ pub enum Cause {
     },
     /// f+1 replicas gave another response than this app. It keeps serving, and is repaired if that is safe.
     Opposed,
+    /// None of the app's readers starts. The replica stays ready, and executes writes.
+    NoReader,
 }
 
 impl Cause {
@@ -83,7 +87,8 @@ impl Cause {
             | Self::AwaitsBody { .. }
             | Self::AwaitsRestartPoint
             | Self::StoppedAtWrite { .. }
-            | Self::Opposed => false,
+            | Self::Opposed
+            | Self::NoReader => false,
         }
     }
 
@@ -156,6 +161,7 @@ impl fmt::Display for Cause {
                 }
             }
             Self::Opposed => OPPOSED,
+            Self::NoReader => NO_READER,
         };
         formatter.write_str(text)
     }

@@ -3,6 +3,7 @@
 //! A replica is named in an observation only on proof or own measurement; silence is reported as
 //! silence, not as blame.
 
+mod availability;
 mod backup;
 mod cause;
 mod cause_list;
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use availability::RecentCalls;
 pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
 pub use cause_list::Causes;
@@ -74,6 +76,13 @@ pub struct WholeStatus {
     /// The pages whose responses differed; absent on earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub differences: Option<Differences>,
+    /// The latest calls of the app; absent on earlier releases.
+    #[serde(
+        default,
+        rename = "recentCalls",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub recent_calls: Option<RecentCalls>,
     /// The facts behind `reasons` and `app.detail`, as sent. [`Self::causes`] reads them.
     #[serde(flatten)]
     pub causes: Causes,

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use super::server::{Page, Pages, json, plain, serve};
 use super::{Admin, LedgerReporter, launcher, outbound, voids};
 use crate::peers::Releases;
+use crate::storage::directory_snapshots::Topic;
 use crate::storage::version_settings::{VersionSettings, how_to_confirm};
 use crate::submission::voids::VoidView;
 use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint, Status};
@@ -91,7 +92,13 @@ impl ConfiguredAdmin {
         status.past.trouble.get_or_insert(text);
     }
 
-    fn status(&self) -> Page {
+    fn no_reader(&self) -> Option<Cause> {
+        let store = self.admin.reporter.snapshots.directories()?;
+        let ready = self.admin.telemetry.metrics().readers_ready.get();
+        (ready == 0 && store.has_warning(Topic::ReaderStart)).then_some(Cause::NoReader)
+    }
+
+    fn status(&self) -> WholeStatus {
         let (admin, current) = (&self.admin, self.chain.current());
         let snapshot = admin.snapshot.borrow().clone();
         let (health, of_app) = {
@@ -127,7 +134,9 @@ impl ConfiguredAdmin {
         if let Some(outbound) = &whole.outbound {
             outbound::explain_mismatch(&mut whole.status, outbound);
         }
-        whole.causes = [of_replica, of_app].concat().into();
+        let of_readers = Vec::from_iter(self.no_reader());
+        whole.causes = [of_replica, of_app, of_readers].concat().into();
+        whole.recent_calls = Some(admin.telemetry.recent_calls());
         whole.differences = Some(admin.telemetry.differences());
         whole.schedules = admin.telemetry.schedules();
         whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
@@ -135,7 +144,7 @@ impl ConfiguredAdmin {
             let text = format!("{}: {}", workers::PROBLEM, workers::ADVICE);
             whole.warnings.push(text);
         }
-        json(&whole)
+        whole
     }
 }
 
@@ -143,10 +152,10 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
     async fn page(&self, path: &str) -> Option<Page> {
         let current = Arc::clone(&self.borrow());
         match path {
-            "/status" => Some(current.status()),
+            "/status" => Some(json(&current.status())),
             "/metrics" => {
                 let metrics = current.admin.telemetry.metrics();
-                metrics.set_ledger(&current.ledger());
+                metrics.set_status(&current.status());
                 current.admin.page(path).await
             }
             "/voids" => Some(current.voids()),

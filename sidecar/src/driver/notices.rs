@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use byzantine_consensus::{Notice, Rejection, Sequence, View};
-use byzantine_proof::{Membership, ReplicaId};
+use byzantine_consensus::{Notice, Rejection, Sequence, Settled, View};
+use byzantine_proof::{LeafKind, Membership, ReplicaId};
+use byzantine_status::RecentCalls;
 
+use crate::message::diff::leaf;
 use crate::telemetry::status::ObservationKind;
 use crate::telemetry::{Metrics, PHASES, Sighting, Split, Telemetry};
 
@@ -114,6 +116,17 @@ impl Notices {
             next_step: "its key is used by an attacker or by two processes: take it down and \
                         inspect its host",
         });
+    }
+
+    /// Reads only the leaves that can be among the recent calls.
+    pub(super) fn certified(&self, settled: &Settled) {
+        let older = (settled.answers.len()).saturating_sub(RecentCalls::MAX as usize);
+        let calls = settled.answers[older..]
+            .iter()
+            .filter(|it| it.call.is_some());
+        let kinds = calls.filter_map(|it| Some(leaf(&it.answer)?.kind));
+        let failures = kinds.map(|it| it == LeafKind::Verdict);
+        self.telemetry.note_calls(failures, settled.time.0);
     }
 
     /// `take` gets f.

@@ -122,8 +122,18 @@ impl Driver {
         }
     }
 
+    /// How far the app is behind that of a correct replica: f faulty ones cannot invent it.
+    fn lag(&self, standing: &Standing) -> u64 {
+        let peers = self.replica.peers().values();
+        let mut executed: Vec<u64> = peers.map(|it| it.executed.0).collect();
+        executed.sort_unstable();
+        let reached = executed.iter().nth_back(self.config.membership.f());
+        reached.map_or(0, |it| it.saturating_sub(standing.executed.0))
+    }
+
     fn gauge(&self, standing: &Standing, connected: usize) {
         let metrics = self.world.parts.telemetry.metrics();
+        metrics.lag.set(integer(self.lag(standing)));
         metrics.view.set(integer(standing.view.0));
         metrics.is_primary.set(i64::from(
             standing.primary == self.config.replica && !standing.changing,

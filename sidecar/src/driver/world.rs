@@ -428,6 +428,7 @@ impl World for DriverIo {
         for settled in &certified.sequences {
             let answers = settled.answers.iter().map(|it| &it.answer);
             self.comparison.certified(settled.sequence, answers);
+            self.notices.certified(settled);
             let (now, submitted) = (Instant::now(), self.clients.submitted(settled));
             for stages in self.stages.certified(settled.sequence, now, submitted) {
                 self.parts.telemetry.metrics().request_stages(stages);

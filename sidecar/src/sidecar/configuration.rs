@@ -100,7 +100,7 @@ impl Foundation {
         }
         stores.ledger.follow(&chain)?;
         self.rules.follow(&self.config, &chain)?;
-        stores.telemetry.metrics().configure(current);
+        stores.telemetry.configure(current);
         let (before, after) = (known.current().membership(), current.membership());
         stores.telemetry.forget_replaced(before, after);
         let (keys, member) = keys_for(&self.config, &chain)?;

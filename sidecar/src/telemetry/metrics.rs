@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use byzantine_consensus::{Fallback, Reason, Rejection};
-use byzantine_proof::{Configuration, Membership, ReplicaId};
-use byzantine_status::{LedgerStatus, PruningObstacle};
+use byzantine_proof::{Configuration, MAX_MEMBERS, Membership, ReplicaId};
+use byzantine_status::{LedgerStatus, PruningObstacle, RecentCalls, WholeStatus};
 use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
     IntGaugeVec, Opts, Registry, TextEncoder,
@@ -61,6 +61,8 @@ pub struct Metrics {
     pub(crate) peers_connected: IntGauge,
     pub(crate) executed_sequence: IntGauge,
     pub(crate) certified_sequence: IntGauge,
+    pub(crate) lag: IntGauge,
+    conditions: IntGaugeVec,
     pub(crate) divergences: IntCounterVec,
     divergence_excused: IntGaugeVec,
     differing_requests: IntCounterVec,
@@ -143,6 +145,15 @@ impl Metrics {
                 "The last sequence that this replica's app has executed.",
             )?,
             certified_sequence: make.gauge("certified_sequence", "The last certified sequence.")?,
+            lag: make.gauge(
+                "lag_sequences",
+                "Sequences that f+1 other replicas have reported as executed, and this one has not.",
+            )?,
+            conditions: make.gauges(
+                "condition",
+                "1 while this replica has a condition that decides whether the service serves.",
+                "condition",
+            )?,
             divergences: make.counters(
                 "divergences_total",
                 "Sequences in which a replica's response differed from the certified one, by \
@@ -250,10 +261,19 @@ impl Metrics {
         };
         metrics.begin(membership);
         metrics.set_ledger(&LedgerStatus::default());
+        for (condition, _) in conditions(&WholeStatus::default()) {
+            metrics.conditions.with_label_values(&[condition]);
+        }
         Ok(metrics)
     }
 
-    pub(crate) fn configure(&self, configuration: &Configuration) {
+    pub(super) fn configure(&self, configuration: &Configuration) {
+        // Queries take n from the number of these series. Only a missing one fails to be removed.
+        for removed in configuration.membership().n()..MAX_MEMBERS {
+            let _ = self
+                .divergences
+                .remove_label_values(&[&removed.to_string()]);
+        }
         self.configuration.set(integer(configuration.number()));
         self.begin(configuration.membership());
     }
@@ -348,7 +368,16 @@ impl Metrics {
         }
     }
 
-    pub(crate) fn set_ledger(&self, status: &LedgerStatus) {
+    /// Sets what `byz status` reads from the same document.
+    pub(crate) fn set_status(&self, status: &WholeStatus) {
+        for (condition, holds) in conditions(status) {
+            let series = self.conditions.with_label_values(&[condition]);
+            series.set(holds.into());
+        }
+        status.ledger.iter().for_each(|it| self.set_ledger(it));
+    }
+
+    fn set_ledger(&self, status: &LedgerStatus) {
         self.ledger_horizon.set(integer(status.horizon));
         self.ledger_oldest_provable
             .set(integer(status.oldest_provable_size));
@@ -431,6 +460,20 @@ impl Metrics {
         TextEncoder::new().encode(&self.registry.gather(), &mut text)?;
         Ok(text)
     }
+}
+
+/// The series of `byzantine_condition`. Queries subtract the impaired replicas from the connected
+/// ones, so a replica that is cut off or no member is not impaired.
+fn conditions(it: &WholeStatus) -> [(&'static str, bool); 5] {
+    let is_connected = it.is_member() && !it.is_cut_off();
+    let is_failing = it.recent_calls.is_some_and(RecentCalls::are_failing);
+    [
+        ("disk_full", it.is_full()),
+        ("impaired", is_connected && !it.serves()),
+        ("no_reader", it.has_no_reader()),
+        ("paused", it.is_paused()),
+        ("requests_failing", is_failing),
+    ]
 }
 
 pub(crate) fn integer(value: impl TryInto<i64>) -> i64 {

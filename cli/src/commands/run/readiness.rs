@@ -24,7 +24,8 @@ use crate::client::http_client::{HttpClient, document};
 use crate::files::paths::ReplicaDirectory;
 use crate::host::console::Console;
 pub(super) use crate::service::admin::serves;
-use crate::service::admin::{ask, faults_left, lost_body_advice, statuses_of};
+use crate::service::admin::{ask, lost_body_advice, statuses_of};
+use crate::service::availability::faults_left;
 use crate::service::data::gateway_port;
 use crate::service::target::data_words;
 
@@ -184,7 +185,7 @@ impl Watcher {
                 .max()
                 .unwrap_or(0);
             self.console
-                .status(&self.status_line(&statuses, now.saturating_sub(executed)));
+                .status(&self.status_line(&answers, now.saturating_sub(executed)));
             executed = now;
         }
     }
@@ -250,7 +251,8 @@ impl Watcher {
         }
     }
 
-    fn status_line(&self, statuses: &[Option<Status>], per_second: u64) -> String {
+    fn status_line(&self, answers: &[Option<WholeStatus>], per_second: u64) -> String {
+        let statuses = &statuses_of(answers);
         let present = || statuses.iter().flatten();
         let ready = present().filter(|status| serves(status)).count();
         let newest = present().max_by_key(|status| status.view);
@@ -264,7 +266,7 @@ impl Watcher {
              {per_second} requests/s, {} more may fail{}",
             self.name,
             statuses.len(),
-            faults_left(statuses, self.members.borrow().f()),
+            faults_left(answers),
             replay::progress(statuses).map_or_else(String::new, |text| format!(", {text}")),
         )
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use byzantine_status::{Cause, Remedy, Status, WholeStatus};
 
 use super::findings::{Advice, Section, named};
-use super::verdict::{self, Verdict};
+use super::verdict::Verdict;
 use super::{operator, replicas};
 use crate::service::admin::{
     claimed, lost_body_advice, median, remedy, remedy_advice, statuses_of,
 };
-use crate::service::last_copies;
+use crate::service::{availability, last_copies};
 
 /// `service` has the arguments with which an advised command finds the same service.
 pub(super) fn next_step(
@@ -36,7 +36,10 @@ pub(super) fn next_step(
     let keeps_writes = remedy(statuses).is_some_and(|it| it.0 != Remedy::NoCopy);
     match verdict {
         Verdict::Serving => remedied().or_else(|| most_urgent(statuses, sections)),
-        Verdict::Unknown => remedied().or_else(own),
+        Verdict::RequestsFail => remedied()
+            .or_else(|| most_urgent(statuses, sections))
+            .or_else(own),
+        Verdict::Unknown | Verdict::ReadsFail => remedied().or_else(own),
         Verdict::NoQuorum if operator.is_quorum_lost() => operated().or_else(own),
         Verdict::NoQuorum => lost_body()
             .or_else(remedied)
@@ -100,7 +103,7 @@ fn trusted<'a>(statuses: &[Option<Status>], all: &[&'a Advice]) -> Option<&'a Ad
 /// The next step if replays have stopped at a write.
 fn voiding(answers: &[Option<WholeStatus>], service: &str) -> Option<String> {
     let (request, stopped) = claimed(answers, Cause::stopped_write)?;
-    let quorum = verdict::newest(answers)?.quorum;
+    let quorum = availability::newest(answers)?.quorum;
     let condition = if stopped < quorum {
         format!(", once {quorum} replicas have stopped there")
     } else {

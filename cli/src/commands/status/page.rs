@@ -13,7 +13,7 @@ use super::{
     table, warnings,
 };
 use crate::output;
-use crate::service::admin::faults_left;
+use crate::service::availability::{faults_left, newest};
 
 /// Everything that is known about a service.
 pub(super) struct Page<'a> {
@@ -134,19 +134,26 @@ impl<'a> Listing<'a> {
 }
 
 fn headline(answers: &[Option<WholeStatus>], verdict: Verdict) -> String {
-    let Some(any) = verdict::newest(answers) else {
+    let Some(any) = newest(answers) else {
         return "no replica responds".to_owned();
     };
-    let state = if verdict == Verdict::Serving && verdict::requests_wait(answers) {
-        "serving, but requests wait"
-    } else {
-        verdict.label()
+    let recent = verdict::recent_calls(answers);
+    let failures = format!(
+        "{} of the last {} got a certified 502",
+        recent.failed,
+        output::counted(recent.count.into(), "request", "requests")
+    );
+    let detail = match verdict {
+        Verdict::Serving if verdict::requests_wait(answers) => ", but requests wait".to_owned(),
+        Verdict::Serving if recent.failed > 0 => format!(", but {failures}"),
+        Verdict::RequestsFail => format!(": {failures}"),
+        _ => String::new(),
     };
-    format!("{}: {state}", any.service)
+    format!("{}: {}{detail}", any.service, verdict.label())
 }
 
 fn counts(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Option<String> {
-    let any = verdict::newest(answers)?;
+    let any = newest(answers)?;
     let ready = statuses.iter().flatten().filter(|it| it.ready).count();
     if any.members == 1 {
         let single = "a single provider, which tolerates no fault";
@@ -156,7 +163,7 @@ fn counts(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Optio
         "{ready} of {} replicas ready, {} needed; {} more may fail (f = {}); {} signatures per proof",
         any.members,
         any.quorum,
-        faults_left(statuses, any.fault_tolerance),
+        faults_left(answers),
         any.fault_tolerance,
         any.reply_quorum,
     ))

@@ -2,8 +2,11 @@
 
 use std::process::ExitCode;
 
-use byzantine_status::{Cause, Status, WholeStatus};
+use byzantine_status::{Cause, RecentCalls, WholeStatus};
 use serde::Serialize;
+
+use crate::service::admin::{statuses_of, witnesses};
+use crate::service::availability::{members, newest, unheard};
 
 /// The next step for a full disk.
 pub(super) const FREE_SPACE: &str = "free disk space, or enlarge the volumes";
@@ -23,6 +26,12 @@ pub(super) enum Verdict {
     VotesLost,
     /// Fewer than a quorum of apps can execute requests.
     AppsFail,
+    /// A quorum executes writes, but has no readers.
+    #[serde(rename = "apps-fail")]
+    ReadsFail,
+    /// Most of the latest requests got a certified 502.
+    #[serde(rename = "apps-fail")]
+    RequestsFail,
     /// Every gateway rejects new requests, or most writes.
     DisksFull,
 }
@@ -32,27 +41,27 @@ impl Verdict {
         let Some(newest) = newest(answers).filter(|it| it.quorum > 0) else {
             return Self::NoQuorum;
         };
-        let is_member =
-            |it: &&WholeStatus| it.status.configuration.as_ref().is_none_or(|it| it.member);
-        let members: Vec<&WholeStatus> = answers.iter().flatten().filter(is_member).collect();
+        let members = members(answers);
         let count =
             |test: &dyn Fn(&WholeStatus) -> bool| members.iter().filter(|it| test(it)).count();
         let spare = newest.members.saturating_sub(newest.quorum);
         let settled = members.iter().map(|it| it.status.settled_sequence).max();
-        let serves = |it: &WholeStatus| it.status.ready && !is_cut_off(it) && !app_fails(it);
-        let is_full = |it: &Cause| matches!(it, Cause::DiskFull | Cause::AppVolumeFull);
-        let (serving, unheard) = (count(&serves), unheard(&members));
+        let (serving, unheard) = (count(&WholeStatus::serves), unheard(&members));
         let configuration = newest.configuration.as_ref();
         if count(&|it| needs_quorum_to_vote(it, settled.unwrap_or(0))) > spare {
             Self::VotesLost
         } else if configuration.is_some_and(|it| it.paused_for.is_some()) {
             Self::Paused
-        } else if count(&app_fails) > spare {
+        } else if count(&WholeStatus::app_fails) > spare {
             Self::AppsFail
-        } else if serving + unheard < newest.quorum {
+        } else if count(&WholeStatus::serves_writes) + unheard < newest.quorum {
             Self::NoQuorum
-        } else if unheard == 0 && count(&|it| serves(it) && !has(it, is_full)) == 0 {
+        } else if unheard == 0 && count(&|it| it.serves_writes() && !it.is_full()) == 0 {
             Self::DisksFull
+        } else if serving + unheard < newest.quorum {
+            Self::ReadsFail
+        } else if recent_calls(answers).are_failing() {
+            Self::RequestsFail
         } else if serving < newest.quorum {
             Self::Unknown
         } else {
@@ -68,6 +77,8 @@ impl Verdict {
             Self::NoQuorum => "NO QUORUM",
             Self::VotesLost => "NO QUORUM, and none can form again",
             Self::AppsFail => "NO QUORUM of apps that can execute requests",
+            Self::ReadsFail => "FAILING READS: no quorum of replicas has a reader",
+            Self::RequestsFail => "FAILING REQUESTS",
             Self::DisksFull => "REJECTING REQUESTS",
         }
     }
@@ -92,6 +103,11 @@ impl Verdict {
                 "repair the apps: read their logs, and the findings below. After a crash or a hang,\n  \
                  first wait for their restart and replay"
             }
+            Self::ReadsFail => {
+                "see why the readers do not start, in readers/0/app.log of a replica's directory or with\n  \
+                 `kubectl logs POD -c reader-0`. If they cannot, turn them off"
+            }
+            Self::RequestsFail => "read the body of a 502, which names the cause",
             Self::DisksFull => FREE_SPACE,
         })
     }
@@ -112,59 +128,32 @@ pub(super) fn requests_wait(answers: &[Option<WholeStatus>]) -> bool {
     newest(answers).is_some_and(|it| waiting.count() > it.members.saturating_sub(it.quorum))
 }
 
-/// The first report of the newest configuration; that of a member, if any has enrolled.
-pub(super) fn newest(answers: &[Option<WholeStatus>]) -> Option<&Status> {
-    let number = |it: &&Status| (it.configuration.as_ref().map(|it| it.number), it.quorum > 0);
-    let statuses = answers.iter().flatten().map(|it| &it.status);
-    statuses.rev().max_by_key(number)
-}
-
-fn has(answer: &WholeStatus, is_it: impl Fn(&Cause) -> bool) -> bool {
-    answer.causes().iter().any(is_it)
-}
-
-fn is_cut_off(answer: &WholeStatus) -> bool {
-    has(answer, |it| matches!(it, Cause::CutOff { .. }))
-}
-
-fn app_fails(answer: &WholeStatus) -> bool {
-    let app = &answer.status.app;
-    app.diverged || app.replay_mismatch || has(answer, Cause::is_app_failure)
+/// The recent calls, with a number of failures that f+1 replicas have reached.
+pub(super) fn recent_calls(answers: &[Option<WholeStatus>]) -> RecentCalls {
+    let reports = answers.iter().flatten().filter_map(|it| it.recent_calls);
+    let mut reports: Vec<RecentCalls> = reports.collect();
+    reports.sort_unstable_by_key(|it| it.failed);
+    let needed = witnesses(&statuses_of(answers)).max(1);
+    reports.into_iter().nth_back(needed - 1).unwrap_or_default()
 }
 
 /// Whether it abstains until a sequence that nobody has certified yet.
 fn needs_quorum_to_vote(answer: &WholeStatus, settled: u64) -> bool {
-    has(answer, |cause| match cause {
+    answer.causes().iter().any(|cause| match cause {
         Cause::VotesLost { until } => until.is_none_or(|sequence| sequence > settled),
         _ => false,
     })
 }
 
-/// How many replicas gave no report, but are connected to all that did and that have a quorum.
-fn unheard(members: &[&WholeStatus]) -> usize {
-    let linked = members.iter().filter(|it| !is_cut_off(it));
-    let linked: Vec<_> = linked.map(|it| &it.status).collect();
-    let Some(first) = linked.iter().find(|it| !it.peers.is_empty()) else {
-        return 0;
-    };
-    let reaches = |status: &Status, replica: u8| {
-        let mut peers = status.peers.iter();
-        peers.any(|peer| peer.replica == replica && peer.connected)
-    };
-    let peers = first.peers.iter().map(|peer| peer.replica);
-    let silent = peers.filter(|replica| members.iter().all(|it| it.status.replica != *replica));
-    let connected = silent.filter(|replica| linked.iter().all(|it| reaches(it, *replica)));
-    connected.count()
-}
-
 #[cfg(test)]
 mod tests {
-    use byzantine_status::PeerStatus;
+    use byzantine_status::{PeerStatus, Status};
 
     use super::*;
+    use crate::service::availability::faults_left;
 
     /// One letter for each replica: `r` ready, `-` down, `?` connected but not asked, or a fault.
-    fn verdict(letters: &str) -> Verdict {
+    fn answers(letters: &str) -> Vec<Option<WholeStatus>> {
         let replicas = || (0..).zip(letters.chars());
         let status = |(replica, letter): (u8, char)| {
             let cause = match letter {
@@ -176,6 +165,8 @@ mod tests {
                 'b' => Some(Cause::AwaitsRestartPoint),
                 'd' => Some(Cause::DiskFull),
                 'f' => Some(Cause::AppVolumeFull),
+                'n' => Some(Cause::NoReader),
+                'h' => Some(Cause::Blocked),
                 'p' => Some(Cause::CutOff {
                     connected: 1,
                     members: 4,
@@ -191,33 +182,54 @@ mod tests {
             });
             let mut answer = WholeStatus::default();
             answer.causes = Vec::from_iter(cause).into();
+            let recent = answer.recent_calls.insert(RecentCalls::default());
+            recent.failed = if letter == 'x' { RecentCalls::MAX } else { 0 };
             answer.status = Status {
                 replica,
                 members: 4,
                 quorum: 3,
+                fault_tolerance: 1,
                 settled_sequence: 100,
-                ready: "rdfp".contains(letter),
+                ready: "rdfpnhx".contains(letter),
                 peers: peers.collect(),
                 ..Status::default()
             };
             Some(answer)
         };
-        Verdict::of(&replicas().map(status).collect::<Vec<_>>())
+        replicas().map(status).collect()
     }
 
     #[test]
     fn the_verdict_is_what_clients_experience() {
         for (expected, cases) in [
-            (Verdict::Serving, "rrrr rrr- rrrv rrra rrrp rddd rfff"),
+            (
+                Verdict::Serving,
+                "rrrr rrr- rrrv rrra rrrp rddd rfff rrrn rrrx",
+            ),
             (Verdict::Unknown, "r??? rr?- v???"),
             (Verdict::NoQuorum, "---- rr-- rrv- rra- rrbb pppp rrcw r?--"),
             (Verdict::VotesLost, "rrvv rrvw vv-- vvaa"),
             (Verdict::AppsFail, "rraa aaaa aa??"),
+            (Verdict::ReadsFail, "nnnn rrnn rrn- rrna"),
+            (Verdict::RequestsFail, "xxxx xxx- rrxx x???"),
             (Verdict::DisksFull, "dddd ddd- ffff ddff"),
         ] {
             for case in cases.split(' ') {
-                assert_eq!(verdict(case), expected, "{case}");
+                assert_eq!(Verdict::of(&answers(case)), expected, "{case}");
             }
+        }
+    }
+
+    #[test]
+    fn every_replica_that_cannot_be_part_of_a_quorum_counts_as_failed() {
+        for (expected, cases) in [(1, "rrrr rrrd"), (0, "rrr- rrr? rrra rrrp rrrn rrrh pppp")] {
+            for case in cases.split(' ') {
+                assert_eq!(faults_left(&answers(case)), expected, "{case}");
+            }
+        }
+        // Only the first replica is asked.
+        for (expected, case) in [(1, "r???"), (0, "r??-"), (0, "a???")] {
+            assert_eq!(faults_left(&answers(case)[..1]), expected, "{case}");
         }
     }
 

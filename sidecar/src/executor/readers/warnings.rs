@@ -1,6 +1,7 @@
 //! What `byz status` says about readers.
 
 use byzantine_determinism::reader::{UNWATCHED, UNWATCHED_ADVICE};
+use byzantine_status::Cause;
 
 pub(super) const OUTVOTED: &str = "This replica's readers are still outvoted after they were replaced, so their \
     responses may depend on their memory. Next: see the differences in `byz status`, and remove the cache \
@@ -19,7 +20,7 @@ pub(super) fn unready(is_any_ready: bool, why: &str) -> String {
     let effect = if is_any_ready {
         "Not all readers run"
     } else {
-        "No reader runs, so this replica answers no read that is meant for one"
+        &Cause::NoReader.to_string()
     };
     format!(
         "{effect}: a reader {why}. Next: see the reader's log, in readers/0/app.log of the replica's \

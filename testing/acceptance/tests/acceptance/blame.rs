@@ -36,12 +36,16 @@ async fn a_coin_page_is_blamed_on_the_app_and_on_no_replica() {
     let mut service = tosses("none").start().await;
     for key in ["a", "b", "c"] {
         assert_eq!(get(&service, &format!("/noise?{key}"), key).await, 502);
+        assert_eq!(get(&service, "/", &format!("after-{key}")).await, 200);
     }
     status_with(&service, "- GET /noise: 3 requests, of which 3 got a 502\n").await;
 
     let mut keys = 0..;
     let outvoted = async || {
-        get(&service, "/coin", &format!("{:?}", keys.next())).await;
+        // With a plain page after each toss, most requests succeed.
+        for page in ["/coin", "/"] {
+            get(&service, page, &format!("{:?}", keys.next())).await;
+        }
         let metrics = service.metrics(0).await.expect("it serves metrics");
         let counts = (0..4).map(|it| metrics.of_replica("byzantine_divergences_total", it));
         counts.filter(|it| *it > 0.0).count()

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, program, repository};
-use byzantine_harness::{Launch, Service};
+use byzantine_harness::{Call, Launch, Service};
 
 fn status(service: &Service) -> Ran {
     byz(["status", "--data", &service.data().display().to_string()])
@@ -31,6 +31,35 @@ async fn without_a_quorum_of_ledgers_it_names_the_way_out() {
     assert_eq!(told.code, Some(1), "{told:#?}");
     assert!(told.output.contains("operations/recovery.md"), "{told:#?}");
     assert!(!told.output.contains("next: wait"), "{told:#?}");
+    service.stop().await;
+}
+
+/// Waits until a replica's metrics have, or do not have, a condition.
+pub(crate) async fn await_condition(service: &Service, replica: u8, condition: &str, holds: bool) {
+    let series = format!("byzantine_condition{{condition=\"{condition}\"}}");
+    let found = async || Some(service.metrics(replica).await?.value(&series)? > 0.0);
+    until(&series, found, |it| *it == Some(holds)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_and_the_metrics_say_when_most_requests_get_a_502() {
+    let app = repository().join("testing/acceptance/apps/tosses.py");
+    let launch = Launch::command(&["python3", &app.display().to_string()]);
+    let mut service = launch.with_options(&["--state", "none"]).start().await;
+    for (page, code, headline) in [
+        ("/noise", 502, ": FAILING REQUESTS: 16 of the last 16 "),
+        ("/", 200, ": serving\n"),
+    ] {
+        for key in 0..16 {
+            let call = Call::get(page, format!("{code}-{key}"));
+            assert_eq!(service.client().call(&call, 0).await.status(), code);
+        }
+        let says_so = |it: &Ran| it.output.contains(headline);
+        let told = until(headline, async || status(&service), says_so).await;
+        assert_eq!(told.code, Some(i32::from(code == 502)), "{told:#?}");
+        await_condition(&service, 0, "requests_failing", code == 502).await;
+        await_condition(&service, 0, "impaired", false).await;
+    }
     service.stop().await;
 }
 
@@ -91,5 +120,6 @@ async fn an_app_that_speaks_only_http2_is_named() {
     let told = until("the apps fail", async || status(&service), named).await;
     assert!(told.output.contains("speaks only HTTP/2"), "{told:#?}");
     service.printed("speaks only HTTP/2").await;
+    assert!(told.output.contains("; 0 more may fail"), "{told:#?}");
     service.stop().await;
 }

@@ -10,6 +10,7 @@ use byzantine_harness::service::Part;
 use serde_json::json;
 
 use super::{Lookup, new_key, page, read, readers, warnings, write_and_read};
+use crate::status::await_condition;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn it_is_paused_for_writes_and_named_in_the_status_and_serves_once_it_goes_on() {
@@ -43,12 +44,18 @@ async fn it_is_paused_for_writes_and_named_in_the_status_and_serves_once_it_goes
         is_named,
     )
     .await;
-    let status = byz(["status", "--data", service.data().to_str().unwrap()]);
-    assert!(
-        status.output.contains("No reader runs"),
-        "{}",
-        status.output
-    );
+    let status = async || byz(["status", "--data", service.data().to_str().unwrap()]);
+    let told = until("reads fail", status, |it| {
+        it.output.contains("FAILING READS")
+    })
+    .await;
+    assert_eq!(told.code, Some(1), "{told:#?}");
+    for part in ["No reader runs", "; 0 more may fail"] {
+        assert!(told.output.contains(part), "{told:#?}");
+    }
+    for condition in ["no_reader", "impaired"] {
+        await_condition(&service, 0, condition, true).await;
+    }
 
     fs::remove_file(&hang).unwrap();
     for replica in service.replicas() {
@@ -56,5 +63,6 @@ async fn it_is_paused_for_writes_and_named_in_the_status_and_serves_once_it_goes
     }
     write_and_read(&client, 3..4).await;
     assert_eq!(warnings(&service, 0).await, "");
+    await_condition(&service, 0, "impaired", false).await;
     service.stop().await;
 }
