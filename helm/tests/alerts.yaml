@@ -78,7 +78,7 @@ tests:
             exp_annotations:
               summary: 'n/w cannot tolerate another fault'
               description: >-
-                Connected replicas: 3. One more fault may stop the service.
+                Replicas that serve: 3. One more fault may stop the service.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinefaultbudgetspent
       - eval_time: 9m
         alertname: ByzantineReplicaUnreachable
@@ -256,7 +256,7 @@ tests:
             exp_annotations:
               summary: 'w-3-0 is lagging'
               description: >-
-                The replica has lagged for five minutes and is 200 sequences behind the median.
+                The replica has lagged for five minutes and is at least 200 sequences behind.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicalagging
       - eval_time: 15m
         alertname: ByzantineCheckpointsStalled
@@ -267,6 +267,91 @@ tests:
               description: >-
                 Clients are waiting. Executed sequences without a certificate: 30.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinecheckpointsstalled
+
+  - name: a replica of a busy service is ten seconds behind
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 200+1200x30}
+      - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 200+1200x30}
+      - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-3-0"}', values: 0+1200x30}
+      - {series: 'byzantine_lag_sequences{namespace="n", byzantine_dev_service="w", pod="w-3-0"}', values: 200x30}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ByzantineReplicaLagging
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-3-0}
+            exp_annotations:
+              summary: 'w-3-0 is lagging'
+              description: 'The replica has lagged for five minutes and is at least 200 sequences behind.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicalagging
+
+  - name: every request gets a certified 502, and an app is dead, beside sidecars of an earlier release
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_operator_service_ready_replicas{service_namespace="n", service_name="w"}', values: 3x120}
+      - {series: 'byzantine_operator_service_desired_replicas{service_namespace="n", service_name="w"}', values: 4x120}
+      - {series: 'byzantine_verdicts_total{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 0+60x30}
+      - {series: 'byzantine_verdicts_total{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 0+60x30}
+      - {series: 'byzantine_http_request_duration_seconds_count{namespace="n", byzantine_dev_service="w", pod="w-0-0", code="502"}', values: 0+30x30}
+      - {series: 'byzantine_http_request_duration_seconds_count{namespace="n", byzantine_dev_service="w", pod="w-1-0", code="502"}', values: 0+30x30}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ByzantineRequestsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'Requests to n/w get a certified 502'
+              description: 'For 100% of requests, no quorum of replicas gave the same response.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsfailing
+      - eval_time: 10m
+        alertname: ByzantineReplicaNotServing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'n/w has a replica that does not serve'
+              description: 'Replicas that are not ready, or cannot execute requests: 1. byz status names them.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicanotserving
+
+  - name: reads fail without readers, files differ, and a conviction outlasts its counter
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_condition{namespace="n", byzantine_dev_service="w", pod="w-0-0", condition="no_reader"}', values: 1x30}
+      - {series: 'byzantine_condition{namespace="n", byzantine_dev_service="w", pod="w-0-0", condition="requests_failing"}', values: 1x30}
+      - {series: 'byzantine_directory_differs{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 1x30}
+      - {series: 'byzantine_convicted{namespace="n", byzantine_dev_service="w", pod="w-0-0", replica="2"}', values: 1x30}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ByzantineNotServing
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'n/w is not serving'
+              description: 'Its replicas are connected, but requests fail. byz status has the cause and the next step.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinenotserving
+      - eval_time: 3m
+        alertname: ByzantineNoReader
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-0-0}
+            exp_annotations:
+              summary: 'n/w-0-0 has no reader'
+              description: 'None of its readers starts. Reads get a 502 unless a quorum of replicas has one.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinenoreader
+      - eval_time: 11m
+        alertname: ByzantineDirectoriesDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-0-0}
+            exp_annotations:
+              summary: 'The files of n/w-0-0 differ from those of its peers'
+              description: 'No snapshot is certified unless a quorum has the same files. byz status names them.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinedirectoriesdiffer
+      - eval_time: 11m
+        alertname: ByzantineReplicaEquivocates
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w, replica: "2"}
+            exp_annotations:
+              summary: 'Replica 2 of n/w signed conflicting messages'
+              description: 'Treat the node of replica 2 as compromised. Replicas that report proof: 1.'
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaequivocates
 
   - name: a disk that syncs in a second makes agreement slow, and clients are refused
     interval: 1m

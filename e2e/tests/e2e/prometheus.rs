@@ -166,6 +166,7 @@ fn the_overview_shows(prometheus: &Prometheus, service: &Service, running: f64) 
     let queries = dashboard_queries(service);
     for (title, expected) in [
         ("Ready replicas", Some(running)),
+        ("Serving", reported(1.0)),
         ("Connected", reported(running)),
         ("Remaining fault tolerance", reported(running - 3.0)),
         ("Replicas", reported(4.0)),
@@ -348,6 +349,7 @@ fn configured() -> String {
     });
     let discovery = format!("[{{role: pod, kubeconfig_file: '{kubeconfig}'}}]");
     let block = block.replace("[{role: pod}]", &discovery);
+    let block = block.replace("scrape_interval: 30s", "scrape_interval: 2s");
     let rules = programs::repository().join("helm/byzantine-operator/files/alerts.yaml");
     format!(
         "global: {{scrape_interval: 2s, evaluation_interval: 2s}}\nrule_files: ['{}']\n{block}",

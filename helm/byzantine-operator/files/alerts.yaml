@@ -4,6 +4,9 @@
 # from the pod label byzantine.dev/service. A faulty replica can report false metrics, so values on
 # which replicas should agree use the median, which up to f faulty replicas cannot move outside the
 # range of the correct ones. Reports about another replica are shown with the number of reporters.
+#
+# The replicas that serve are the connected ones less the impaired ones. That also holds where Prometheus
+# scrapes only some of a service's replicas. The dashboard and `byz status` count in the same way.
 groups:
   - name: byzantine-service
     rules:
@@ -52,9 +55,33 @@ groups:
             Connected replicas: {{ $value }}. Requests fail until a quorum is restored. No certified data is
             lost.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlost
+      - alert: ByzantineNotServing
+        # A planned pause is no outage. ByzantineServiceDown and ByzantineQuorumLost report their own cases.
+        expr: |
+          (quantile by (namespace, byzantine_dev_service) (0.5, byzantine_peers_connected) + 1
+            - sum by (namespace, byzantine_dev_service) (
+                byzantine_condition{condition="impaired"} == 1 or ignoring (condition) byzantine_peers_connected * 0)
+            < quantile by (namespace, byzantine_dev_service) (0.5, byzantine_quorum)
+            or quantile by (namespace, byzantine_dev_service) (0.5, byzantine_condition{condition="requests_failing"}) >= 0.5
+            or min by (namespace, byzantine_dev_service) (byzantine_condition{condition="disk_full"}) == 1)
+          unless quantile by (namespace, byzantine_dev_service) (0.5, byzantine_condition{condition="paused"}) >= 0.5
+          unless quantile by (namespace, byzantine_dev_service) (0.5, byzantine_peers_connected) + 1
+            < quantile by (namespace, byzantine_dev_service) (0.5, byzantine_quorum)
+          unless max by (namespace, byzantine_dev_service) (label_replace(label_replace(
+            byzantine_operator_service_ready_replicas == 0,
+            "namespace", "$1", "service_namespace", "(.*)"), "byzantine_dev_service", "$1", "service_name", "(.*)"))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} is not serving'
+          description: >-
+            Its replicas are connected, but requests fail. byz status has the cause and the next step.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinenotserving
       - alert: ByzantineFaultBudgetSpent
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5, byzantine_peers_connected) + 1
+            - sum by (namespace, byzantine_dev_service) (
+                byzantine_condition{condition="impaired"} == 1 or ignoring (condition) byzantine_peers_connected * 0)
             <= max by (namespace, byzantine_dev_service) (
                  count by (namespace, byzantine_dev_service, pod) (byzantine_divergences_total))
              - quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance)
@@ -64,7 +91,7 @@ groups:
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} cannot tolerate another fault'
           description: >-
-            Connected replicas: {{ $value }}. One more fault may stop the service.
+            Replicas that serve: {{ $value }}. One more fault may stop the service.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinefaultbudgetspent
       - alert: ByzantineReplicaUnreachable
         expr: |
@@ -78,6 +105,20 @@ groups:
           description: >-
             A replica has been unreachable for five minutes. Connected replicas: {{ $value }}.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaunreachable
+      - alert: ByzantineReplicaNotServing
+        # The operator's gauges also cover a pod that does not run, and a sidecar of an earlier release.
+        expr: |
+          max by (namespace, byzantine_dev_service) (label_replace(label_replace(
+            byzantine_operator_service_desired_replicas - (byzantine_operator_service_ready_replicas > 0) > 0,
+            "namespace", "$1", "service_namespace", "(.*)"), "byzantine_dev_service", "$1", "service_name", "(.*)"))
+          or count by (namespace, byzantine_dev_service) (byzantine_condition{condition="impaired"} == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has a replica that does not serve'
+          description: >-
+            Replicas that are not ready, or cannot execute requests: {{ $value }}. byz status names them.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicanotserving
       - alert: ByzantineNoPrimary
         expr: |
           sum by (namespace, byzantine_dev_service) (byzantine_is_primary) == 0
@@ -134,6 +175,19 @@ groups:
           description: >-
             {{ $value | humanizePercentage }} of requests fail with 503 or 504.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsrefused
+      - alert: ByzantineRequestsFailing
+        # Every replica counts every certified 502, but a gateway counts only its own requests.
+        expr: |
+          clamp_max(quantile by (namespace, byzantine_dev_service) (0.5, rate(byzantine_verdicts_total[5m]))
+            / sum by (namespace, byzantine_dev_service) (
+                rate(byzantine_http_request_duration_seconds_count[5m])), 1) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Requests to {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} get a certified 502'
+          description: >-
+            For {{ $value | humanizePercentage }} of requests, no quorum of replicas gave the same response.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsfailing
       - alert: ByzantineResponsesDiffer
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5,
@@ -164,7 +218,7 @@ groups:
       - alert: ByzantineReplicaEquivocates
         expr: |
           count by (namespace, byzantine_dev_service, replica) (
-            increase(byzantine_equivocations_total[1h]) > 0) > 0
+            increase(byzantine_equivocations_total[1h]) > 0 or byzantine_convicted == 1) > 0
         labels: {severity: critical}
         annotations:
           summary: 'Replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} signed conflicting messages'
@@ -183,9 +237,32 @@ groups:
             Invalid messages in the last ten minutes: {{ $value | printf "%.0f" }}. The pod's /status names the
             sender.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineinvalidmessages
-      - alert: ByzantineReplicaLagging
+      - alert: ByzantineNoReader
         expr: |
-          quantile by (namespace, byzantine_dev_service) (0.5, byzantine_executed_sequence)
+          max by (namespace, byzantine_dev_service, pod) (byzantine_condition{condition="no_reader"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.pod }} has no reader'
+          description: >-
+            None of its readers starts. Reads get a 502 unless a quorum of replicas has one.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinenoreader
+      - alert: ByzantineDirectoriesDiffer
+        expr: |
+          byzantine_directory_differs == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The files of {{ $labels.namespace }}/{{ $labels.pod }} differ from those of its peers'
+          description: >-
+            No snapshot is certified unless a quorum has the same files. byz status names them.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinedirectoriesdiffer
+      - alert: ByzantineReplicaLagging
+        # Pods are scraped at different times, so their current samples cannot be compared. A replica that does
+        # not know its lag, because it is cut off or of an earlier release, is compared with an older median.
+        expr: |
+          max by (namespace, byzantine_dev_service, pod) (byzantine_lag_sequences) > 128
+          or quantile by (namespace, byzantine_dev_service) (0.5, byzantine_executed_sequence offset 2m)
             - on (namespace, byzantine_dev_service) group_right ()
               max by (namespace, byzantine_dev_service, pod) (byzantine_executed_sequence) > 128
         for: 5m
@@ -193,7 +270,7 @@ groups:
         annotations:
           summary: '{{ $labels.pod }} is lagging'
           description: >-
-            The replica has lagged for five minutes and is {{ $value }} sequences behind the median.
+            The replica has lagged for five minutes and is at least {{ $value }} sequences behind.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicalagging
       - alert: ByzantineCheckpointsStalled
         expr: |

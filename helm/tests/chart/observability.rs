@@ -115,11 +115,7 @@ fn the_windows_of_graphs_and_markers_follow_the_step() {
     let dashboard = dashboard();
     let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
     let mut queries = list(&dashboard["annotations"]["list"]);
-    queries.extend(
-        list(&dashboard["panels"])
-            .iter()
-            .flat_map(|it| list(&it["targets"])),
-    );
+    queries.extend(targets());
     queries.retain(|it| it["instant"] != true);
     assert!(queries.len() > 20);
     for query in queries {
@@ -129,6 +125,37 @@ fn the_windows_of_graphs_and_markers_follow_the_step() {
             windows.all(|it| it.starts_with("$__rate_interval")),
             "{query}"
         );
+    }
+}
+
+fn targets() -> Vec<serde_json::Value> {
+    let panels = dashboard()["panels"].as_array().expect("panels").clone();
+    let targets = panels.iter().filter_map(|it| it["targets"].as_array());
+    targets.flatten().cloned().collect()
+}
+
+/// Grafana's window is four times a query's `interval`, and otherwise assumes scrapes 15 s apart.
+#[test]
+fn windows_hold_two_scrapes_that_are_a_minute_apart_and_counts_are_whole() {
+    for target in targets() {
+        let query = target["expr"].as_str().expect("an expression");
+        if query.contains("$__rate_interval") {
+            assert_eq!(target["interval"], "30s", "{query}");
+        }
+        let is_count = query.contains("increase(") && !query.starts_with("histogram_quantile");
+        assert_eq!(query.starts_with("round("), is_count, "{query}");
+    }
+}
+
+#[test]
+fn promtool_compares_the_tiles_about_serving_with_the_alerts() {
+    let (tests, overview) = (files::text("helm/tests/serving.yaml"), overview());
+    for title in ["Serving", "Remaining fault tolerance"] {
+        let tile = overview.iter().find(|it| it["title"] == title);
+        let query = tile.and_then(|it| it["targets"][0]["expr"].as_str());
+        let query = query.expect(title).replace("$namespace", "n");
+        let line = format!(" {}\n", query.replace("$service", "w"));
+        assert!(tests.contains(&line), "helm/tests/serving.yaml lacks{line}");
     }
 }
 
