@@ -24,6 +24,7 @@ kind: ByzantineService
 metadata: {name: shop}
 spec:
   faultTolerance: 0
+  http: {behavior: 7}
   app:
     image: shop
     state: {type: Directory}
@@ -86,4 +87,22 @@ fn every_command_starts_an_app_as_it_always_has() {
         found == expected,
         "the apps were started like this:\n{found}"
     );
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn what_a_python_app_prints_is_shown_at_once_and_a_reference_is_named() {
+    let project = Project::new();
+    let app = format!("print('a printed line')\n{}", include_str!("app.py"));
+    project.write("project/app.py", &app);
+    let manifest = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+        metadata: {name: shop}\nspec:\n  faultTolerance: 0\n  app:\n    image: shop\n    \
+        determinism: Own\n    env: [{name: A, value: a}, {name: B, value: $(A)}]\n";
+    project.write("shop.yaml", manifest);
+    let port = free_ports();
+    let _run = project.run(&format!("--port {port} -f ../shop.yaml -- python3 app.py"));
+    let log = || project.read("data/replica-0/app.log");
+    crate::stand_in::until("the printed line", || log().contains("a printed line"));
+    let printed = project.read("run.log");
+    assert!(printed.contains("spec.app.env[1].value: B"), "{printed}");
 }

@@ -144,6 +144,8 @@ features! {
     GitPushFraming: 8, Adoptable;
     /// Only the response to git's own POST is cut anew, and no rewritten content keeps a digest.
     TrueDigests: 8, Adoptable;
+    /// `byz run` sets `PYTHONUNBUFFERED`, so what a Python app prints appears at once.
+    UnbufferedPython: 8, Created;
 }
 
 impl Feature {

@@ -36,10 +36,12 @@ pub(super) fn app(
         .as_ref()
         .map_or(Workspace::Legacy(&directory), Workspace::Project);
     let variables = variables(plan, replica);
+    let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))
         .variables(&variables)
-        .preload(preload(plan, run, replica)?)
+        .behavior(behavior)
+        .preload(preload(plan, run, replica, behavior))
         .restart_points(plan.has_directory_state())
         .stop_grace(plan.has_directory_state().then(|| stop_grace(plan)))
         .durable(plan.service.spec.app.state.kind == StateType::Durable);
@@ -87,7 +89,8 @@ pub(super) fn launcher_warning(
     run: &RunDirectory,
 ) -> Result<Option<String>, CliError> {
     let program = plan.command.program();
-    let reason = preload(plan, run, 0)?.and_then(|preload| {
+    let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
+    let reason = preload(plan, run, 0, behavior).and_then(|preload| {
         if preload.behavior.has(Feature::Launcher) {
             launcher::obstacle(&preload.page, program, preload.behavior)
         } else {
@@ -99,15 +102,12 @@ pub(super) fn launcher_warning(
     }))
 }
 
-fn preload(plan: &Plan, run: &RunDirectory, replica: usize) -> Result<Option<Preload>, CliError> {
-    if plan.service.spec.app.determinism() == Determinism::Own {
-        return Ok(None);
-    }
-    Ok(Some(Preload {
+fn preload(plan: &Plan, run: &RunDirectory, replica: usize, behavior: Behavior) -> Option<Preload> {
+    (plan.service.spec.app.determinism() != Determinism::Own).then(|| Preload {
         library: run.library(replica),
         page: run.replica(replica).page(),
-        behavior: creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST),
-    }))
+        behavior,
+    })
 }
 
 /// The manifest's variables, with the replica's own instead where it has some.

@@ -7,8 +7,8 @@
 //!   [shared one](super::shared_port) if possible;
 //! - the project copy as its working directory;
 //! - the [process id and home directory](super::identity) that all replicas' apps have, if possible;
-//! - these variables, of which later ones win: those that `byz` inherited, the manifest's, `PORT` and
-//!   `BYZANTINE_REPLICA`, and those of the preloaded library.
+//! - these variables, of which later ones win: `PYTHONUNBUFFERED`, those that `byz` inherited, the
+//!   manifest's, `PORT` and `BYZANTINE_REPLICA`, and those of the preloaded library.
 //!
 //! A [reader](super::reader) gets the same, with a page and a temporary directory of its own.
 //!
@@ -37,6 +37,9 @@ use crate::host::executable;
 use crate::host::project::{ProjectCopy, ReadOnlyView};
 
 const PID_FILE: &str = "app.pid";
+
+/// Without it, Python holds back what it prints to a pipe, and loses that at SIGTERM.
+const UNBUFFERED: &str = "PYTHONUNBUFFERED";
 
 /// Environment variables, by name.
 pub(crate) type Variables = Vec<(String, String)>;
@@ -67,6 +70,7 @@ pub(crate) struct AppLaunch<'a> {
     name: String,
     variables: &'a [(String, String)],
     preload: Option<Preload>,
+    behavior: Behavior,
     has_restart_points: bool,
     stop_grace: Option<Duration>,
     is_durable: bool,
@@ -90,6 +94,7 @@ impl<'a> AppLaunch<'a> {
             name: "the app".to_owned(),
             variables: &[],
             preload: None,
+            behavior: Behavior::LATEST,
             has_restart_points: false,
             stop_grace: None,
             is_durable: false,
@@ -106,6 +111,11 @@ impl<'a> AppLaunch<'a> {
     /// Sets the variables of the manifest.
     pub(crate) fn variables(self, variables: &'a [(String, String)]) -> Self {
         Self { variables, ..self }
+    }
+
+    /// Sets the behavior version with which the app's service was created, if it is not a new one.
+    pub(crate) fn behavior(self, behavior: Behavior) -> Self {
+        Self { behavior, ..self }
     }
 
     /// Provides the agreed time and randomness.
@@ -310,6 +320,9 @@ impl<'a> AppLaunch<'a> {
             Workspace::Project(copy) => copy.environment(),
             Workspace::Legacy(_) => Vec::new(),
         };
+        if self.behavior.has(Feature::UnbufferedPython) && std::env::var_os(UNBUFFERED).is_none() {
+            all.push((UNBUFFERED.to_owned(), "1".to_owned()));
+        }
         for (name, value) in self.variables {
             all.push((name.clone(), self.workspace.text(value)));
         }

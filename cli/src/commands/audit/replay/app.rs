@@ -88,6 +88,7 @@ impl AuditedApp {
         let builder = |port| {
             AppLaunch::new(&version.command, Workspace::Project(&copy), 0, port)
                 .variables(&version.variables)
+                .behavior(settings.behavior())
                 .preload(preload.clone())
                 .restart_points(config.directory.is_some())
         };
