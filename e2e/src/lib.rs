@@ -22,6 +22,7 @@ pub mod customer;
 pub mod dns;
 pub mod endpoint;
 pub mod forward;
+pub mod injector;
 pub mod kind;
 pub mod namespace;
 pub mod node;

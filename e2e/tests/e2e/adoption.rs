@@ -1,5 +1,7 @@
 //! A running Deployment of pypiserver goes behind Byzantine, and back.
 
+mod in_mesh;
+
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -45,9 +47,9 @@ struct Index {
 
 impl Index {
     /// Starts the Deployment, and uploads the package `before`.
-    async fn start(namespace: &str) -> Self {
+    async fn start(namespace: Namespace) -> Self {
         let mut index = Self {
-            namespace: Namespace::new(namespace),
+            namespace,
             service: Value::Null,
         };
         index.apply(&example("package-index-deployment.yaml"));
@@ -164,7 +166,7 @@ fn has_endpoints(index: &Index) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deployment_of_pypiserver_is_adopted_and_released() {
-    let index = Index::start("e2e-adoption").await;
+    let index = Index::start(Namespace::new("e2e-adoption")).await;
     let generation = index.get("deployment")["metadata"]["generation"].take();
     let stateless = example("adopt-deployment.yaml").replace("      path: /data\n", "");
     index.apply(&stateless.replace("Directory", "Memory"));
@@ -198,7 +200,7 @@ async fn a_deployment_of_pypiserver_is_adopted_and_released() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
 async fn pypiserver_loses_nothing_when_pods_are_deleted_at_every_stage() {
-    let index = Index::start("e2e-adoption-long").await;
+    let index = Index::start(Namespace::new("e2e-adoption-long")).await;
     let service = index.adopt();
     let disturb = |stage: &str| {
         if ["Reading", "Starting", "Pausing", "Copying"].contains(&stage) {

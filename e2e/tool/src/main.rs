@@ -2,8 +2,9 @@
 //!
 //! `pause` waits for the end, and `kubectl exec` does the rest: `kill`, `write`, `remove`, `read`
 //! and `search` need the node's process namespace and privileges; `probe` is an intruder's and
-//! needs none.
+//! needs none. `inject` is an admission webhook.
 
+mod injector;
 mod probe;
 mod processes;
 mod search;
@@ -34,6 +35,7 @@ usage: byzantine-e2e-tool pause
        byzantine-e2e-tool read POD_UID PROGRAM FILE
        byzantine-e2e-tool remove POD_UID PROGRAM FILE
        byzantine-e2e-tool search PROGRAM HEX...             bytes in the files that it has open
+       byzantine-e2e-tool inject HOST IMAGE                 a mesh's webhook, on port 8443
        byzantine-e2e-tool probe HOST:PORT                   TLS with a key that nobody pinned";
 
 fn run(words: &[&str]) -> Result<String, String> {
@@ -44,6 +46,10 @@ fn run(words: &[&str]) -> Result<String, String> {
         ["remove", pod, program, file] => processes::find(pod, program)?.remove(file),
         ["read", pod, program, file] => processes::find(pod, program)?.read(file),
         ["search", program, needles @ ..] => search::search(program, needles),
+        ["inject", host, image] => {
+            let Err(error) = injector::serve(host, image);
+            Err(error.to_string())
+        }
         ["probe", address] => probe::probe(address),
         _ => Err(USAGE.to_owned()),
     }

@@ -72,7 +72,7 @@ fn wallet(namespace: &Namespace) -> Service {
 }
 
 /// Deletes the volumes and the pods of these replicas.
-pub(super) fn destroy(namespace: &Namespace, service: &Service, replicas: &str) {
+pub(crate) fn destroy(namespace: &Namespace, service: &Service, replicas: &str) {
     let name = service.name();
     let selector =
         format!("--selector=byzantine.dev/service={name},byzantine.dev/replica in ({replicas})");
@@ -83,7 +83,7 @@ pub(super) fn destroy(namespace: &Namespace, service: &Service, replicas: &str) 
     );
 }
 
-pub(super) fn await_loss(service: &Service) {
+pub(crate) fn await_loss(service: &Service) {
     eventually("the operator names the way out", LIMIT, || {
         let ready = service.condition("Ready").map(|it| it.message);
         let is_told = ready.as_ref().is_some_and(|it| it.contains("byz recover"));
