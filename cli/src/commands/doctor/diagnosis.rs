@@ -333,7 +333,7 @@ impl Diagnosis {
 
     fn add_snapshots(&mut self, examination: &Examination) {
         if let Some(snapshots) = &examination.snapshots {
-            let known = BTreeSet::from_iter(self.differing_files.drain(..));
+            let known: BTreeSet<_> = self.differing_files.drain(..).collect();
             self.differing_files.extend(&known | &snapshots.differing);
             self.logs.extend(snapshots.logs.iter().cloned());
         }

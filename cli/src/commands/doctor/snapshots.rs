@@ -42,7 +42,7 @@ impl Snapshots {
         copies: &[ProjectCopy; 2],
     ) -> Result<Self, CliError> {
         let mut found = Self::default();
-        match found.run(settings, copies).await {
+        match Box::pin(found.run(settings, copies)).await {
             // An app that does not start again has no further point.
             Ok(()) | Err(CliError::App(_)) => Ok(found),
             Err(error) => Err(error),

@@ -66,7 +66,7 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     assert!(line.is_some_and(|it| it.starts_with(start)), "{printed}");
     let mut rows = printed
         .lines()
-        .map(|it| Vec::from_iter(it.split_whitespace()));
+        .map(|it| it.split_whitespace().collect::<Vec<_>>());
     assert!(
         rows.any(|it| it == ["--state-logs", "spec.app.state.logs"]),
         "{printed}"
