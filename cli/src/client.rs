@@ -16,7 +16,6 @@ pub(crate) mod identity;
 pub(crate) mod input;
 mod key;
 mod largest;
-mod local_policy;
 mod offer;
 pub(crate) mod pace;
 mod proven;

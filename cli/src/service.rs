@@ -5,6 +5,7 @@ pub(crate) mod admin;
 pub(crate) mod availability;
 pub(crate) mod data;
 pub(crate) mod last_copies;
+pub(crate) mod local_policy;
 pub(crate) mod membership;
 pub(crate) mod outbound_advice;
 pub(crate) mod target;

@@ -15,6 +15,7 @@ use crate::error::CliError;
 use crate::files::spool::{Body, MEMORY_BYTES};
 use crate::kubernetes::cluster::{self, Cluster};
 use crate::kubernetes::kubectl::{self, Kubectl, is_service_name};
+use crate::service::local_policy;
 use crate::{output, signals};
 use curl::CurlOptions;
 use report::ReportOptions;
@@ -95,7 +96,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
             cluster::check_unused(&arguments.kubectl)?;
             signals::exit_by_signal()?;
             let method = arguments.method(named)?;
-            let options = arguments.client.clone().or_local_policy(&urls)?;
+            let options = local_policy::add(arguments.client.clone(), &urls)?;
             (method, Client::new(&options, &urls)?, urls[0].clone(), urls)
         };
     let client = client.with_progress();

@@ -27,6 +27,7 @@ use crate::kubernetes::cluster::{self, Cluster};
 use crate::kubernetes::kubectl::{Kubectl, is_service_name};
 use crate::output;
 use crate::service::data::{self, ServiceRecord};
+use crate::service::local_policy;
 use connection::{Connection, Interim, needs_interim};
 use relay::Relay;
 
@@ -157,7 +158,7 @@ async fn connect(arguments: &ProxyArguments) -> Result<(Option<Cluster>, Client)
     let gateways: Result<Vec<_>, _> = addresses.iter().map(|it| gateway(it)).collect();
     let gateways = gateways?;
     cluster::check_unused(&arguments.kubectl)?;
-    let options = options.or_local_policy(&gateways)?;
+    let options = local_policy::add(options, &gateways)?;
     Ok((None, Client::new(&options, &gateways)?))
 }
 
