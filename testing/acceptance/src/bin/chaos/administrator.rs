@@ -16,6 +16,7 @@ use crate::exercised::Event;
 use crate::losses::LOST;
 use crate::maintenance::MAX_RESTARTS;
 use crate::schedule::REPLICAS;
+use crate::script::Id;
 use crate::world::{World, harness, within};
 
 /// In one recovery. A command may fail, if the next advice then works.
@@ -129,6 +130,19 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// Only `byz status` names the remedy for a write that no replay of a `Directory` app survives.
+    pub(crate) async fn pass_fatal_write(&mut self, write: Id) -> Checked {
+        match Advice::of(&self.byz_status().await?) {
+            Some(Advice::FromFiles(words)) => self.continue_from_files(&words).await,
+            Some(Advice::Void(words)) => {
+                self.voidable.set(None);
+                self.clients.void(write);
+                self.advised(&words, &["--yes"]).await.map(drop)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// If no replica serves, a third of the administrators stop the service first.

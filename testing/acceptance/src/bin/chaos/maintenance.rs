@@ -86,10 +86,13 @@ impl World {
     }
 
     /// Runs the command that a quorum's statuses name. If it voids another write, the history shows it.
-    async fn void_if_asked(&self) -> Checked {
+    async fn void_if_asked(&mut self) -> Checked {
         let Some(id) = self.voidable.get() else {
             return Ok(());
         };
+        if self.setup.state == State::Directory {
+            return self.pass_fatal_write(id).await;
+        }
         let statuses = self.statuses(&REPLICAS).await;
         let named = statuses.iter().map(|it| call_to_void(&it.to_string()));
         let named: Vec<String> = named.flatten().collect();
