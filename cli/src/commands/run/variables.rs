@@ -62,6 +62,5 @@ fn changes(first: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> 
     let all = modified
         .chain(removed.map(|it| (it, "removed")))
         .chain(added.map(|it| (it, "added")));
-    all.map(|(name, how)| format!("{name} ({how})"))
-        .collect()
+    all.map(|(name, how)| format!("{name} ({how})")).collect()
 }
