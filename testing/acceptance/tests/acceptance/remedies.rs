@@ -486,10 +486,11 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     let mut notes = Notes::of(launch, faults).await;
     notes.write("/").await;
     notes.service.stop().await;
-    // It passes its trial once the write below is made, and fails in the pause.
-    let failing = "(FAULTS / 'tried').touch()\n\
+    // It passes its trial once the write below is made, and fails in the pause on the other replicas.
+    let failing = "OWN, TRIED = os.environ['BYZANTINE_REPLICA'], FAULTS / 'tried'\n\
+        if not TRIED.exists():\n    TRIED.write_text(OWN)\n\
         while not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
-        if os.environ['BYZANTINE_REPLICA'] != '3':\n    sys.exit(3)\nDATABASE =";
+        if TRIED.read_text() != OWN:\n    sys.exit(3)\nDATABASE =";
     fs::write(
         project.path().join("app.py"),
         code.replacen("DATABASE =", failing, 1),
@@ -499,12 +500,16 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes
         .service
         .reconfigure(launch.with_options(&["--switch", "--max-pause=4m"]));
-    notes.service.start_without(Some(3)).await;
+    notes.service.spawn();
     // Until then the old version runs there, and could get the write only after it has expired.
-    let is_tried = async || notes.faults.path().join("tried").exists();
-    until("the trial begins", is_tried, |it| *it).await;
+    // The trial is not on replica 3 if that has become the primary.
+    let tried = notes.faults.path().join("tried");
+    let number = async || fs::read_to_string(&tried).ok()?.parse::<u8>().ok();
+    let trial = until("the trial begins", number, Option::is_some).await;
     notes.write("/dated").await;
-    notes.settle_on(0..3).await;
+    for replica in (0..4).filter(|it| Some(*it) != trial) {
+        notes.settle_on(replica..replica + 1).await;
+    }
     notes.fault("expired");
     notes.service.printed("switching: paused").await;
     notes.service.printed("was refused").await;
