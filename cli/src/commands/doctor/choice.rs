@@ -5,7 +5,8 @@
 
 use clap::ValueEnum as _;
 
-use super::examination::Examination;
+use super::pair::Pair;
+use super::restart_point::Effects;
 use super::settings::Settings;
 use crate::host::app::options::StateOption;
 
@@ -16,13 +17,12 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
-        let pair = examination.replicas(settings);
+    pub(super) fn new(settings: &Settings, pair: &Pair, restart_point: Option<&Effects>) -> Self {
         let mut outcomes = settings.exchanges.iter().zip(pair.outcomes()[0]);
         let has_write =
             outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && outcome.is_success());
         let memory = |reason| (StateOption::Memory, reason);
-        let (state, reason) = match &examination.restart_point {
+        let (state, reason) = match restart_point {
             _ if settings.is_state_given => (settings.state, "given with --state"),
             _ if pair.storage.is_empty() => memory("the app wrote no files, or only logs"),
             None => memory("no restart point could be tried"),

@@ -76,7 +76,7 @@ pub(super) struct Diagnosis {
 impl Diagnosis {
     pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
         let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
-        let choice = Choice::new(settings, examination);
+        let choice = examination.choice(settings);
         let mut diagnosis = Self {
             host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
             statuses: statuses(settings, &pair.series[0]),

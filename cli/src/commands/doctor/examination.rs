@@ -208,11 +208,19 @@ impl Examination {
         Ok(())
     }
 
+    pub(super) fn choice(&self, settings: &Settings) -> Choice {
+        Choice::new(
+            settings,
+            self.replicas(settings),
+            self.restart_point.as_ref(),
+        )
+    }
+
     /// Whether nothing so far speaks against certified snapshots.
     fn may_prune(&self, settings: &Settings) -> bool {
         let (pair, point) = (self.replicas(settings), self.restart_point.as_ref());
         point.is_some_and(Effects::has_passed)
-            && Choice::new(settings, self).state == StateOption::Directory
+            && self.choice(settings).state == StateOption::Directory
             && settings.exchanges.iter().any(|it| !settings.is_read(it))
             && !pair.has_differing_data
             && !pair.storage.is_compacted

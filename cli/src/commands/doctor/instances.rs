@@ -19,7 +19,7 @@ use super::outcome::{Outcome, Response};
 use super::private_files::listing;
 use super::settings::Settings;
 use super::written::Listing;
-use super::{outbound, sidecar, traffic};
+use super::{outbound, sidecar};
 use crate::error::CliError;
 use crate::files::paths::ReplicaDirectory;
 use crate::files::write_error;
@@ -147,7 +147,7 @@ impl<'a> Subject<'a> {
             subject.salt = 1;
             for (number, exchange) in (1..=ordinal).zip(&settings.exchanges) {
                 if settings.omits(exchange, number).is_none() {
-                    subject.send_as(&traffic::missing(), number).await?;
+                    subject.send_as(&missing(), number).await?;
                 }
             }
         }
@@ -449,4 +449,9 @@ fn point(settings: &Settings, ordinal: u64) -> RestartPoint {
         ordinal,
         time: settings.time(ordinal),
     }
+}
+
+/// A request for a page that no app has.
+pub(super) fn missing() -> Exchange {
+    Exchange::parse("GET /byz-doctor-missing").expect("it is a method and a path")
 }

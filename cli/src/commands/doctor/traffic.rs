@@ -6,14 +6,13 @@
 use bytes::Bytes;
 
 use super::finding::{Finding, Kind};
-use super::instances::Subject;
+use super::instances::{Subject, missing};
 use super::outcome::Outcome;
 use super::settings::Settings;
 use crate::error::CliError;
 use crate::local::exchange::Exchange;
 
 const CLIENTS: usize = 2;
-const MISSING: &str = "GET /byz-doctor-missing";
 const MALFORMED: &str = "{\"";
 
 /// One of the requests.
@@ -21,11 +20,6 @@ struct Added {
     exchange: Exchange,
     /// How a report describes it, unless it is one of the concurrent requests.
     probe: Option<&'static str>,
-}
-
-/// A request for a page that no app has.
-pub(super) fn missing() -> Exchange {
-    parsed(MISSING)
 }
 
 fn parsed(text: &str) -> Exchange {
