@@ -42,6 +42,7 @@ const SOURCES: &[&str] = &[
     "status.c",
     "symbols.c",
     "temporary.c",
+    "threaded_start.c",
     "timers.c",
     "workers.c",
     "write_log.c",

@@ -6,9 +6,11 @@
 // the C heap are still placed by the kernel.
 #include "python.h"
 
+#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "system.h"
+#include "threaded_start.h"
 
 /// Arenas start within 16 TiB above this address, far from where the kernel places anything.
 static const uint64_t REGION = 1ULL << 44;
@@ -52,6 +54,7 @@ void place_python_objects(void) {
     struct page *page = shared_with(PYTHON_ADDRESSES);
     void (*use)(struct arena_allocator *) = find_anywhere("PyObject_SetArenaAllocator");
     if (!page || !use) return;
+    watch_threaded_start(getenv("BYZANTINE_PAGE"));
     uint64_t offset;
     draw(page, &offset, sizeof offset);
     base = REGION + offset % REGION / ALIGNMENT * ALIGNMENT;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 
 #include "system.h"
+#include "threaded_start.h"
 
 /// The content of the file `PAGE.workers`; `src/workers.rs` reads the first field.
 static struct record {
@@ -28,6 +29,7 @@ void note_turn(struct page *page) {
 /// Finds workers that share a socket, also behind a proxy. Each leaves a lock on it, which no child
 /// inherits and which ends with its process. No app locks that byte, should the descriptor be a file's.
 static void note_acceptor(int listener) {
+    end_threaded_start();
     struct page *page = shared();
     if (!page || !record || record->are_several) return;
     struct flock lock = {.l_type = F_RDLCK, .l_start = INT64_MAX - 1, .l_len = 1};

@@ -10,6 +10,7 @@
 #include "files.h"
 #include "paths.h"
 #include "system.h"
+#include "threaded_start.h"
 
 enum { SLOTS = 256, SLOT_BYTES = 1024 };
 
@@ -22,6 +23,7 @@ __attribute__((constructor)) static void find_table(void) {
 }
 
 void log_write(int file) {
+    note_start_file(file);
     struct stat about;
     if (!*table || kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0)) return;
     if (!S_ISREG(about.st_mode) || !about.st_nlink) return;

@@ -14,6 +14,8 @@ mod page;
 #[doc(hidden)]
 pub mod reader;
 mod secret;
+#[doc(hidden)]
+pub mod threaded_start;
 mod timing;
 #[doc(hidden)]
 pub mod workers;

@@ -265,6 +265,7 @@ pub fn expect_start(page: &Path) -> io::Result<()> {
     let permissions = Permissions::from_mode(SHARED_MODE);
     replace(&warning_record(page), &[], permissions.clone())?;
     crate::workers::forget(page, permissions.clone())?;
+    crate::threaded_start::prepare(page, permissions.clone())?;
     replace(&owner_record(page), &[], permissions)
 }
 
