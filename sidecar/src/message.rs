@@ -5,6 +5,8 @@ pub mod diff;
 pub mod git_packets;
 pub mod idempotency;
 pub(crate) mod legacy;
+#[doc(hidden)]
+pub mod order;
 pub mod point_request;
 pub mod problem;
 pub mod request;

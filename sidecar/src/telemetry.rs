@@ -28,6 +28,7 @@ use crate::telemetry::status::{
     Counters, Divergence, EvidenceStatus, Observation, ObservationKind, ScheduleStatus,
 };
 
+pub(crate) use calls::Page;
 pub(crate) use drifts::Drifts;
 pub use metrics::Metrics;
 pub(crate) use metrics::{FORECAST_SECONDS, PHASES, integer};
@@ -79,7 +80,14 @@ impl Telemetry {
 
     /// Notes that two replicas' answers to one request differ.
     pub fn diverged(&self, divergence: Divergence) {
-        lock(&self.seen).divergences.add(divergence);
+        let seen = &mut *lock(&self.seen);
+        seen.pages.set_reordered(&divergence.request, false);
+        seen.divergences.add(divergence);
+    }
+
+    /// Notes that the last such difference on this method and target is only one of order.
+    pub(crate) fn reordered(&self, request: &str) {
+        lock(&self.seen).pages.set_reordered(request, true);
     }
 
     /// Notes that a replica's answer to a request is not the settled one.
@@ -121,13 +129,13 @@ impl Telemetry {
         found
     }
 
-    /// Notes certified calls of this agreed time, and whether each got a certified 502.
-    pub(crate) fn note_calls(&self, failures: impl Iterator<Item = bool>, time_ms: u64) {
+    /// Notes certified calls of this agreed time, each with its page and whether it got a certified 502.
+    pub(crate) fn note_calls(&self, certified: impl Iterator<Item = (Page, bool)>, time_ms: u64) {
         let (calls, time_ms) = (
             &mut lock(&self.seen).calls,
             time_ms.min(unix_milliseconds()),
         );
-        failures.for_each(|has_failed| calls.add(has_failed, time_ms));
+        certified.for_each(|(page, has_failed)| calls.add(page, has_failed, time_ms));
     }
 
     /// The latest calls of this configuration.

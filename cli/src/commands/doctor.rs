@@ -12,6 +12,7 @@ mod crash_safety;
 mod diagnosis;
 mod examination;
 mod fields;
+mod file_causes;
 mod finding;
 mod generators;
 mod history;

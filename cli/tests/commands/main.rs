@@ -22,6 +22,8 @@ mod doctor_state;
 mod epochs;
 mod evidence;
 #[cfg(target_os = "linux")]
+mod exact_causes;
+#[cfg(target_os = "linux")]
 mod fields;
 #[cfg(target_os = "linux")]
 mod forged_lines;

@@ -35,4 +35,7 @@ pub struct DifferingPage {
     pub failed: u64,
     /// The replicas whose response differed from those of more than f others.
     pub replicas: Vec<u8>,
+    /// Whether the responses that were compared last had the same parts in another order.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_order: bool,
 }

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::{ExplainedFile, FileCause};
+
 /// The snapshots of a `Directory` app on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -47,6 +49,18 @@ pub struct DirectoryDifference {
     pub count: usize,
     /// The first of them, each as `root/path (kind of difference)`, without control characters.
     pub files: Vec<String>,
+    /// Those of them whose difference has a known form.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub explained: Vec<ExplainedFile>,
+}
+
+impl DirectoryDifference {
+    /// Whether all files are known to hold the same data, in another order or with another time.
+    #[doc(hidden)]
+    pub fn has_equal_data(&self) -> bool {
+        let equal = self.explained.iter().filter(|it| it.cause.has_equal_data());
+        self.count > 0 && equal.count() == self.count
+    }
 }
 
 impl fmt::Display for DirectoryDifference {
@@ -66,6 +80,17 @@ impl fmt::Display for DirectoryDifference {
         }
         if self.count > self.files.len() {
             write!(formatter, " and {} more", self.count - self.files.len())?;
+        }
+        for (cause, files) in ExplainedFile::by_cause(&self.explained) {
+            let (problem, advice) = (cause.problem(&files), cause.advice());
+            write!(formatter, ". Cause: {problem}. Remedy: {advice}")?;
+        }
+        if self.has_equal_data() && !self.from_certified {
+            let repair = FileCause::repair("");
+            return write!(
+                formatter,
+                ". History is not pruned while no snapshot is certified; {repair}"
+            );
         }
         formatter.write_str(if self.repaired_at_point {
             ". It gets the certified files at a restart point, which `byz snapshot` requests; if \

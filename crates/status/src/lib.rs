@@ -11,6 +11,7 @@ mod configuration;
 mod differences;
 mod directory;
 mod evidence;
+mod file_causes;
 mod ledger;
 #[doc(hidden)]
 pub mod legacy;
@@ -35,6 +36,9 @@ pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
+pub use file_causes::{ExplainedFile, FileCause};
+#[doc(hidden)]
+pub use file_causes::{ORDER_ADVICE, ORDER_SOURCE};
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 #[doc(hidden)]
 pub use message::inert;

@@ -45,6 +45,8 @@ pub(super) enum Effect {
     Send(ReplicaId, Frame),
     /// A member's app answered otherwise than the own.
     Differs(Divergence),
+    /// That difference, on this method and target, is only one of order.
+    Reordered(String),
     /// A member's answer at this place is not the certified one.
     Outvoted(ReplicaId, Sequence, u32),
     /// This replica's answer at this place is not the certified one, and all such answers of the
@@ -178,7 +180,10 @@ impl Comparison {
                 if let Some(found) = slot.difference(from, answer) {
                     let failure = slot.failure(found.index, answer, self.weak_quorum);
                     self.findings.extend(failure);
+                    let is_reordered = slot.is_reordered(found.index, answer);
+                    let order = is_reordered.then(|| Effect::Reordered(found.request.clone()));
                     self.effects.push(Effect::Differs(found));
+                    self.effects.extend(order);
                 }
             }
         }

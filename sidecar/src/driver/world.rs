@@ -191,6 +191,7 @@ impl DriverIo {
             match effect {
                 Effect::Send(to, frame) => self.queue(Recipients::One(to), &frame),
                 Effect::Differs(divergence) => self.parts.telemetry.diverged(divergence),
+                Effect::Reordered(request) => self.parts.telemetry.reordered(&request),
                 Effect::Outvoted(replica, sequence, index) => {
                     self.notices.outvoted(replica, sequence, index);
                     if replica == self.own && !self.conduct.is_active() {

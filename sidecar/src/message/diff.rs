@@ -9,6 +9,7 @@ use byzantine_consensus::Answer;
 use byzantine_proof::{Digest, FieldBlock, ResponseLeaf};
 use serde_json::Value;
 
+use super::order::is_reordered;
 use crate::telemetry::status::Differs;
 
 /// Places that are named; more would only repeat themselves.
@@ -47,6 +48,28 @@ pub fn differences(ours: &Answer, theirs: &Answer) -> Vec<Differs> {
     found
 }
 
+/// Whether two answers differ only in the order of the parts of their content or their header
+/// fields. An `ETag` may follow the content.
+#[doc(hidden)]
+pub fn differ_only_in_order(ours: &Answer, theirs: &Answer) -> bool {
+    let has_moved = is_reordered(&ours.content, &theirs.content);
+    let values = |answer: &Answer, name: &str| {
+        let lines = block(answer).map(|it| it.values(name).collect::<Vec<_>>().join(&b'\n'));
+        lines.unwrap_or_default()
+    };
+    let found = differences(ours, theirs);
+    let is_order = |it: &Differs| match it.name.as_deref() {
+        Some("etag") => has_moved,
+        Some(name) => is_reordered(&values(ours, name), &values(theirs, name)),
+        None => it.part == "content" && has_moved,
+    };
+    !found.is_empty() && found.iter().all(is_order)
+}
+
+fn block(answer: &Answer) -> Option<FieldBlock> {
+    FieldBlock::parse(std::str::from_utf8(&answer.fields).ok()?).ok()
+}
+
 fn differs(part: &str, ours: String, theirs: String) -> Differs {
     Differs {
         part: part.to_owned(),
@@ -81,7 +104,6 @@ fn line_beside(answer: &Answer, other: &Answer) -> String {
 }
 
 fn headers(ours: &Answer, theirs: &Answer, found: &mut Vec<Differs>) {
-    let block = |answer: &Answer| FieldBlock::parse(std::str::from_utf8(&answer.fields).ok()?).ok();
     let (Some(ours), Some(theirs)) = (block(ours), block(theirs)) else {
         return;
     };
@@ -304,6 +326,22 @@ pub(crate) mod tests {
             told(&apart("a"), &answer(200, &[], &"a".repeat(9000))),
             [""; 0]
         );
+    }
+
+    #[test]
+    fn another_order_counts_only_if_nothing_else_differs() {
+        let ours = answer(200, &[("allow", "GET, PUT"), ("etag", "1")], "[1,2]");
+        for (status, allow, etag, content, expected) in [
+            (200, "GET, PUT", "2", "[2,1]", true),
+            (200, "PUT, GET", "1", "[1,2]", true),
+            (200, "GET, PUT", "1", "[1,2]", false),
+            (200, "GET, PUT", "2", "[1,2]", false),
+            (200, "GET", "1", "[2,1]", false),
+            (201, "GET, PUT", "1", "[2,1]", false),
+        ] {
+            let theirs = answer(status, &[("allow", allow), ("etag", etag)], content);
+            assert_eq!(differ_only_in_order(&ours, &theirs), expected, "{theirs:?}");
+        }
     }
 
     #[test]

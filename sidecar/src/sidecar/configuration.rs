@@ -445,6 +445,10 @@ impl Seat<'_> {
 
     fn admin(&self, shared: &Shared, releases: Releases) -> ConfiguredAdmin {
         let Foundation { config, stores, .. } = self.foundation;
+        let app_page = config.app.determinism.as_ref().map(|it| it.page.clone());
+        if let Some((store, page)) = stores.snapshots.directories().zip(app_page.as_ref()) {
+            store.set_app_page(page);
+        }
         let reporter = Reporter {
             membership: Arc::new(self.membership().clone()),
             replica: self.foundation.replica,
@@ -473,7 +477,7 @@ impl Seat<'_> {
             causes: shared.causes.subscribe(),
             member: self.member,
             in_pod: config.enrolment.is_some(),
-            app_page: config.app.determinism.as_ref().map(|it| it.page.clone()),
+            app_page,
             blocks_replays: config.outbound.block_replays,
             warnings: config.warnings(),
             version: shared.version.subscribe(),

@@ -17,6 +17,7 @@ mod databases;
 mod displaced;
 mod download;
 mod exclude;
+mod explanation;
 mod export;
 mod files;
 mod handover;
@@ -45,12 +46,13 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::directory::Permit;
 use byzantine_recovery::{Retention, Standing};
+use byzantine_status::ExplainedFile;
 
 use crate::config::StateDirectory;
 use crate::error::SnapshotError;
@@ -74,6 +76,7 @@ pub(crate) use chunks::intact_chunk;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
 pub use exclude::Exclude;
+pub(crate) use explanation::Explanation;
 pub(crate) use hot_journals::hot_journal;
 pub(crate) use kept::{Ended, Kept};
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
@@ -131,6 +134,8 @@ pub struct DirectorySnapshots {
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
     has_garbage: AtomicBool,
     difference: Mutex<Option<DirectoryDifference>>,
+    /// The app's page, beside which the preloaded library records what may explain a difference.
+    app_page: OnceLock<PathBuf>,
     last_shutdown: Mutex<LastShutdown>,
     origin: Mutex<Origin>,
     skipped_points: Mutex<SkippedPoints>,
@@ -157,6 +162,7 @@ impl DirectorySnapshots {
             board: Board::default(),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
+            app_page: OnceLock::new(),
             last_shutdown: Mutex::new(LastShutdown::load(store.join("last-shutdown"))),
             origin: Mutex::default(),
             skipped_points: Mutex::new(SkippedPoints::load(data)),
@@ -309,6 +315,10 @@ impl DirectorySnapshots {
         status
     }
 
+    pub(crate) fn set_app_page(&self, page: &Path) {
+        self.app_page.get_or_init(|| page.to_owned());
+    }
+
     /// Reports a difference until a local snapshot of that point or a later one is certified.
     pub(crate) fn note_difference(&self, difference: DirectoryDifference) {
         let mut known = lock(&self.difference);
@@ -316,6 +326,15 @@ impl DirectorySnapshots {
             tracing::warn!("{difference}");
         }
         *known = Some(difference);
+    }
+
+    /// Adds causes to the difference after call `ordinal`, if that is still reported.
+    pub(crate) fn explain_difference(&self, ordinal: u64, explained: &[ExplainedFile]) {
+        if let Some(known) = lock(&self.difference).as_mut()
+            && known.ordinal == ordinal
+        {
+            known.explained = explained.to_vec();
+        }
     }
 
     pub(crate) fn newest_summary(&self) -> Option<Summary> {
@@ -402,19 +421,19 @@ impl DirectorySnapshots {
     }
 
     /// The paths at which a local snapshot differs from a peer's encoded listing: the first `limit`
-    /// as printable text, and how many there are.
+    /// as printable text, how many there are, and the beginning of their explanation.
     pub(crate) fn differences(
         &self,
         own: &Summary,
         other: &[u8],
         limit: usize,
-    ) -> Result<(Vec<String>, usize), SnapshotError> {
+    ) -> Result<(Vec<String>, usize, Explanation), SnapshotError> {
         let (own, other) = (self.listing(own)?, Listing::parse(other)?);
         let (own, other) = (own.with_empty_indexes(), other.with_empty_indexes());
         let mut all = own.differences(&other);
         let first: Vec<String> = all.by_ref().take(limit).collect();
         let count = first.len() + all.count();
-        Ok((first, count))
+        Ok((first, count, Explanation::of(&own, &other, limit)))
     }
 
     pub(crate) fn has_garbage(&self) -> bool {

@@ -37,6 +37,8 @@ pub(crate) struct Split {
 pub(super) struct Pages {
     /// The one that differed last comes last.
     known: VecDeque<Page>,
+    /// The pages whose last compared responses differed only in order. They may not be known yet.
+    reordered: VecDeque<String>,
     faults: usize,
 }
 
@@ -76,6 +78,15 @@ impl Pages {
         self.known.push_back(page);
     }
 
+    pub(super) fn set_reordered(&mut self, request: &str, is_reordered: bool) {
+        let name = name_of(request);
+        self.reordered.retain(|it| it != name);
+        if is_reordered {
+            self.reordered.truncate(MAX_PAGES - 1);
+            self.reordered.push_front(name.to_owned());
+        }
+    }
+
     /// Whose fault the differences are, without the list of pages.
     pub(super) fn judge(&mut self, now_ms: u64) -> Differences {
         self.known.retain_mut(|page| {
@@ -109,6 +120,7 @@ impl Pages {
             let mut it = DifferingPage::default();
             (it.page, it.requests, it.failed) = (page.name.clone(), page.requests, page.failed);
             it.replicas = page.opposed.keys().copied().collect();
+            it.only_order = self.reordered.contains(&page.name);
             it
         };
         self.known.iter().map(listed).collect()

@@ -1,6 +1,6 @@
 //! The differences between two series of responses, as replicas would see them.
 
-use byzantine_sidecar::message::diff::differences;
+use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
 
 use super::finding::{Finding, Kind};
 use super::outcome::Outcome;
@@ -50,8 +50,12 @@ impl Comparison {
         if found.iter().any(Finding::is_status) || self.excused.contains(exchange) {
             found.retain(Finding::is_status);
         }
+        let is_reordered = !found.is_empty() && differ_only_in_order(&ours.answer, &theirs.answer);
         for finding in &mut found {
             finding.drift = ours.drift.or(theirs.drift);
+            if is_reordered {
+                finding.blame_order();
+            }
         }
         found
     }

@@ -120,7 +120,7 @@ impl Diagnosis {
         diagnosis.add_unordered(settings);
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(settings, examination);
-        diagnosis.add_snapshots(examination);
+        diagnosis.add_snapshots(pair, examination);
         let unfinished = examination.unfinished.iter();
         let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
         diagnosis.findings.extend(unfinished);
@@ -331,12 +331,17 @@ impl Diagnosis {
         self.idle = Some(idle.changes.clone());
     }
 
-    fn add_snapshots(&mut self, examination: &Examination) {
+    fn add_snapshots(&mut self, pair: &Pair, examination: &Examination) {
+        let mut causes = pair.causes.clone();
         if let Some(snapshots) = &examination.snapshots {
             let known: BTreeSet<_> = self.differing_files.drain(..).collect();
             self.differing_files.extend(&known | &snapshots.differing);
             self.logs.extend(snapshots.logs.iter().cloned());
+            causes.extend(snapshots.causes.clone());
         }
+        let causes = causes.iter();
+        self.warnings
+            .extend(causes.map(|(path, cause)| Warning::differing_file(path, *cause)));
     }
 
     /// Its effects are problems only for a `Directory` app.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use byzantine_determinism::Drift;
 use byzantine_sidecar::telemetry::status::Differs;
+use byzantine_status::{ORDER_ADVICE, ORDER_SOURCE};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -244,6 +245,14 @@ impl Finding {
     fn is_byte_range(&self) -> bool {
         let pointer = self.differs.pointer.as_ref();
         pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
+    }
+
+    /// Says that the responses have the same parts. Other kinds have a better known cause.
+    pub(super) fn blame_order(&mut self) {
+        self.remark("only the order of the response's parts differs");
+        if matches!(self.kind, Kind::Difference | Kind::Restart) {
+            self.advice = format!("{ORDER_SOURCE}: {ORDER_ADVICE}");
+        }
     }
 
     /// Makes it the effect of a restart point that has followed a login.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use byzantine_resource::Determinism;
 
 use super::crash_safety::Storage;
+use super::file_causes::{self, FileCauses};
 use super::generators::Code;
 use super::host;
 use super::instances::Subject;
@@ -43,6 +44,7 @@ pub(super) struct Pair {
     pub(super) storage: Storage,
     /// Written files whose content differs between the two.
     pub(super) differing: Vec<PathBuf>,
+    pub(super) causes: FileCauses,
     /// The patterns that cover the logs among them.
     pub(super) logs: BTreeSet<String>,
     /// Whether these leave any.
@@ -119,6 +121,7 @@ impl Pair {
             has_workers,
             has_differing_data: !differing.iter().all(|it| is_covered(&copies[0], it, &logs)),
             logs,
+            causes: file_causes::of(copies, &differing),
             differing,
             left_outside: after.changed_since(&before),
             ..pair

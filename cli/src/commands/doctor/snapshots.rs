@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::file_causes::{self, FileCauses};
 use super::instances::{Subject, Variant};
 use super::private_files::{differing_in_snapshots, is_covered, listing, log_patterns};
 use super::settings::Settings;
@@ -30,6 +31,7 @@ pub(super) struct Snapshots {
     /// The writes that succeeded.
     pub(super) writes: usize,
     pub(super) differing: BTreeSet<PathBuf>,
+    pub(super) causes: FileCauses,
     /// The patterns that cover the logs among those files.
     pub(super) logs: BTreeSet<String>,
     /// Whether these leave any.
@@ -69,6 +71,7 @@ impl Snapshots {
             self.logs.extend(log_patterns(&copies[0], &[], &differing));
             let is_log = |name: &PathBuf| is_covered(&copies[0], name, &self.logs);
             self.has_differing_data = !differing.iter().all(is_log);
+            self.causes.extend(file_causes::of(copies, &differing));
             self.differing.extend(differing);
             if !has_served || self.has_differing_data {
                 break;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use byzantine_determinism::{reader, workers};
+use byzantine_status::FileCause;
 use serde::Serialize;
 
 use super::finding::{FINISH_FIRST, Finding, NO_TIMERS};
@@ -40,6 +41,17 @@ impl Warning {
     pub(super) fn shared_file(path: &Path) -> Self {
         let message = format!("all instances write to {}", path.display());
         Self::new("shared-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn differing_file(path: &Path, cause: FileCause) -> Self {
+        let kind = match cause {
+            FileCause::AddressOrder => "address-order",
+            FileCause::FileOrder => "file-order",
+            FileCause::FileTime => "file-time",
+            _ => "threaded-start",
+        };
+        let message = cause.problem(&path.display().to_string());
+        Self::new(kind, message, cause.advice()).about(path)
     }
 
     pub(super) fn unwatched_readers() -> Self {

@@ -1,6 +1,6 @@
 //! Which call a snapshot must have, and how far that is, from the replicas' reports.
 
-use byzantine_status::{DirectoryStatus, PointStatus, Remedy, Status};
+use byzantine_status::{DirectoryStatus, ExplainedFile, FileCause, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
@@ -121,11 +121,21 @@ impl<'a> Goal<'a> {
 
     fn differing(&self, all: &[&DirectoryStatus], statuses: &[Option<Status>]) -> CliError {
         let differences = all.iter().filter_map(|it| it.difference.as_ref());
-        let mut files: Vec<String> = differences.flat_map(|it| it.files.clone()).collect();
+        let differences: Vec<_> = differences.collect();
+        let mut files: Vec<String> = differences.iter().flat_map(|it| it.files.clone()).collect();
         files.sort_unstable();
         files.dedup();
-        let next = match remedy(statuses) {
+        let is_witnessed = |file: &&ExplainedFile| {
+            let saying = differences.iter().filter(|it| it.explained.contains(file));
+            saying.count() >= self.witnesses
+        };
+        let explained = differences.iter().flat_map(|it| &it.explained);
+        let causes = ExplainedFile::by_cause(explained.filter(is_witnessed));
+        let step = match remedy(statuses) {
             Some((remedy @ Remedy::TrustSnapshot, _)) => remedy.next_step(self.service),
+            _ if differences.iter().all(|it| it.has_equal_data()) => {
+                FileCause::repair(self.service)
+            }
             _ => format!(
                 "each replica restarts from its own snapshot; `byz status` says how to leave logs \
                  and disposable files out. If the files hold data, `byz recover{} --from-files` \
@@ -134,10 +144,16 @@ impl<'a> Goal<'a> {
             ),
         };
         let why = "the replicas took a snapshot, but it cannot be certified: their files differ";
-        match quoted(&summary(&files)) {
-            files if files.is_empty() => failure(why, next),
-            files => failure(format!("{why} in {files}"), next),
+        let mut why = vec![match quoted(&summary(&files)) {
+            files if files.is_empty() => why.to_owned(),
+            files => format!("{why} in {files}"),
+        }];
+        let mut next = vec![step];
+        for (cause, files) in causes {
+            why.push(cause.problem(&quoted(&files)));
+            next.push(cause.advice().to_owned());
         }
+        failure(why.join(". Cause: "), next.join(". Remedy: "))
     }
 }
 

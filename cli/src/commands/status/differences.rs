@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_status::{Differences, DifferingPage, ObservationKind, Status, WholeStatus};
+use byzantine_status::{
+    Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status, WholeStatus,
+};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
@@ -55,8 +57,10 @@ impl Agreed {
     }
 
     pub(super) fn findings(&self) -> Vec<Finding> {
+        let is_order = self.has_pages() && self.pages.iter().all(|it| it.only_order);
+        let advice = if is_order { ORDER_ADVICE } else { DOCTOR };
         let cause = self.nondeterministic;
-        let cause = cause.then(|| Finding::new(NONDETERMINISTIC).advising("", DOCTOR));
+        let cause = cause.then(|| Finding::new(NONDETERMINISTIC).advising("", advice));
         let pages = self.pages.iter().map(|it| Finding::new(self.line(it)));
         cause.into_iter().chain(pages).collect()
     }
@@ -68,7 +72,11 @@ impl Agreed {
         if !it.replicas.is_empty() && it.replicas.iter().all(|it| self.suspects.contains(it)) {
             parts.push(format!("only on {}", named(&it.replicas)));
         }
-        parts.join(", ")
+        let line = parts.join(", ");
+        if it.only_order {
+            return format!("{line}; only the order of its parts differs, and {ORDER_SOURCE}");
+        }
+        line
     }
 }
 
@@ -88,6 +96,7 @@ fn pages(reports: &[&Differences], needed: usize) -> Vec<DifferingPage> {
         };
         let mut page = DifferingPage::default();
         (page.requests, page.failed) = (reached(|it| it.requests)?, reached(|it| it.failed)?);
+        page.only_order = listed.values().filter(|it| it.only_order).count() >= needed;
         let replicas = listed
             .values()
             .map(|it| it.replicas.iter().copied().collect());

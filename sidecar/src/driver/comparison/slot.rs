@@ -10,7 +10,7 @@ use byzantine_proof::{Digest, LeafKind, ReplicaId};
 use byzantine_recovery::differences::Event;
 
 use super::Effect;
-use crate::message::diff::{differences, leaf};
+use crate::message::diff::{differ_only_in_order, differences, leaf};
 use crate::message::request::is_safe;
 use crate::telemetry::status::Divergence;
 
@@ -249,6 +249,12 @@ impl Slot {
             settled: false,
             differs: found.into_iter().next()?,
         })
+    }
+
+    /// Whether a member's answer at this index has the parts of the own one in another order.
+    pub(super) fn is_reordered(&self, index: u32, theirs: &Answer) -> bool {
+        let ours = self.answer(index as usize);
+        ours.is_some_and(|ours| differ_only_in_order(ours, theirs))
     }
 
     pub(super) fn outcomes(&self) -> &[Outcome] {

@@ -286,7 +286,7 @@ fn is_name(name: &[u8]) -> bool {
 }
 
 /// A path as short text without control characters.
-fn printable(path: &[u8]) -> String {
+pub(super) fn printable(path: &[u8]) -> String {
     const SHOWN_BYTES: usize = 200;
     let shown = String::from_utf8_lossy(&path[..path.len().min(SHOWN_BYTES)]);
     let cut = if path.len() > SHOWN_BYTES { "..." } else { "" };

@@ -1,4 +1,5 @@
-//! Names the files in which a local snapshot differs, by fetching the listing of a peer's.
+//! Names the files in which a local snapshot differs, by fetching the listing of a peer's, and then
+//! the chunks that may explain why.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +7,7 @@ use byzantine_proof::{Digest, ReplicaId};
 
 use super::DirectoryMessage;
 use super::reports::Reports;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Summary};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
 use crate::telemetry::status::DirectoryDifference;
 
 /// The time between the starts of two comparisons, and so the time that each may take.
@@ -34,6 +35,8 @@ struct Comparison {
     other: Summary,
     listing: Vec<u8>,
     received: usize,
+    /// Present once the listings are known to differ.
+    explanation: Option<Explanation>,
     difference: DirectoryDifference,
 }
 
@@ -71,6 +74,7 @@ impl Comparisons {
             other: other.clone(),
             listing: Vec::new(),
             received: 0,
+            explanation: None,
             difference,
         };
         self.current.insert(comparison).request()
@@ -87,43 +91,59 @@ impl Comparisons {
             .current
             .as_mut()
             .filter(|it| it.difference.peer == from.0)?;
-        let fits = (current.listing.len() + bytes.len()) as u64 <= current.other.listing.bytes;
-        if !fits || current.awaited()? != Digest::of(bytes) {
+        if current.awaited()? != Digest::of(bytes) {
             return None;
         }
-        current.listing.extend_from_slice(bytes);
-        current.received += 1;
-        if let Some(request) = current.request() {
-            return Some(request);
-        }
-        let Comparison {
-            own,
-            listing,
-            mut difference,
-            ..
-        } = self.current.take()?;
-        match store.differences(&own, &listing, NAMED_PATHS) {
-            // They differ only in `-shm` files. Until one is certified, the next peer is asked too.
-            Ok((_, 0)) if difference.from_certified => self.finished = Some(own.digest()),
-            Ok((_, 0)) => {
-                if let Err(error) = store.offer_with_empty_indexes(&own) {
-                    tracing::warn!(%error, "cannot store a snapshot without SQLite's indexes");
-                }
+        if let Some(explanation) = &mut current.explanation {
+            explanation.receive(store, bytes);
+            store.explain_difference(current.difference.ordinal, explanation.explained());
+        } else {
+            if (current.listing.len() + bytes.len()) as u64 > current.other.listing.bytes {
+                return None;
             }
-            Ok((files, count)) => {
-                self.finished = Some(own.digest());
-                (difference.count, difference.files) = (count, files);
-                store.note_difference(difference);
+            current.listing.extend_from_slice(bytes);
+            current.received += 1;
+            if current.awaited().is_none() && current.compare_listings(store) {
+                self.finished = Some(current.own.digest());
             }
-            Err(error) => tracing::debug!(%from, %error, "cannot compare snapshots"),
         }
-        None
+        let request = current.request();
+        self.current.take_if(|_| request.is_none());
+        request
     }
 }
 
 impl Comparison {
+    /// Returns whether no other peer needs to be asked.
+    fn compare_listings(&mut self, store: &DirectorySnapshots) -> bool {
+        match store.differences(&self.own, &self.listing, NAMED_PATHS) {
+            // They differ only in `-shm` files. Until one is certified, the next peer is asked too.
+            Ok((_, 0, _)) if self.difference.from_certified => return true,
+            Ok((_, 0, _)) => {
+                if let Err(error) = store.offer_with_empty_indexes(&self.own) {
+                    tracing::warn!(%error, "cannot store a snapshot without SQLite's indexes");
+                }
+            }
+            Ok((files, count, explanation)) => {
+                (self.difference.count, self.difference.files) = (count, files);
+                self.difference.explained = explanation.explained().to_vec();
+                // The peer may send nothing more.
+                store.note_difference(self.difference.clone());
+                self.explanation = Some(explanation);
+                return true;
+            }
+            Err(error) => {
+                tracing::debug!(from = self.difference.peer, %error, "cannot compare snapshots");
+            }
+        }
+        false
+    }
+
     fn awaited(&self) -> Option<Digest> {
-        self.other.listing.chunks.get(self.received).copied()
+        match &self.explanation {
+            Some(explanation) => explanation.awaited(),
+            None => self.other.listing.chunks.get(self.received).copied(),
+        }
     }
 
     fn request(&self) -> Option<(ReplicaId, DirectoryMessage)> {
