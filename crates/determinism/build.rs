@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const SOURCES: &[&str] = &[
+    "background.c",
     "class_file.c",
     "clock.c",
     "deadlines.c",
@@ -14,6 +15,7 @@ const SOURCES: &[&str] = &[
     "elf.c",
     "executable.c",
     "executing.c",
+    "hash_seeds.c",
     "identity.c",
     "idle.c",
     "java.c",
@@ -23,7 +25,10 @@ const SOURCES: &[&str] = &[
     "monotonic.c",
     "names.c",
     "numbered.c",
+    "objects.c",
     "opening.c",
+    "openssl.c",
+    "openssl_config.c",
     "outbound.c",
     "owner.c",
     "page.c",

@@ -39,7 +39,7 @@ impl Version {
         Self::new(5, 10, 6, LibraryVersion::V3),
         Self::new(6, 11, 7, LibraryVersion::V6),
         Self::new(7, 12, 8, LibraryVersion::V7),
-        Self::new(8, 13, 9, LibraryVersion::V7),
+        Self::new(8, 13, 9, LibraryVersion::V8),
     ];
 
     /// The version with this number.
@@ -90,6 +90,8 @@ pub enum LibraryVersion {
     V6,
     /// That of behavior version 7.
     V7,
+    /// That of behavior version 8.
+    V8,
 }
 
 impl LibraryVersion {

@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <string.h>
 
+#include "openssl.h"
 #include "page.h"
 #include "runtimes.h"
 #include "system.h"
@@ -26,11 +27,19 @@ static const struct replacement *replacement_of(const char *name) {
     return NULL;
 }
 
+/// A runtime looks up a function in each extension that it loads, before the extension runs.
+static void notice_openssl(void *(*look_up)(void *, const char *), void *library) {
+    void *setter = look_up(library, OPENSSL_SETTER);
+    if (setter) adopt_loaded_openssl(setter);
+    else LOOK_UP("dlerror", dlerror)();
+}
+
 /// Any other lookup must stay a tail call: the C library looks at who called.
 WRAP(void *, dlsym, void *library, const char *name) {
     __auto_type original = ORIGINAL(dlsym);
     if (!original) return NULL;
     int is_named = library != RTLD_DEFAULT && library != RTLD_NEXT;
+    if (is_named && shared_with(ALL_OPENSSL)) notice_openssl(original, library);
     const struct replacement *replacement = is_named ? replacement_of(name) : NULL;
     if (!replacement) return original(library, name);
     void *found = original(library, name);

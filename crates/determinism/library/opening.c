@@ -5,6 +5,7 @@
 
 #include "devices.h"
 #include "files.h"
+#include "openssl.h"
 #include "page.h"
 #include "paths.h"
 #include "reader.h"
@@ -136,15 +137,17 @@ static int flags_of(const char *mode) {
     return O_WRONLY | O_CREAT | (*mode == 'w' ? O_TRUNC : 0);
 }
 
-WRAP(FILE *, fopen, const char *path, const char *mode) {
+static FILE *open_stream(const char *path, const char *mode, void *caller) {
     if (is_refused(AT_FDCWD, path)) return NULL;
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
-    FILE *stream = ORIGINAL(fopen)(path, mode);
+    FILE *stream = LOOK_UP("fopen", fopen)(path, mode);
     after(opening, stream ? fileno(stream) : -1, stream);
     int device = stream ? -1 : note_device(-1, path, flags_of(mode) | O_CLOEXEC);
-    return device < 0 ? agreed_stream(stream, mode) : fdopen(device, mode);
+    return device < 0 ? with_openssl_provider(agreed_stream(stream, mode), path, mode, caller) : fdopen(device, mode);
 }
-WRAP(FILE *, fopen64, const char *path, const char *mode) { return wrap_fopen(path, mode); }
+
+WRAP(FILE *, fopen, const char *path, const char *mode) { return open_stream(path, mode, __builtin_return_address(0)); }
+WRAP(FILE *, fopen64, const char *path, const char *mode) { return open_stream(path, mode, __builtin_return_address(0)); }
 
 WRAP(FILE *, freopen, const char *path, const char *mode, FILE *old) {
     if (is_refused(AT_FDCWD, path)) return NULL;

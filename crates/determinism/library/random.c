@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include "chacha.h"
+#include "hash_seeds.h"
 #include "page.h"
 #include "runtimes.h"
 #include "system.h"
@@ -44,11 +45,11 @@ uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
 
 /// Behavior V3: a library may draw a seed or an ID once in each thread, and so only on the replicas
 /// whose pool has picked a new one. With a stream for each length, that leaves other draws alone.
-static void take_by_length(struct page *page, void *buffer, size_t length) {
+static void take_from(struct page *page, uint64_t stream, void *buffer, size_t length) {
     int is_starting = page->starting, place = page->running & 1;
     struct moment *now = is_starting ? &page->start : &page->requests[place];
     struct lengths *taken = is_starting ? &page->start_lengths : &page->request_lengths[place];
-    uint64_t stream = length < LENGTH_STREAMS ? length : 0, blocks = (length + 63) / 64;
+    uint64_t blocks = (length + 63) / 64;
     uint64_t counter = __atomic_fetch_add(&taken->blocks[stream], blocks, __ATOMIC_RELAXED);
     copy_blocks(now, BY_LENGTH | stream << 48 | counter, buffer, length);
 }
@@ -59,7 +60,14 @@ void draw(struct page *page, void *buffer, size_t length) {
     if (is_side || !HAS(page->behavior, RANDOM_PER_LENGTH) || is_node || is_python || is_go)
         take_bytes(present(page), is_side, buffer, length);
     else
-        take_by_length(page, buffer, length);
+        take_from(page, length < LENGTH_STREAMS ? length : 0, buffer, length);
+}
+
+/// These are the streams of the lengths from 49 to 63 bytes, which apps rarely draw.
+void draw_apart(struct page *page, void *buffer, size_t length) {
+    enum { FIRST_STREAM = 49 };
+    if (uses_side_stream(page)) take_bytes(present(page), 1, buffer, length);
+    else take_from(page, FIRST_STREAM + length % (LENGTH_STREAMS - FIRST_STREAM), buffer, length);
 }
 
 // ---- The C library's functions ----
@@ -68,6 +76,7 @@ PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
     enum { INSECURE = 4 };
     struct page *page = shared();
     if (page && buffer) {
+        if (flags & INSECURE && seed_hash_maps(page, buffer, length, __builtin_return_address(0))) return length;
         // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
         int is_hash_seed = flags & INSECURE && HAS(page->behavior, RUNTIME_GENERATORS) && is_secondary();
         if (is_hash_seed) take_bytes(present(page), 1, buffer, length);

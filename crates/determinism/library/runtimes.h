@@ -15,5 +15,8 @@ void become_main_thread(void);
 
 struct page;
 
+/// Behavior V8: `draw` for a library whose draws must not shift the app's, as those of a TLS connection would.
+void draw_apart(struct page *page, void *buffer, size_t length);
+
 /// Whether this thread draws from the side stream now.
 int uses_side_stream(struct page *page);

@@ -4,11 +4,11 @@
 #include "devices.h"
 #include "files.h"
 #include "monotonic.h"
+#include "openssl.h"
 #include "outbound.h"
 #include "page.h"
 #include "python.h"
 #include "reader.h"
-#include "runtimes.h"
 #include "system.h"
 #include "timing.h"
 #include "workers.h"
@@ -30,19 +30,8 @@ struct page *shared(void) {
     return page = found;
 }
 
-struct rand_method {
-    void *seed;
-    int (*bytes)(unsigned char *, int);
-    void *cleanup, *add;
-    int (*pseudo_bytes)(unsigned char *, int);
-    int (*status)(void);
-};
-static int is_seeded(void) { return 1; }
-
-/// Before `main`. A program that has OpenSSL inside, such as node, does not see our RAND_bytes, and
-/// is asked to call it.
+/// Before `main`.
 __attribute__((constructor)) static void start(void) {
-    static const struct rand_method ours = {NULL, RAND_bytes, NULL, NULL, RAND_bytes, is_seeded};
     resolve_all();
     if (!shared()) return;
     if (shared_with(AGREED_TIMING) && begin_agreed_timing(getenv("BYZANTINE_PAGE"), getenv(TIMING_VARIABLE))) {
@@ -52,6 +41,5 @@ __attribute__((constructor)) static void start(void) {
     watch_inherited();
     note_inherited_devices();
     place_python_objects();
-    int (*use)(const struct rand_method *) = find_anywhere("RAND_set_rand_method");
-    if (use) use(&ours);
+    adopt_linked_openssl();
 }

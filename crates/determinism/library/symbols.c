@@ -120,6 +120,8 @@ static void *find(struct search search) {
 
 void *find_anywhere(const char *name) { return find((struct search){.name = name}); }
 
+int defines(struct dl_phdr_info *object, const char *name) { return visit(object, 0, &(struct search){.name = name}); }
+
 void *find_variable(const char *name, unsigned long *size) {
     struct search search = {.name = name};
     if (!dl_iterate_phdr(visit, &search)) return NULL;

@@ -31,6 +31,19 @@ void *find_anywhere(const char *name);
 /// The same for a variable, with its size.
 void *find_variable(const char *name, unsigned long *size);
 
+/// Whether one loaded object defines a function.
+struct dl_phdr_info;
+int defines(struct dl_phdr_info *object, const char *name);
+
+/// Whether the constants of the program or library with the code at `caller` contain a text.
+int object_has_text(void *caller, const char *text);
+
+/// Whether that program or library exports a function.
+int object_exports(void *caller, const char *name);
+
+/// This thread's thread-local variables in that program or library, with their size, or NULL.
+void *thread_storage(void *caller, unsigned long *size);
+
 /// The path by which this library was loaded.
 const char *own_path(void);
 

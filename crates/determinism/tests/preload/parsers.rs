@@ -6,7 +6,7 @@ use crate::libc::{compile, sanitized};
 
 #[test]
 fn generated_input_is_parsed_within_bounds() {
-    for name in ["parsers.c", "classes.c"] {
+    for name in ["parsers.c", "classes.c", "configurations.c"] {
         succeeds(Command::new(sanitized(name)).args(["1", "20000"]));
     }
 }
@@ -14,15 +14,17 @@ fn generated_input_is_parsed_within_bounds() {
 #[test]
 #[ignore = "needs Clang and five minutes; `cargo xtask nightly` runs it"]
 fn fuzzing_finds_no_memory_error() {
-    let mut clang = Command::new("clang");
-    clang.args([
-        "-DFUZZ",
-        "-fsanitize=fuzzer,address,undefined",
-        "-fno-sanitize-recover=all",
-    ]);
-    let mut fuzzer = Command::new(compile(clang, &["classes.c"], "fuzzer"));
-    fuzzer.current_dir(env!("CARGO_TARGET_TMPDIR"));
-    succeeds(fuzzer.args(["-max_total_time=300", "-timeout=10"]));
+    for name in ["classes.c", "configurations.c"] {
+        let mut clang = Command::new("clang");
+        clang.args([
+            "-DFUZZ",
+            "-fsanitize=fuzzer,address,undefined",
+            "-fno-sanitize-recover=all",
+        ]);
+        let mut fuzzer = Command::new(compile(clang, &[name], "fuzzer"));
+        fuzzer.current_dir(env!("CARGO_TARGET_TMPDIR"));
+        succeeds(fuzzer.args(["-max_total_time=150", "-timeout=10"]));
+    }
 }
 
 fn succeeds(command: &mut Command) {

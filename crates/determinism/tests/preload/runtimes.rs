@@ -95,6 +95,31 @@ fn python_objects_have_the_same_addresses_on_every_replica() {
     }
 }
 
+/// Python loads OpenSSL with its module `ssl`. `BN_rand` draws by calls inside OpenSSL, as a signature does.
+#[test]
+#[ignore = "needs Python; `cargo xtask ci` runs it"]
+fn an_openssl_that_is_loaded_later_draws_agreed_bytes_without_shifting_the_app() {
+    const PYTHON: &str = "
+import _ssl, ctypes, os, sys
+crypto = ctypes.CDLL(getattr(_ssl, '__file__', None))
+crypto.BN_new.restype, crypto.BN_bn2hex.restype = ctypes.c_void_p, ctypes.c_char_p
+number = ctypes.c_void_p(crypto.BN_new())
+for _ in range(int(sys.argv[1])):
+    assert crypto.BN_rand(number, 256, -1, 0)
+print(crypto.BN_bn2hex(number).decode(), os.urandom(32).hex())";
+    for (behavior, agree) in [(Behavior::V7, false), (Behavior::V8, true)] {
+        let [one, other, after_more] = ["1", "1", "2"].map(|draws| {
+            let replica = Replica::new(behavior);
+            let app = Process::start(replica.command("python3").args(["-c", PYTHON, draws]));
+            let words = app.greeting.split(' ');
+            words.map(str::to_owned).collect::<Vec<_>>()
+        });
+        assert_eq!(one[0] == other[0], agree, "{behavior:?}");
+        assert_ne!(one[0], after_more[0]);
+        assert_eq!(one[1], after_more[1], "{behavior:?}");
+    }
+}
+
 #[test]
 #[ignore = "needs a JDK; `cargo xtask ci` runs it"]
 fn java() {

@@ -71,6 +71,7 @@ mod stopping;
 mod switching;
 mod tentative;
 mod third_party;
+mod timers;
 mod timing;
 mod unmodified;
 mod unread_bodies;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod openssl;
 mod rotation;
 
 use std::io::Write as _;
