@@ -131,9 +131,6 @@ fn on_origin(subject: Subject<'_>, origin: Origin<'_>, job: &Job, runs: bool) ->
     pod["nodeSelector"] = json!(subject.service.spec.template.node_selector);
     // It is no replica, and may have to share the node of the volume with one.
     pod["topologySpreadConstraints"] = Value::Null;
-    if let Some(Value::Object(affinity)) = pod.get_mut("affinity") {
-        affinity.remove("podAntiAffinity");
-    }
     // Another `fsGroup` than the Deployment's would change the owners of its files.
     pod["securityContext"] = json!(PodSecurityContext {
         run_as_non_root: Some(true),
@@ -145,7 +142,11 @@ fn on_origin(subject: Subject<'_>, origin: Origin<'_>, job: &Job, runs: bool) ->
     }
     let volume = specs::claim_volume("data", origin.claim, job.read_only);
     let labels = specs::entry("byzantine.dev/origin", &subject.name());
-    let template = template(subject, labels.clone(), pod, &volume);
+    let mut template = template(subject, labels.clone(), pod, &volume);
+    // The digest still covers this rule, so that the pod of an earlier operator is kept.
+    if let Some(Value::Object(affinity)) = template["spec"].get_mut("affinity") {
+        affinity.remove("podAntiAffinity");
+    }
     let name = name(&subject.name());
     workload::single_pod(name, subject.metadata(), labels, &template, runs)
 }

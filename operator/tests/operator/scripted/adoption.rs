@@ -404,6 +404,9 @@ fn the_pod_on_the_volume_may_share_a_node_with_a_replica() {
     namespace.until(|it| it.has(Kind::Pod, WRITER));
     let affinity = &namespace.body(Kind::Pod, WRITER)["spec"]["affinity"];
     assert_eq!(affinity["podAntiAffinity"], Value::Null);
+    // Earlier operators gave this digest to their pod, which would else be replaced.
+    let annotations = &namespace.body(Kind::Pod, WRITER)["metadata"]["annotations"];
+    assert_eq!(annotations["byzantine.dev/copy"], "8f23422516");
     namespace.reach(Stage::Adopted);
     let affinity = &namespace.body(Kind::Pod, "wallet-0-0")["spec"]["affinity"];
     assert_eq!(affinity["podAntiAffinity"], apart);
