@@ -74,14 +74,23 @@ impl Assessment<'_> {
         count(self.members.iter().filter(|member| is(member.state)))
     }
 
-    /// Replicas that take part and are well.
+    /// Replicas that take part.
     fn active(&self) -> u32 {
         self.count(|state| state == MemberState::Active)
     }
 
-    /// Replicas that are not well.
+    /// Replicas that take part, but have no ready reader.
+    fn impaired(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|it| {
+            it.state == MemberState::Active
+                && execution::has_no_reader(self.situation.observed, it.ordinal)
+        })
+    }
+
+    /// Replicas that do not serve.
     fn unwell(&self) -> u32 {
-        self.situation.sizes.replicas.saturating_sub(self.active())
+        let serving = self.active() - count(self.impaired());
+        self.situation.sizes.replicas.saturating_sub(serving)
     }
 
     /// How many more replicas may fail.

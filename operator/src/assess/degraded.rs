@@ -58,6 +58,10 @@ fn replicas(assessment: &Assessment<'_>) -> Verdict {
     if let Some(deleted) = deleted_ledger(assessment) {
         return Verdict::yes(Reason::KeyChanged, deleted);
     }
+    let impaired: Vec<&Member> = assessment.impaired().collect();
+    if !impaired.is_empty() {
+        return Verdict::yes(Reason::AppUnhealthy, listed(&impaired));
+    }
     if let Some(reason) = replay::reason(assessment, &starting) {
         return Verdict::yes(reason, listed(&starting));
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use byzantine_status::Cause;
 
 use super::convictions::{Convictions, convictions};
-use super::{Reason, Verdict, losses};
+use super::{Reason, Verdict, execution, losses};
 use crate::crd::status::{Member, MemberState};
 use crate::pod::{Placement, PodView, Trouble};
 use crate::report::quoted;
@@ -92,7 +92,9 @@ fn running(
         return (MemberState::Down, trouble(situation, ordinal, pod));
     };
     if pod.ready && facts.is_caught_up(ordinal) || is_presumed_well(situation, ordinal) {
-        return (MemberState::Active, String::new());
+        let message = execution::has_no_reader(situation.observed, ordinal)
+            .then(|| format!("it has no ready reader. {}", execution::READER_STEP));
+        return (MemberState::Active, message.unwrap_or_default());
     }
     if let Some(replaying @ Trouble::Replaying { .. }) = &pod.trouble {
         return (

@@ -513,13 +513,8 @@ impl Scene {
     }
 }
 
-/// What the conditions become over time, if these sidecars report a sample's cause in one wording.
-fn conditions_with(
-    serving: &Observed,
-    sample: &Sample,
-    affected: &[u32],
-    wording: Wording,
-) -> Vec<String> {
+/// A service in which these sidecars report a sample's cause in one wording.
+fn scene_with(serving: &Observed, sample: &Sample, affected: &[u32], wording: Wording) -> Scene {
     let (observed, notes) = (serving.clone(), Vec::new());
     let (mut scene, mut causes) = (Scene { observed, notes }, json!({}));
     if sample.status()["ready"] == false {
@@ -543,12 +538,44 @@ fn conditions_with(
         .annotations
         .get_or_insert_default();
     annotations.insert("byzantine.dev/causes".to_owned(), causes.to_string());
+    scene
+}
+
+/// What the conditions of that service become over time.
+fn conditions_with(
+    serving: &Observed,
+    sample: &Sample,
+    affected: &[u32],
+    wording: Wording,
+) -> Vec<String> {
+    let mut scene = scene_with(serving, sample, affected, wording);
     let after = |seconds| {
         scene.stall_after(seconds);
         let conditions = scene.observed.status().conditions.into_iter();
         conditions.map(move |it| format!("+{seconds} s: {}={} {}", it.type_, it.status, it.reason))
     };
     [0, 200, 3600].into_iter().flat_map(after).collect()
+}
+
+#[test]
+fn a_replica_without_a_ready_reader_counts_as_failed() {
+    let serving = Scene::new_service().observed;
+    let sample = samples().into_iter().find(|it| it.kind() == "no-reader");
+    let sample = sample.unwrap();
+    for (affected, down, ready) in [
+        (&[2][..], &[][..], "True"),
+        (&[1, 2], &[], "False"),
+        (&[2], &[3], "False"),
+    ] {
+        let mut scene = scene_with(&serving, &sample, affected, Wording::Original);
+        scene.restart(down, &scene.running());
+        scene.stall_after(0);
+        let status = scene.observed.status();
+        let is = |kind| status.condition(kind).unwrap().status.as_str();
+        let found = (is("Ready"), is("Degraded"), status.faults_left);
+        assert_eq!(found, (ready, "True", 0), "{affected:?} {down:?}");
+        assert!(status.members[2].message.contains("no ready reader"));
+    }
 }
 
 #[test]
