@@ -13,6 +13,8 @@ pub struct RecentCalls {
     pub count: u32,
     /// How many of them got a certified 502.
     pub failed: u32,
+    /// Whether those were all for one page, and another page has worked.
+    pub confined: bool,
 }
 
 impl RecentCalls {
@@ -21,7 +23,7 @@ impl RecentCalls {
 
     /// Whether so many have failed that the service does not count as serving.
     pub const fn are_failing(self) -> bool {
-        self.failed > Self::MAX / 2
+        self.failed > Self::MAX / 2 && !self.confined
     }
 }
 

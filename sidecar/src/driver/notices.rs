@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use byzantine_consensus::{Notice, Rejection, Sequence, Settled, View};
+use byzantine_consensus::{Notice, Rejection, Request, Sequence, Settled, View};
 use byzantine_proof::{LeafKind, Membership, ReplicaId};
 use byzantine_status::RecentCalls;
 
 use crate::message::diff::leaf;
 use crate::telemetry::status::ObservationKind;
-use crate::telemetry::{Metrics, PHASES, Sighting, Split, Telemetry};
+use crate::telemetry::{Metrics, PHASES, Page, Sighting, Split, Telemetry};
 
 /// Sequences whose phases are timed; more than the core's window.
 const TIMED: usize = 1024;
@@ -120,13 +120,19 @@ impl Notices {
 
     /// Reads only the leaves that can be among the recent calls.
     pub(super) fn certified(&self, settled: &Settled) {
-        let older = (settled.answers.len()).saturating_sub(RecentCalls::MAX as usize);
-        let calls = settled.answers[older..]
-            .iter()
-            .filter(|it| it.call.is_some());
-        let kinds = calls.filter_map(|it| Some(leaf(&it.answer)?.kind));
-        let failures = kinds.map(|it| it == LeafKind::Verdict);
-        self.telemetry.note_calls(failures, settled.time.0);
+        // The requests are in the order of their leaves, but not all have made one.
+        let requests = settled.requests.iter().rev();
+        let mut requests = requests.filter_map(|it| Request::decode(it));
+        let answers = settled.answers.iter().rev().take(RecentCalls::MAX as usize);
+        let calls = answers.filter_map(|answer| {
+            let request = requests.find(|it| it.key_hash() == Some(answer.key_hash));
+            let page = request.map(|it| Page::of(&it.method, &it.target));
+            let kind = answer.call.and(leaf(&answer.answer))?.kind;
+            Some((page.unwrap_or_default(), kind == LeafKind::Verdict))
+        });
+        let calls: Vec<_> = calls.collect();
+        self.telemetry
+            .note_calls(calls.into_iter().rev(), settled.time.0);
     }
 
     /// `take` gets f.

@@ -128,12 +128,12 @@ pub(super) fn requests_wait(answers: &[Option<WholeStatus>]) -> bool {
     newest(answers).is_some_and(|it| waiting.count() > it.members.saturating_sub(it.quorum))
 }
 
-/// The recent calls, with a number of failures that f+1 replicas have reached.
+/// The recent calls, with failures that are as bad or worse on f+1 members.
 pub(super) fn recent_calls(answers: &[Option<WholeStatus>]) -> RecentCalls {
-    let reports = answers.iter().flatten().filter_map(|it| it.recent_calls);
-    let mut reports: Vec<RecentCalls> = reports.collect();
-    reports.sort_unstable_by_key(|it| it.failed);
-    let needed = witnesses(&statuses_of(answers)).max(1);
+    let members = members(answers);
+    let mut reports: Vec<RecentCalls> = members.iter().filter_map(|it| it.recent_calls).collect();
+    reports.sort_unstable_by_key(|it| (it.are_failing(), it.failed));
+    let needed = witnesses(&statuses_of(answers)).min(members.len()).max(1);
     reports.into_iter().nth_back(needed - 1).unwrap_or_default()
 }
 
@@ -218,6 +218,14 @@ mod tests {
                 assert_eq!(Verdict::of(&answers(case)), expected, "{case}");
             }
         }
+    }
+
+    #[test]
+    fn only_the_recent_calls_of_members_count() {
+        let mut answers = answers("rrrxx");
+        let guest = &mut answers[4].as_mut().unwrap().status;
+        guest.configuration.get_or_insert_default().member = false;
+        assert_eq!(recent_calls(&answers).failed, 0);
     }
 
     #[test]

@@ -46,18 +46,19 @@ async fn it_and_the_metrics_say_when_most_requests_get_a_502() {
     let app = repository().join("testing/acceptance/apps/tosses.py");
     let launch = Launch::command(&["python3", &app.display().to_string()]);
     let mut service = launch.with_options(&["--state", "none"]).start().await;
-    for (page, code, headline) in [
-        ("/noise", 502, ": FAILING REQUESTS: 16 of the last 16 "),
-        ("/", 200, ": serving\n"),
+    for (page, code, fails, headline) in [
+        ("/noise", 502, true, ": FAILING REQUESTS: 16 of the "),
+        ("/", 200, false, ": serving\n"),
+        ("/noise?polled", 502, false, ": serving, but 16 of the "),
     ] {
         for key in 0..16 {
-            let call = Call::get(page, format!("{code}-{key}"));
+            let call = Call::get(page, format!("{code}-{fails}-{key}"));
             assert_eq!(service.client().call(&call, 0).await.status(), code);
         }
         let says_so = |it: &Ran| it.output.contains(headline);
         let told = until(headline, async || status(&service), says_so).await;
-        assert_eq!(told.code, Some(i32::from(code == 502)), "{told:#?}");
-        await_condition(&service, 0, "requests_failing", code == 502).await;
+        assert_eq!(told.code, Some(i32::from(fails)), "{told:#?}");
+        await_condition(&service, 0, "requests_failing", fails).await;
         await_condition(&service, 0, "impaired", false).await;
     }
     service.stop().await;
