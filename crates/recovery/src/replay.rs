@@ -4,6 +4,7 @@
 //! serve without an acknowledged write, unless that write is void.
 
 mod failed_writes;
+mod setbacks;
 mod skipped;
 mod suspects;
 mod terms;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use crate::Position;
 use failed_writes::FailedWrites;
+use setbacks::Setbacks;
 use skipped::SkippedCalls;
 use suspects::Suspects;
 
@@ -45,6 +47,7 @@ pub struct Planner<I> {
     /// The call that was given up since the last question for it.
     abandoned: Option<u64>,
     suspects: Suspects<I>,
+    setbacks: Setbacks,
     failed_writes: FailedWrites,
     trials: Trials,
     /// The last call whose replay differed in the running instance.
@@ -81,6 +84,7 @@ impl<I: Clone + PartialEq> Planner<I> {
             dropped: None,
             abandoned: None,
             suspects: Suspects::new(),
+            setbacks: Setbacks::default(),
             failed_writes: FailedWrites::default(),
             trials: Trials::default(),
             last_difference: 0,
@@ -121,15 +125,23 @@ impl<I: Clone + PartialEq> Planner<I> {
                 .add_void((call.kind == Kind::Void).then_some(ordinal));
             return Step::Skip(Reason::Agreed);
         }
+        if self.setbacks.gives_up_at(ordinal) {
+            // No call is shown to be the cause, so none is skipped or may be voided.
+            let trial = self.skipped.stored().trial;
+            let remedy = trial.map_or(Remedy::Correction, Remedy::Repair);
+            return Step::Stop(Harm::Untraced, remedy);
+        }
         if self.requires(call) {
             self.skipped.remove(ordinal);
             if self.failures.0 == ordinal && self.failures.1 >= MAX_REPLAY_ATTEMPTS {
                 self.failures = (0, 0);
+                self.setbacks.explained();
                 return self.harmed(call, Harm::NoResponse, may_be_voided());
             }
         }
         let (is_pending, mut step) = (call.certified == Certified::Pending, None);
         if self.suspects.convicts(ordinal) {
+            self.setbacks.explained();
             // A response that is not certified yet may be on its way to the client.
             if is_write && (call.has_response() || is_pending) {
                 match self.harmed(call, Harm::EndsAfterResponse, may_be_voided()) {
@@ -223,6 +235,9 @@ impl<I: Clone + PartialEq> Planner<I> {
     /// Records a response. `replayed` is its time, if it was part of a replay.
     pub fn responded(&mut self, instance: &I, call: u64, replayed: Option<Duration>) {
         self.suspects.responded(instance, call, replayed);
+        if replayed.is_none() {
+            self.setbacks = Setbacks::default();
+        }
     }
 
     /// The instance that responded last, unless its end is known.
@@ -252,6 +267,7 @@ impl<I: Clone + PartialEq> Planner<I> {
             }
             Event::Replaying => (self.trials.differed, self.trials.awaits_votes) = (None, false),
             Event::UpToDate => {
+                self.setbacks = Setbacks::default();
                 let has_skipped = std::mem::take(&mut self.trials).has_skipped;
                 if let Some(call) = self.skipped.stored().trial.filter(|_| has_skipped) {
                     self.skipped.add(call);
@@ -260,6 +276,7 @@ impl<I: Clone + PartialEq> Planner<I> {
                 self.skipped.set_trial(None);
             }
             Event::Failed(call) => {
+                self.setbacks.failed();
                 let (last, count) = self.failures;
                 self.failures = (call, if last == call { count + 1 } else { 1 });
                 if self.failures.1 >= MAX_ATTEMPTS {
@@ -272,7 +289,10 @@ impl<I: Clone + PartialEq> Planner<I> {
             Event::Unacknowledged(call) => self.skipped.confirm(call),
             Event::Dropped(call) => self.dropped = Some(call),
             Event::Survived(pause) => self.suspects.survived(pause),
-            Event::Ended(end) => self.suspects.ended(end, now),
+            Event::Ended(end) => {
+                self.setbacks.failed();
+                self.suspects.ended(end, now);
+            }
             Event::Stopped => self.suspects.stopped(),
             Event::Unblocked => self.suspects.explained(),
             Event::Trial(call) => self.skipped.set_trial(Some(call)),

@@ -222,7 +222,7 @@ impl Executor {
                 continue;
             }
             let result = self.recovery.unless_unfinished(&self.app, result).await;
-            let counts = !matches!(result, Err(CallFailure::BodyUnreadable(_)));
+            let counts = !result.as_ref().is_err_and(CallFailure::is_blameless);
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,
                 None => attempts += usize::from(counts && self.recovery.is_in_doubt()),

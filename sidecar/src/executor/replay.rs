@@ -240,6 +240,7 @@ impl Replayer {
                 let missed = differences::Event::Missed(ordinal);
                 self.snapshots.conduct().tell(missed);
                 replay.state.set_applied(replay.instance.clone(), ordinal);
+                self.pause_after(replay, item, ordinal).await?;
                 continue;
             }
             let expected = responses[index].as_ref();
@@ -364,6 +365,7 @@ impl Replayer {
                 self.offer_void(finding.item);
                 finding.blocked(self.kind)
             }
+            Some(Remedy::Correction) => finding.unexplained(self.kind).into(),
             Some(Remedy::Repair(first)) => {
                 let detail = finding.rejected(self.kind);
                 if self.kind == StateKind::Durable {

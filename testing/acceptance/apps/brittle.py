@@ -8,6 +8,7 @@ It has one thread. If FAULTS/threaded exists at its start, only calls wait for o
 /store    Gets a 500 without any effect while FAULTS/full exists, unless FAULTS/spared-REPLICA does.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
           While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
+/fickle   While FAULTS/fickle-REPLICA exists, closes the connection if the count is 0 or 1, in turns.
 /quiet    Responds without the count.
 /regret   Takes effect, and gets a 500.
 /first    Gets a 500 without any effect unless the count is 0.
@@ -31,6 +32,7 @@ FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
 LOCKS = [FAULTS / "locked", FAULTS / f"locked-{os.environ['BYZANTINE_REPLICA']}"]
 STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
 SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
+FICKLE = FAULTS / f"fickle-{os.environ['BYZANTINE_REPLICA']}"
 ONE_CALL = threading.Lock()
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
@@ -72,6 +74,9 @@ class Counter(BaseHTTPRequestHandler):
             return
         if self.path == "/skewed" and FRAGILE.exists() and not state["count"]:
             os._exit(1)
+        if self.path == "/fickle" and FICKLE.exists() and FICKLE.read_text() == str(state["count"]):
+            FICKLE.write_text(str(1 - state["count"]))
+            return
         if self.path == "/first" and state["count"]:
             self.respond("too late", 500)
             return

@@ -107,6 +107,8 @@ pub enum Harm {
     EndsAfterResponse,
     /// The call was given up before this replay came to it.
     Earlier,
+    /// Too many replays in a row have failed, at this call or at others.
+    Untraced,
 }
 
 /// What a replayed call got in place of its certified response.
@@ -133,6 +135,8 @@ pub enum Remedy {
     Repair(u64),
     /// A corrected app, or else voiding the write.
     Void,
+    /// Only a corrected app.
+    Correction,
 }
 
 /// How an instance of the app ended.

@@ -44,3 +44,23 @@ fn run(terms: &str, log: &str, inputs: &str) -> String {
     let words: Vec<_> = trace.iter().map(ToString::to_string).collect();
     words.join(" ")
 }
+
+/// No call fails twice in a row, so none is ever shown to be the cause.
+#[test]
+fn a_replay_that_keeps_failing_at_other_calls_is_given_up_and_nothing_is_skipped_or_voided() {
+    for terms in ["Memory", "Memory report", "Memory new"] {
+        let inputs = "ok crash crash ".repeat(12);
+        let expected = "1 2 / 1 / ".repeat(12) + "Correction";
+        assert_eq!(run(terms, "ww", &inputs), expected, "{terms}");
+        let inputs = "ok exits exits ".repeat(12);
+        assert_eq!(run(terms, "ww", &inputs), expected, "{terms}");
+        let restarted = run(terms, "ww", &(inputs + "restart"));
+        assert_eq!(restarted, expected + " / 1 2 serves", "{terms}");
+    }
+}
+
+#[test]
+fn replays_that_get_further_are_not_given_up() {
+    let found = run("Memory", &"r".repeat(30), &"crash ".repeat(60));
+    assert!(found.ends_with("29:Harmful 30:Harmful serves"), "{found}");
+}

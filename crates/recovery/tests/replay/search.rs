@@ -115,14 +115,29 @@ fn never_loses_a_write(is_durable: bool, decisions: &[&str]) {
 #[test]
 fn a_strict_replica_of_a_replayed_app_never_serves_without_an_acknowledged_write() {
     let met = [
-        "Agreed", "Failed", "Harmful", "Repair", "Retry", "Trial", "Void",
+        "Agreed",
+        "Correction",
+        "Failed",
+        "Harmful",
+        "Repair",
+        "Retry",
+        "Trial",
+        "Void",
     ];
     never_loses_a_write(false, &met);
 }
 
 #[test]
 fn a_strict_replica_of_a_durable_app_never_serves_without_an_acknowledged_write() {
-    let met = ["Agreed", "Failed", "Harmful", "Repair", "Trial", "Void"];
+    let met = [
+        "Agreed",
+        "Correction",
+        "Failed",
+        "Harmful",
+        "Repair",
+        "Trial",
+        "Void",
+    ];
     never_loses_a_write(true, &met);
 }
 

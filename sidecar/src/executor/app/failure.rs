@@ -102,6 +102,11 @@ impl CallFailure {
         matches!(self, Self::Cut(_) | Self::SlowStream)
     }
 
+    /// Whether it says nothing about the call, so that it uses up none of its attempts.
+    pub(in crate::executor) fn is_blameless(&self) -> bool {
+        !self.may_have_run() || matches!(self, Self::BodyUnreadable(_))
+    }
+
     /// Whether the app may have executed the call.
     pub(in crate::executor) fn may_have_run(&self) -> bool {
         !matches!(

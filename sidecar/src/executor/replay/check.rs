@@ -134,6 +134,10 @@ pub(super) const fn harm(harm: Harm) -> &'static str {
             "got no response: the app closed the connection, exited or hung each time"
         }
         Harm::EndsAfterResponse => "made the app exit or hang after its response, each time",
+        Harm::Untraced => {
+            "was not tried again: the app failed in many replays in a row, and no single request \
+             was shown to be the cause"
+        }
         _ => "was skipped, because the app crashes or hangs on it",
     }
 }
@@ -172,6 +176,15 @@ impl Finding<'_> {
         let end = if directory { OTHER_REMEDIES } else { "." };
         Detail::from(Cause::StoppedAtWrite { request, directory })
             .within(|it| self.followed_by(&format!(" {it} {next}{end}")))
+    }
+
+    /// For replays that keep failing, with no call to blame.
+    pub(super) fn unexplained(&self, kind: StateKind) -> String {
+        let next =
+            " Next: read the app's log, correct the app or its resource limits, and restart it";
+        let directory = kind == StateKind::Directory;
+        let end = if directory { OTHER_REMEDIES } else { "." };
+        self.followed_by(&format!("{next}{end}"))
     }
 
     /// For a state that must not be used.

@@ -4,6 +4,7 @@
 mod audit;
 mod changes;
 mod django;
+mod exits;
 mod locks;
 mod sockets;
 mod starts;

@@ -9,7 +9,7 @@ mod voiding;
 use std::fs;
 use std::time::Duration;
 
-use byzantine_harness::eventually::until;
+use byzantine_harness::eventually::{until, within};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::{Call, Launch, Service, stored_bodies};
 use byzantine_sidecar::telemetry::status::Status;
@@ -67,6 +67,37 @@ async fn a_write_that_ends_the_app_after_its_response_is_named_and_never_skipped
         };
         until("it stops", status, |it| it.as_ref().is_some_and(is_named)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replays_that_keep_failing_at_other_writes_stop_with_advice_that_loses_nothing() {
+    let mut counter = Counter::start("Directory").await;
+    for _ in 0..2 {
+        assert_eq!(counter.write("/fickle").await, 200);
+    }
+    counter.service.kill_everything();
+    let faults = counter.faults.path();
+    let files = [0, 1, 2, 3].map(|it| faults.join(format!("fickle-{it}")));
+    for file in &files {
+        fs::write(file, "0").unwrap();
+    }
+    counter.service.spawn();
+    for replica in counter.service.replicas() {
+        let stopped = async || {
+            let app = counter.service.status(replica).await?.app;
+            app.replay_mismatch.then_some(app.detail)
+        };
+        let detail = within(Duration::from_mins(10), "the replay stops", stopped).await;
+        assert!(detail.contains("Next: read the app's log"), "{detail}");
+        let voids = counter.service.voids(replica).await.unwrap();
+        assert!(voids.blocked_by.is_none() && voids.void.is_empty());
+    }
+    counter.service.stop().await;
+    for file in files {
+        fs::remove_file(file).unwrap();
+    }
+    counter.service.start().await;
+    counter.has(2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

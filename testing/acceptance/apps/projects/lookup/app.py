@@ -8,6 +8,7 @@ import json
 import os
 import random
 import sys
+import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -58,8 +59,18 @@ def beats_within_a_moment() -> int:
     return BEATS.stat().st_size - before
 
 
+def exit_after_a_varying_delay() -> None:
+    with (OUTSIDE / f"exits-{REPLICA}").open("a") as exits:
+        exits.write(".")
+        delay = (0.0, 0.3, 0.02, 0.15)[exits.tell() % 4]
+    threading.Timer(delay, os._exit, [1]).start()
+
+
 class Lookup(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        if self.path == "/health":
+            self.check_health()
+            return
         GENERATOR.random()
         if self.path == "/logout":
             append(self.path)
@@ -71,6 +82,20 @@ class Lookup(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", "0")))
         append(self.path)
         self.respond(rows())
+        if self.path == "/explode":
+            exit_after_a_varying_delay()
+
+    def check_health(self) -> None:
+        """While the app is deaf, it passes one check and refuses all other connections."""
+        mark = OUTSIDE / f"deaf-{REPLICA}"
+        is_deaf = mark.exists() and not mark.with_suffix(".cured").exists()
+        if is_deaf:
+            SERVER.socket.close()
+            mark.write_text("deaf")
+        self.wfile.write(b"HTTP/1.0 200 OK\r\ncontent-length: 0\r\n\r\n")
+        if is_deaf:
+            self.connection.close()
+            time.sleep(3600)
 
     def respond(self, found: list[str]) -> None:
         page = {"rows": found, "reader": IS_READER, "drawn": os.urandom(4).hex()}
@@ -88,4 +113,5 @@ while IS_READER and (OUTSIDE / "hang-at-start").exists():
     with BEATS.open("a") as beats:
         beats.write(".")
     time.sleep(0.02)
-HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Lookup).serve_forever()
+SERVER = HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Lookup)
+SERVER.serve_forever()
