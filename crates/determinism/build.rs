@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const SOURCES: &[&str] = &[
-    "background.c",
     "class_file.c",
     "clock.c",
     "deadlines.c",

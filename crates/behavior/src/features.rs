@@ -146,9 +146,7 @@ features! {
     TrueDigests: 8, Adoptable;
     /// `byz run` sets `PYTHONUNBUFFERED`, so what a Python app prints appears at once.
     UnbufferedPython: 8, Created;
-    /// A file that a timer writes gets the time of the next restart point.
-    BackgroundFiles: 8, Library;
-    /// The order of a new Rust `HashMap` does not depend on the thread that handles the request.
+    /// The order of a new Rust `HashMap` does not depend on which thread of a pool reads the request.
     HashSeeds: 8, Library;
     /// A copy of OpenSSL that the app loads while it runs, as from a Python wheel, draws agreed bytes.
     AllOpenssl: 8, Library;

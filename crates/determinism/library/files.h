@@ -13,9 +13,6 @@ enum { MAX_DESCRIPTORS = 65536 };
 /// The agreed time as a time for files. Returns 0 where files keep the real time.
 int file_time(struct timespec *out);
 
-/// The nanoseconds of a modification time on disk, as the app sees them.
-long unmarked(long ns);
-
 /// Gives the agreed time to an open file, to a path, or to the directory that contains a path.
 void stamp_file(int file);
 void stamp_path(int directory, const char *path, int flags);

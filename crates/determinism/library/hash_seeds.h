@@ -1,9 +1,9 @@
-// Behavior V8: in each request, Rust's hash maps get the same keys whichever thread creates them.
+// Behavior V8: Rust's hash maps get the same keys whichever thread of a pool reads a request.
 #pragma once
 #include "page.h"
 
-/// Takes a draw with the flag GRND_INSECURE. If Rust asks for a thread's keys, gives them and returns 1.
-int seed_hash_maps(struct page *page, void *buffer, size_t length, void *caller);
+/// Takes the bytes that a secondary thread has drawn with the flag GRND_INSECURE, and may replace them.
+void note_hash_seed(struct page *page, void *buffer, size_t length, void *caller);
 
-/// Gives every thread the keys of the request in force, unless it has had them.
+/// Gives this thread the keys of the request that it has just read.
 void renew_hash_seeds(struct page *page);

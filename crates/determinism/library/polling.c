@@ -6,7 +6,6 @@
 // - The clock moves only when it is read, in steps that the loop sees one by one. A loop therefore
 //   ends at the first step past its deadline, however many rounds each replica needed to get there.
 // - It never moves further than the time that really passed.
-#include "background.h"
 #include "clock.h"
 #include "monotonic.h"
 #include "system.h"
@@ -87,7 +86,7 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     if (until_deadline) ns = until_deadline - 1;
     count_wait(ns, expired);
     monotonic_wait_ends(kind, ns, expired);
-    if (ns != 0) note_wakeup(expired), expired ? note_timer(kind, ns) : note_work();
+    if (ns != 0) note_wakeup(expired);
     if (ns == 0) {
         round->has_yielded |= expired;
     } else if (!expired) {

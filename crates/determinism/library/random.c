@@ -76,11 +76,11 @@ PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
     enum { INSECURE = 4 };
     struct page *page = shared();
     if (page && buffer) {
-        if (flags & INSECURE && seed_hash_maps(page, buffer, length, __builtin_return_address(0))) return length;
         // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
         int is_hash_seed = flags & INSECURE && HAS(page->behavior, RUNTIME_GENERATORS) && is_secondary();
         if (is_hash_seed) take_bytes(present(page), 1, buffer, length);
         else draw(page, buffer, length);
+        if (is_hash_seed) note_hash_seed(page, buffer, length, __builtin_return_address(0));
         return length;
     }
     return with_errno(kernel(SYS_getrandom, (long)buffer, length, flags, 0, 0, 0));

@@ -2,7 +2,6 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "background.h"
 #include "devices.h"
 #include "files.h"
 #include "hash_seeds.h"
@@ -25,7 +24,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     // With MSG_TRUNC the result is not the number of bytes stored, and TCP stores none.
     struct page *page = length > 0 && !(flags & MSG_TRUNC) ? shared() : NULL;
     // Another process of the app, such as a proxy, may have read the request first.
-    if (page) cut_connections(), renew_hash_seeds(page);
+    if (page) cut_connections();
     if (!page || (page->running == page->sent && !page->starting)) return length;
     int sees_all = shared_with(ALL_READS) != NULL, resumes = sees_all && file < MAX_DESCRIPTORS;
     int matched = resumes ? partial[file] : 0;
@@ -45,7 +44,6 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     continue_numbering(page);
     page->running = page->sent;
     page->starting = 0;
-    note_work();
     renew_hash_seeds(page);
     monotonic_request_read();
     note_turn(page);

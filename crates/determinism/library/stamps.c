@@ -5,7 +5,6 @@
 // An entry may be stale, since not every close is seen either; each use checks the inode first.
 #include <fcntl.h>
 
-#include "background.h"
 #include "clock.h"
 #include "files.h"
 #include "paths.h"
@@ -45,22 +44,10 @@ int file_time(struct timespec *out) {
     return now != NULL;
 }
 
-/// Behavior V8: what a timer writes is stamped this much later. A snapshot keeps only whole milliseconds,
-/// so it gives such a file the time of its restart point. The app does not see the difference.
-static int mark(void) { return shared_with(BACKGROUND_FILES) != NULL; }
-
-long unmarked(long ns) { return ns % NS_PER_MS == mark() ? ns - mark() : ns; }
-
-static int stamp_time(struct timespec *out) {
-    if (!file_time(out)) return 0;
-    if (is_background(shared())) out->tv_nsec += mark();
-    return 1;
-}
-
 /// Only a file's owner may set its times; others' files keep the kernel's.
 void stamp_path(int directory, const char *path, int flags) {
     struct timespec times[2] = {{0, UTIME_OMIT}};
-    if (!stamp_time(&times[1])) return;
+    if (!file_time(&times[1])) return;
     kernel(SYS_utimensat, directory, (long)path, (long)times, flags, 0, 0);
 }
 
@@ -112,7 +99,7 @@ static int is_current(int file, struct stat *about) {
 static int was_written(const struct followed *entry, const struct stat *about) {
     int64_t modified = ns_of(about->st_mtim), changed = ns_of(about->st_ctim);
     if (modified == entry->modified || modified < entry->changed || modified > changed) return 0;
-    return modified == changed || unmarked(modified) % NS_PER_MS;
+    return modified == changed || modified % NS_PER_MS;
 }
 
 enum outcome { STALE, UNCHANGED, STAMPED };
@@ -122,7 +109,7 @@ static enum outcome check(int file) {
     if (!is_current(file, &about)) return STALE;
     if (!was_written(&followed[file], &about)) return UNCHANGED;
     struct timespec time = about.st_mtim;
-    int has_time = stamp_time(&time);
+    int has_time = file_time(&time);
     stamp_file(file);
     followed[file].modified = ns_of(time);
     followed[file].changed = ns_of(about.st_ctim);

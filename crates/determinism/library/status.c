@@ -26,7 +26,6 @@ void adjust_stat(struct place place, struct stat *about) {
     if (settle_inode(about->st_dev, about->st_ino)) file_time(&about->st_mtim);
     uint64_t number = agreed_inode(place, about->st_atim);
     if (number) about->st_ino = number, about->st_dev = makedev(AGREED_MAJOR, AGREED_MINOR);
-    about->st_mtim.tv_nsec = unmarked(about->st_mtim.tv_nsec);
     about->st_atim = about->st_ctim = about->st_mtim;
 }
 
@@ -46,7 +45,6 @@ void adjust_statx(struct place place, void *result) {
     if (!(about->mask & HAS_MODIFIED)) return;
     if (settle_inode(device, inode) && file_time(&time))
         about->modified = (struct extended_time){time.tv_sec, time.tv_nsec, 0};
-    about->modified.ns = unmarked(about->modified.ns);
     about->accessed = about->born = about->changed = about->modified;
     // Whether there is a birth time must not depend on the replica's file system.
     about->mask |= HAS_BORN;

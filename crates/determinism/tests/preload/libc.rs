@@ -21,7 +21,6 @@ impl Libc {
         BUILT[self as usize].get_or_init(|| {
             let sources = [
                 "main.c",
-                "background.c",
                 "files.c",
                 "identity.c",
                 "machine.c",

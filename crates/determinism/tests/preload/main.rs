@@ -3,7 +3,6 @@
 //! Tests that need more than a C compiler are ignored by default. `cargo xtask ci` runs them, and
 //! `.ci/run` installs what they need.
 
-mod background;
 mod devices;
 mod files;
 mod hash_seeds;

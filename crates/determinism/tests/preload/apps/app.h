@@ -36,7 +36,6 @@ void show_clocks(long ms);
 void doze(long ms);
 void work_on(const char *where);
 void write_file(const char *how, const char *path);
-void save_after(const char *who, const char *path);
 void show_times(const char *path);
 void show_identity(const char *path);
 void check_identity(const char *what, const char *path);

@@ -64,7 +64,6 @@ static void run(const char *program, const char *line) {
     else if (is(name, "later")) work_on(first);
     else if (is(name, "wake")) wake();
     else if (is(name, "write")) write_file(first, second);
-    else if (is(name, "save")) save_after(first, second);
     else if (is(name, "times")) show_times(first);
     else if (is(name, "identity")) show_identity(first);
     else if (is(name, "check")) check_identity(first, second);

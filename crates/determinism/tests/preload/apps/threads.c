@@ -47,12 +47,6 @@ void draw_beside(const char *what) {
     } else if (is(what, "identifier")) {
         char identifier[10];
         CHECK(getrandom(identifier, sizeof identifier, 0) == sizeof identifier);
-    } else if (is(what, "repeater")) {
-        enum { INSECURE = 4 };
-        char drawn[2][16];
-        for (int i = 0; i < 2; i++) CHECK(getrandom(drawn[i], 16, INSECURE) == 16);
-        printf(memcmp(drawn[0], drawn[1], 16) ? "different" : "equal");
-        return;
     } else if (is(what, "worker")) {
         if (!worker) {
             sem_init(&work_given, 0, 0), sem_init(&work_done, 0, 0);
