@@ -117,7 +117,7 @@ fn other_differences_of_an_app_with_a_thread_are_not_blamed_on_it() {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
-fn a_modification_time_and_the_order_of_a_response_are_named() {
+fn a_modification_time_is_harmless_and_the_order_of_a_response_is_named() {
     let project = project();
     assert_eq!(warnings(&project, "time"), ["file-time saved.txt"]);
     let found = &doctor(&project, "time", "GET /names")["findings"][0];
@@ -125,10 +125,7 @@ fn a_modification_time_and_the_order_of_a_response_are_named() {
         assert!(found[part].as_str().unwrap().contains(text), "{found}");
     }
     let service = Service::start(project, "time");
-    let time = "only the modification time differs in /saved.txt; the likely cause is a timer";
-    let error = service.check(SNAPSHOT, 1);
-    assert!(error.contains(time), "{error}");
-    service.await_status(time);
+    service.check(SNAPSHOT, 0);
     until("a page whose order differs", || {
         service.call("/names");
         let status = service.project.byz("status --data ../data").1;

@@ -71,7 +71,8 @@ impl FileCause {
             }
             Self::FileTime => format!(
                 "only the modification time differs in {files}; the likely cause is a timer that \
-                 saves at another moment on each replica"
+                 saves at another moment on each replica. That can prevent a switch, and before \
+                 behavior version 8 a certified snapshot"
             ),
             Self::ThreadedStart => format!(
                 "one possible cause for {files} is the order of a set, because Python wrote there \

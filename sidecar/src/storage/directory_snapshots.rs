@@ -11,6 +11,7 @@ mod base;
 mod board;
 mod catalog;
 mod chunks;
+mod common_times;
 mod contents;
 pub(crate) mod copy;
 mod databases;
@@ -73,6 +74,7 @@ use warnings::Warnings;
 
 pub(crate) use board::Board;
 pub(crate) use chunks::intact_chunk;
+pub(crate) use common_times::OtherTimes;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
 pub use exclude::Exclude;
@@ -434,6 +436,12 @@ impl DirectorySnapshots {
         let first: Vec<String> = all.by_ref().take(limit).collect();
         let count = first.len() + all.count();
         Ok((first, count, Explanation::of(&own, &other, limit)))
+    }
+
+    /// The times of a peer's encoded listing, if a local snapshot differs from it in nothing else.
+    pub(crate) fn other_times(&self, own: &Summary, other: &[u8]) -> Option<OtherTimes> {
+        let (own, other) = (self.listing(own).ok()?, Listing::parse(other).ok()?);
+        OtherTimes::between(&own.with_empty_indexes(), &other.with_empty_indexes())
     }
 
     pub(crate) fn has_garbage(&self) -> bool {

@@ -6,6 +6,7 @@
 mod comparison;
 mod fetch;
 mod reports;
+mod survey;
 #[cfg(test)]
 mod tests;
 

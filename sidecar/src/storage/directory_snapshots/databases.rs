@@ -6,6 +6,7 @@
 use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
+use super::common_times::{OtherTimes, with_common_times};
 use super::displaced::Displaced;
 use super::scan::walk;
 use super::{DirectorySnapshots, Listing, Offer, Summary};
@@ -31,7 +32,17 @@ impl DirectorySnapshots {
     /// else then have the same one. A capture itself leaves those files as they are, because replicas
     /// of earlier releases do, and must get the same digest.
     pub(crate) fn offer_with_empty_indexes(&self, own: &Summary) -> Result<(), SnapshotError> {
-        let listing = self.listing(own)?.with_empty_indexes();
+        self.offer_with_common_times(own, &[], 1)
+    }
+
+    /// The same, with the times that [`with_common_times`] chooses.
+    pub(crate) fn offer_with_common_times(
+        &self,
+        own: &Summary,
+        peers: &[&OtherTimes],
+        rank: usize,
+    ) -> Result<(), SnapshotError> {
+        let listing = with_common_times(self.listing(own)?.with_empty_indexes(), peers, rank);
         let mut staging = self.chunks.stage("indexes");
         let summary = Summary {
             point: own.point,

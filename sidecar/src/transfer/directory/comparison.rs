@@ -1,5 +1,6 @@
 //! Names the files in which a local snapshot differs, by fetching the listing of a peer's, and then
-//! the chunks that may explain why.
+//! the chunks that may explain why. If only `SQLite`'s indexes or times differ, it offers a snapshot on
+//! which the replicas can agree.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +8,8 @@ use byzantine_proof::{Digest, ReplicaId};
 
 use super::DirectoryMessage;
 use super::reports::Reports;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
+use super::survey::Survey;
+use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, OtherTimes, Summary};
 use crate::telemetry::status::DirectoryDifference;
 
 /// The time between the starts of two comparisons, and so the time that each may take.
@@ -28,6 +30,8 @@ pub(super) struct Comparisons {
     attempts: usize,
     /// The local snapshot that was compared last.
     finished: Option<Digest>,
+    /// Present where replicas agree on times.
+    survey: Option<Survey>,
 }
 
 struct Comparison {
@@ -60,7 +64,17 @@ impl Comparisons {
             return None;
         }
         (self.started, self.attempts) = (Some(now), self.attempts.wrapping_add(1));
-        let (peer, other) = dissent[self.attempts % dissent.len()];
+        let (peer, other) = if has_choices {
+            let survey = self.survey.get_or_insert_default();
+            survey.turn_to(own.digest());
+            let next = dissent.iter().find(|it| survey.asks(it.0)).copied();
+            if next.is_none() && end_round(survey, store, reports, &own) {
+                self.finished = Some(own.digest());
+            }
+            next?
+        } else {
+            dissent[self.attempts % dissent.len()]
+        };
         let mut difference = DirectoryDifference::default();
         (difference.ordinal, difference.peer) = (own.point.ordinal, peer.0);
         difference.from_certified = reports.holdings.is_certified(other.digest());
@@ -103,18 +117,65 @@ impl Comparisons {
             }
             current.listing.extend_from_slice(bytes);
             current.received += 1;
-            if current.awaited().is_none() && current.compare_listings(store) {
+            if current.awaited().is_none() && current.conclude(self.survey.as_mut(), store) {
                 self.finished = Some(current.own.digest());
             }
         }
         let request = current.request();
-        self.current.take_if(|_| request.is_none());
+        if request.is_none() {
+            self.current = None;
+            // The next peer of a round is asked at once.
+            self.started.take_if(|_| self.survey.is_some());
+        }
         request
     }
 }
 
+/// Offers the snapshot with common times if a quorum has the same content. Returns whether no further
+/// round is needed.
+fn end_round(
+    survey: &mut Survey,
+    store: &DirectorySnapshots,
+    reports: &Reports,
+    own: &Summary,
+) -> bool {
+    let (others, equal) = (survey.end_round(), OtherTimes::default());
+    let holders = reports.holders(own.digest()).map(|_| &equal);
+    let peers: Vec<&OtherTimes> = others.iter().chain(holders).collect();
+    if !others.is_empty()
+        && peers.len() + 1 >= reports.quorum
+        && let Err(error) = store.offer_with_common_times(own, &peers, reports.weak_quorum)
+    {
+        tracing::warn!(%error, "cannot store a snapshot with common modification times");
+    }
+    survey.has_reported && (others.is_empty() || survey.is_exhausted())
+}
+
 impl Comparison {
-    /// Returns whether no other peer needs to be asked.
+    /// Takes the whole listing. Returns whether no other peer needs to be asked.
+    fn conclude(&mut self, survey: Option<&mut Survey>, store: &DirectorySnapshots) -> bool {
+        let Some(survey) = survey else {
+            return self.compare_listings(store);
+        };
+        let is_certified = self.difference.from_certified;
+        match store.other_times(&self.own, &self.listing) {
+            Some(_) if is_certified && store.offers().iter().any(|it| it.summary == self.other) => {
+                return true;
+            }
+            Some(times) => {
+                survey.record(ReplicaId(self.difference.peer), times);
+                if survey.is_quiet() {
+                    return false;
+                }
+            }
+            None if is_certified => return self.compare_listings(store),
+            None => {}
+        }
+        survey.has_reported = survey.has_reported || self.compare_listings(store);
+        false
+    }
+
+    /// Returns whether the difference is known.
     fn compare_listings(&mut self, store: &DirectorySnapshots) -> bool {
         match store.differences(&self.own, &self.listing, NAMED_PATHS) {
             // They differ only in `-shm` files. Until one is certified, the next peer is asked too.

@@ -16,8 +16,8 @@ const MAX_REPORTED: usize = 32;
 
 /// The latest report of each peer.
 pub(super) struct Reports {
-    quorum: usize,
-    weak_quorum: usize,
+    pub(super) quorum: usize,
+    pub(super) weak_quorum: usize,
     /// What follows from these reports and the own one, as of the last [`Reports::count`].
     pub(super) holdings: Holdings,
     peers: BTreeMap<ReplicaId, (BTreeMap<Digest, Offer>, Instant)>,

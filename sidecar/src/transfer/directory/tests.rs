@@ -22,9 +22,7 @@ struct Group {
     delivered: usize,
 }
 
-fn exchange(replica: &Replica, id: usize) -> Exchange {
-    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
-    let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
+fn membership() -> Membership {
     let home = tempfile::tempdir().unwrap();
     let members = (0..4).map(|id| {
         Keystore::generate(&home.path().join(id.to_string()))
@@ -32,8 +30,13 @@ fn exchange(replica: &Replica, id: usize) -> Exchange {
             .member(ReplicaId(id))
     });
     let service = ServiceName::new("app", "local", "test.example").unwrap();
-    let membership = Membership::new(service, 0, 1, 3, members.collect()).unwrap();
-    Exchange::new(&snapshots, &membership, ReplicaId(id.try_into().unwrap())).unwrap()
+    Membership::new(service, 0, 1, 3, members.collect()).unwrap()
+}
+
+fn exchange(replica: &Replica, id: usize) -> Exchange {
+    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
+    let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
+    Exchange::new(&snapshots, &membership(), ReplicaId(id.try_into().unwrap())).unwrap()
 }
 
 impl Group {
@@ -437,4 +440,76 @@ fn a_file_that_is_only_named_like_an_index_is_compared() {
     let files = store.status().difference.unwrap().files;
     assert_eq!(files, ["/lone-shm (content)", "/other-shm (content)"]);
     assert_eq!(store.offers().len(), 1);
+}
+
+/// In seconds, and so early that a capture keeps them.
+type Times = [u64; 4];
+
+impl Group {
+    /// With the rules of behavior version 8, and a snapshot whose files have these times.
+    fn with_times(files: &[(&str, Times)], content: [&str; 4]) -> Self {
+        let group = Self::new();
+        for exchange in &group.exchanges {
+            let conduct = exchange.snapshots.conduct();
+            conduct.begin(&membership(), exchange.replica, 0);
+        }
+        group.capture(4, 1, |index, replica| {
+            for (name, times) in files {
+                replica.write(name, content[index]);
+                let time = std::time::UNIX_EPOCH + Duration::from_secs(times[index]);
+                let file = std::fs::File::open(replica.path(name)).unwrap();
+                file.set_modified(time).unwrap();
+            }
+        });
+        group
+    }
+
+    fn restored_time(&self, replica: usize, name: &str) -> i64 {
+        use std::os::unix::fs::MetadataExt as _;
+        let replica = &self.replicas[replica];
+        replica.store.restore().unwrap();
+        replica.path(name).metadata().unwrap().mtime()
+    }
+}
+
+#[test]
+fn snapshots_that_differ_only_in_times_are_certified_with_the_second_latest() {
+    let files = [
+        ("each", [1, 2, 3, 4]),
+        ("even", [5, 5, 6, 6]),
+        ("first", [9, 7, 7, 7]),
+        ("none", [8; 4]),
+    ];
+    let mut group = Group::with_times(&files, ["saved"; 4]);
+    group.run(90, |_, message| Some(message));
+    assert_eq!(group.certified(), [Some(100); 4]);
+    for replica in 0..4 {
+        assert_eq!(group.replicas[replica].store.status().difference, None);
+        let times = files.map(|(name, _)| group.restored_time(replica, name));
+        assert_eq!(times, [3, 6, 7, 8]);
+    }
+}
+
+#[test]
+fn a_replica_that_differs_or_crashes_neither_prevents_common_times_nor_chooses_one() {
+    let files = [("timed", [1, 2, 3, 999]), ("page", [8, 8, 8, 999])];
+    for (content, crashes) in [("saved", false), ("other", false), ("saved", true)] {
+        let mut group = Group::with_times(&files, ["saved", "saved", "saved", content]);
+        group.run(1, |_, message| Some(message));
+        group.run(30, |from, it| (!crashes || from != LAST).then_some(it));
+        assert_eq!(group.certified()[..LAST], [Some(100); 3], "{content}");
+        assert!((1..=3).contains(&group.restored_time(0, "timed")));
+        assert_eq!(group.restored_time(0, "page"), 8);
+    }
+}
+
+#[test]
+fn common_times_hide_no_difference_in_content() {
+    let mut group = Group::with_times(&[("notes", [1, 2, 3, 4])], ["one", "one", "two", "two"]);
+    group.run(30, |_, message| Some(message));
+    assert_eq!(group.certified(), [None; 4]);
+    for replica in &group.replicas {
+        let difference = replica.store.status().difference.unwrap();
+        assert_eq!(difference.files, ["/notes (content)"]);
+    }
 }
