@@ -65,6 +65,7 @@ pub(crate) struct ServingRecord {
     held: Held,
     stamp: u64,
     open_read: Option<u64>,
+    is_in_snapshot: bool,
 }
 
 struct Place {
@@ -83,6 +84,9 @@ struct Stored {
     stamp: u64,
     /// A read that was sent, and has no response. Earlier releases leave it empty.
     open_read: Option<u64>,
+    /// Whether the app has got no write since the snapshot that it starts from. Earlier releases
+    /// leave it false.
+    is_in_snapshot: bool,
 }
 
 /// Whether the app's directories hold the files from which the version with this label has served.
@@ -121,6 +125,7 @@ impl ServingRecord {
             held,
             stamp,
             open_read,
+            is_in_snapshot: false,
         }
     }
 
@@ -154,6 +159,7 @@ impl ServingRecord {
 
     /// Must precede any change to the files that is not the app's own.
     pub(crate) fn begin_restore(&mut self) -> io::Result<()> {
+        self.is_in_snapshot = false;
         self.set_durably(Held::Unfinished)
     }
 
@@ -168,8 +174,15 @@ impl ServingRecord {
         }))
     }
 
+    /// The app starts from a snapshot with all of its writes, so until the next one no stop loses any.
+    pub(crate) fn note_in_snapshot(&mut self) {
+        self.is_in_snapshot = self.has_served();
+        self.update(|_| {});
+    }
+
     /// A write is about to be sent.
     pub(crate) fn begin(&mut self, call: u64) {
+        self.is_in_snapshot = false;
         (self.stamp, self.open_read) = (self.stamp.wrapping_add(1), None);
         self.update(|it| {
             (it.finished, it.begun) = (call.saturating_sub(1), Some(call));
@@ -247,6 +260,7 @@ impl ServingRecord {
             },
             stamp: self.stamp,
             open_read: self.open_read,
+            is_in_snapshot: self.is_in_snapshot,
         };
         let mut options = OpenOptions::new();
         let file = match &mut self.file {

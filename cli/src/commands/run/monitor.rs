@@ -405,7 +405,9 @@ impl ProcessMonitor {
         }
         let what = &self.launch.what;
         let Some(session) = session else {
+            let is_harmless = |it: &AppState| StopRecord::has_nothing_to_save(&it.ledger);
             let how = match exit {
+                _ if self.app.as_ref().is_some_and(is_harmless) => return,
                 Some(Ok(Ok(status))) if !is_orderly(status) => describe_exit(&Ok(status)),
                 Some(Err(_)) => "was killed at the end of --stop-grace".to_owned(),
                 _ => return,

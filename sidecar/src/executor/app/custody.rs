@@ -108,7 +108,9 @@ impl Custody {
             }
         };
         self.record(&reply[..length]);
-        if let Some(ending) = Ending::of(&reply[..length]).filter(|it| *it != Ending::Orderly) {
+        if let Some(ending) = Ending::of(&reply[..length]).filter(|it| *it != Ending::Orderly)
+            && !StopRecord::has_nothing_to_save(&self.data)
+        {
             tracing::warn!(target: LOG_TARGET, ?ending, "the app may not have saved its state after SIGTERM");
         }
         Ok(())

@@ -255,6 +255,9 @@ impl RestartPoints {
         let store = Arc::clone(&self.store);
         match run_blocking(move || store.capture_after(point, shutdown)).await {
             Ok(own) => {
+                if shutdown == Shutdown::Clean {
+                    app.serving().note_in_snapshot();
+                }
                 self.captured = Some((point.ordinal, own.digest()));
                 let conduct = self.report.conduct();
                 conduct.tell(differences::Event::Captured(point.into(), own.digest()));

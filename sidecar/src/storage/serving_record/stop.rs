@@ -26,6 +26,7 @@ pub struct StopRecord {
     data: PathBuf,
     stamp: u64,
     is_writing: bool,
+    is_in_snapshot: bool,
 }
 
 #[derive(BorshSerialize, BorshDeserialize)]
@@ -46,6 +47,7 @@ impl StopRecord {
             data: data.to_owned(),
             stamp: stored.stamp,
             is_writing: stored.extent?.is_writing(),
+            is_in_snapshot: stored.is_in_snapshot,
         })
     }
 
@@ -54,13 +56,19 @@ impl StopRecord {
         self.is_writing
     }
 
-    /// The app got SIGTERM. It `has_saved` if all its processes then ended in order and in time.
+    /// Whether the app has got no write since its start from a snapshot, so that its stop cannot fail.
+    pub fn has_nothing_to_save(data: &Path) -> bool {
+        Self::begin(data).is_some_and(|it| it.is_in_snapshot)
+    }
+
+    /// The app got SIGTERM. It `has_saved` if all its processes then ended in order and in time. One
+    /// with nothing to save counts as saved anyway.
     pub fn finish(&self, has_saved: bool) {
         let stop = Stop {
             stamp: self.stamp,
             boot: this_boot(),
             is_synced: false,
-            has_saved,
+            has_saved: has_saved || self.is_in_snapshot,
         };
         // Without the record, the app counts as killed.
         let _ = stop.write(&self.data);
@@ -156,6 +164,27 @@ mod tests {
             assert_eq!(rebooted(), (false, false));
             StopRecord::sync(data, &[]).unwrap();
             assert_eq!(rebooted(), (true, has_saved));
+        }
+    }
+
+    #[test]
+    fn a_stop_fails_only_with_a_write_that_no_snapshot_has() {
+        type Change = fn(&mut ServingRecord, &Path);
+        let changes: [(Change, bool); 4] = [
+            (|_, data| StopRecord::clear(data), true),
+            (|record, _| record.begin_read(5), true),
+            (|record, _| record.begin(5), false),
+            (|record, data| *record = serving(data), false),
+        ];
+        for (number, (change, is_saved)) in changes.into_iter().enumerate() {
+            let data = tempfile::tempdir().unwrap();
+            let data = data.path();
+            let mut record = serving(data);
+            record.note_in_snapshot();
+            change(&mut record, data);
+            StopRecord::begin(data).unwrap().finish(false);
+            assert_eq!(claims(&record), (true, is_saved), "{number}");
+            assert_eq!(StopRecord::has_nothing_to_save(data), is_saved, "{number}");
         }
     }
 

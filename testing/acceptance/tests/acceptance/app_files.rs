@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use byzantine_harness::eventually::until;
-use byzantine_harness::programs::repository;
+use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
 use nix::sys::signal::kill;
@@ -50,6 +50,23 @@ async fn an_app_saves_at_a_stop_without_a_restart_point() {
     service.stop().await;
     assert_eq!(saved(&service), ["2"; 4]);
     service.printed("exited with code 1, so it may not").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_without_a_write_since_its_snapshot_cannot_fail_to_save() {
+    let gate = tempfile::NamedTempFile::new().unwrap();
+    let mut service = saving(gate.path(), "0").start().await;
+    write(&service, "first").await;
+    byz(["snapshot", "--data", service.data().to_str().unwrap()]);
+    let counts = async || saved(&service);
+    until("all have saved", counts, |it| *it == ["1"; 4]).await;
+    fs::write(&gate, "1").unwrap();
+    // The apps were started at a restart point, and the next ones after a restore.
+    service.stop().await;
+    assert!(!service.console().contains("may not have saved"));
+    service.start().await;
+    service.stop().await;
+    assert!(!service.console().contains("may not have saved"));
 }
 
 /// The stop would exceed the harness's deadline if it waited for the grace period.

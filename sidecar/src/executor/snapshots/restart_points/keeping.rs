@@ -296,11 +296,14 @@ impl RestartPoints {
             return true;
         }
         let has_differed = !self.is_replay_strict && health.has_differences();
-        if !app.serving().has_served()
-            && let Err(error) = app.serving().begin_serving(applied, has_differed)
-        {
-            tracing::debug!(%error, "cannot record that the app serves");
-            return true;
+        if !app.serving().has_served() {
+            if let Err(error) = app.serving().begin_serving(applied, has_differed) {
+                tracing::debug!(%error, "cannot record that the app serves");
+                return true;
+            }
+            if applied == self.started_after && !self.has_unclean_origin() {
+                app.serving().note_in_snapshot();
+            }
         }
         let certified = kept.and_then(|_| self.store.certified_ordinal());
         if !self

@@ -1,6 +1,7 @@
 """Counts POST requests in memory, and saves the count at SIGTERM.
 
-It saves only once the file GATE exists, and then exits with CODE. Usage: app.py GATE CODE
+It saves only once the file GATE exists, and then exits with the code in that file, or else CODE.
+Usage: app.py GATE CODE
 """
 
 import os
@@ -30,8 +31,9 @@ class Counter(BaseHTTPRequestHandler):
 def save(*_: object) -> None:
     while not GATE.exists():
         time.sleep(0.05)
+    code = int(GATE.read_text() or CODE)
     SAVED.write_text(str(Counter.count))
-    os._exit(CODE)
+    os._exit(code)
 
 
 signal.signal(signal.SIGTERM, save)
