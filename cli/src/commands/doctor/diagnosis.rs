@@ -69,6 +69,8 @@ pub(super) struct Diagnosis {
     pub(super) differing_files: Vec<PathBuf>,
     /// The values of `--state-logs` for the logs among them.
     pub(super) logs: BTreeSet<String>,
+    /// Whether these leave any.
+    pub(super) has_differing_data: bool,
     /// The other services to which the app connected.
     pub(super) destinations: Vec<String>,
 }
@@ -100,6 +102,7 @@ impl Diagnosis {
             files: pair.written.clone(),
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
+            has_differing_data: pair.has_differing_data,
             destinations: examination.destinations.clone(),
         };
         // All else that was seen may follow from this.
@@ -120,7 +123,7 @@ impl Diagnosis {
         diagnosis.add_unordered(settings);
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(settings, examination);
-        diagnosis.add_snapshots(pair, examination);
+        diagnosis.add_snapshots(settings, examination);
         let unfinished = examination.unfinished.iter();
         let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
         diagnosis.findings.extend(unfinished);
@@ -331,13 +334,18 @@ impl Diagnosis {
         self.idle = Some(idle.changes.clone());
     }
 
-    fn add_snapshots(&mut self, pair: &Pair, examination: &Examination) {
-        let mut causes = pair.causes.clone();
+    fn add_snapshots(&mut self, settings: &Settings, examination: &Examination) {
+        let mut causes = examination.replicas(settings).causes.clone();
         if let Some(snapshots) = &examination.snapshots {
             let known: BTreeSet<_> = self.differing_files.drain(..).collect();
             self.differing_files.extend(&known | &snapshots.differing);
             self.logs.extend(snapshots.logs.iter().cloned());
+            self.has_differing_data |= snapshots.has_differing_data;
             causes.extend(snapshots.causes.clone());
+            for (index, statuses) in &snapshots.unrepeated {
+                let warning = Warning::unrepeated_write(&settings.exchanges[*index], *statuses);
+                self.warnings.push(warning);
+            }
         }
         let causes = causes.iter();
         self.warnings

@@ -12,6 +12,8 @@ const DIFFERING: &str = "files other than logs differ between replicas, so the d
 const UNLESS_CERTIFIED: &str = "The disk fills up meanwhile. If `byz snapshot` succeeds under your \
     real traffic, add --history bounded";
 
+const UNREPEATED: &str = ", but not every kind of write could be repeated (see the warnings)";
+
 /// The value of `--history`, and why.
 pub(super) struct History {
     pub(super) is_bounded: bool,
@@ -58,10 +60,15 @@ impl History {
                 unknown("under load, the app failed to respond, to stop cleanly or to start again")
             }
             Some(it) if it.writes > 0 => Self::bounded(&format!(
-                "two instances had equal files at {POINTS} restart points, after {}. Requests are \
+                "two instances had equal files at {POINTS} restart points, after {}{}. Requests are \
                  deleted only once a snapshot is certified, so check that `byz snapshot` succeeds \
                  under your real traffic",
-                counted(it.writes as u64, "write", "writes")
+                counted(it.writes as u64, "write", "writes"),
+                if it.unrepeated.is_empty() {
+                    ""
+                } else {
+                    UNREPEATED
+                }
             )),
             _ => unknown("no files were compared after a successful write"),
         }

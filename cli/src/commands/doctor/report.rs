@@ -72,7 +72,8 @@ pub(super) fn text(
         lines.extend(comparisons(settings, diagnosis));
         lines.extend(trials(diagnosis));
     }
-    let files_are = if settings.replays() { "reset" } else { "kept" };
+    let are_reset = settings.replays() && diagnosis.choice.state != StateOption::Directory;
+    let files_are = if are_reset { "reset" } else { "kept" };
     let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
     if diagnosis.findings.iter().any(is_rejected) {
         lines.push("           (responses that reject the host were not compared)".to_owned());
@@ -204,17 +205,21 @@ fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
     let mut lines = Vec::new();
     if !diagnosis.differing_files.is_empty() {
         let files = abridged(&names(&diagnosis.differing_files), IN_A_LINE);
-        lines.push(format!(
-            "differing  {files} (with --state directory, the history is then never pruned; name \
-             logs with --state-logs and disposable files with --state-exclude, but never the app's \
-             data; if that holds durations, try --agreed-timing)"
-        ));
+        let effect = if diagnosis.has_differing_data {
+            "with --state directory, the history is then never pruned; name logs with --state-logs \
+             and disposable files with --state-exclude, but never the app's data; if that holds \
+             durations, try --agreed-timing"
+        } else {
+            "only logs, which the options in the next line leave out of snapshots"
+        };
+        lines.push(format!("differing  {files} ({effect})"));
     }
     if !diagnosis.logs.is_empty() {
         let options = diagnosis.logs.iter().map(|it| format!("--state-logs {it}"));
         let options = options.collect::<Vec<_>>().join(" ");
         lines.push(format!(
-            "logs       {options} (if the app never reads them: a new replica starts without them)"
+            "logs       {options} (if the app never reads them: a new replica starts without them; \
+             a pattern's / is the top of the project or of {{data}}, not of the machine)"
         ));
     }
     lines

@@ -3,10 +3,11 @@
 //! A few requests with pauses leave equal files even where background work races with the requests
 //! of a busy service. So two instances get rounds back to back, and are stopped at once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_status::FileCause;
 use tokio::time::Instant;
 
 use super::file_causes::{self, FileCauses};
@@ -28,8 +29,12 @@ const TIME: Duration = Duration::from_secs(10);
 pub(super) struct Snapshots {
     /// The restart points at which only logs differed.
     pub(super) equal: usize,
-    /// The writes that succeeded.
+    /// The writes that succeeded, with the status of their first round.
     pub(super) writes: usize,
+    /// The status of that round, by index of the write.
+    first_statuses: BTreeMap<usize, u16>,
+    /// The writes that succeeded in it and then got another status, with both.
+    pub(super) unrepeated: BTreeMap<usize, [u16; 2]>,
     pub(super) differing: BTreeSet<PathBuf>,
     pub(super) causes: FileCauses,
     /// The patterns that cover the logs among those files.
@@ -67,11 +72,13 @@ impl Snapshots {
             else {
                 break;
             };
-            let differing = differing_in_snapshots(copies, &ours | &theirs);
+            let mut differing = differing_in_snapshots(copies, &ours | &theirs);
+            self.causes.extend(file_causes::of(copies, &differing));
+            // Replicas agree on a time for such a file.
+            differing.retain(|it| self.causes.get(it) != Some(&FileCause::FileTime));
             self.logs.extend(log_patterns(&copies[0], &[], &differing));
             let is_log = |name: &PathBuf| is_covered(&copies[0], name, &self.logs);
             self.has_differing_data = !differing.iter().all(is_log);
-            self.causes.extend(file_causes::of(copies, &differing));
             self.differing.extend(differing);
             if !has_served || self.has_differing_data {
                 break;
@@ -89,19 +96,30 @@ impl Snapshots {
     ) -> Result<bool, CliError> {
         let (settings, started) = (first.settings(), Instant::now());
         for _ in 0..REQUESTS.div_ceil(settings.exchanges.len()) {
-            for exchange in &settings.exchanges {
+            for (index, exchange) in settings.exchanges.iter().enumerate() {
                 let (ours, theirs) = tokio::join!(first.send(exchange), second.send(exchange));
                 let (ours, theirs) = (ours?, theirs?);
                 if ours.is_final() || theirs.is_final() {
                     return Ok(false);
                 }
-                self.writes += usize::from(ours.is_success() && !settings.is_read(exchange));
+                if let Some(status) = ours.status().filter(|_| !settings.is_read(exchange)) {
+                    self.count_write(index, status);
+                }
             }
             if started.elapsed() > TIME {
                 break;
             }
         }
         Ok(true)
+    }
+
+    /// A refusal need not be an error: a form that redirects on success comes back with 200.
+    fn count_write(&mut self, index: usize, status: u16) {
+        match *self.first_statuses.entry(index).or_insert(status) {
+            400.. => {}
+            first if first == status => self.writes += 1,
+            first => _ = self.unrepeated.entry(index).or_insert([first, status]),
+        }
     }
 }
 
@@ -123,4 +141,25 @@ async fn stop(subject: Subject<'_>, copy: &ProjectCopy) -> Option<BTreeSet<PathB
     let failure = subject.terminate().await;
     written.extend(listing(copy).changed_since(&before));
     failure.is_none().then_some(written)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_write_counts_only_with_the_status_of_its_first_success() {
+        let mut found = Snapshots::default();
+        for round in [
+            [200, 302, 200, 403],
+            [200, 200, 400, 403],
+            [200, 200, 409, 200],
+        ] {
+            for (index, status) in round.into_iter().enumerate() {
+                found.count_write(index, status);
+            }
+        }
+        assert_eq!(found.writes, 5);
+        assert_eq!(found.unrepeated, [(1, [302, 200]), (2, [200, 400])].into());
+    }
 }

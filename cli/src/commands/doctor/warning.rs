@@ -234,6 +234,16 @@ impl Warning {
         Self::new("recorded-status", message, advice).of(exchange)
     }
 
+    pub(super) fn unrepeated_write(exchange: &Exchange, [first, later]: [u16; 2]) -> Self {
+        let message = format!(
+            "the status is {first}, but {later} when the request is repeated. If that is a refusal, \
+             the doctor has not seen whether files stay equal after many such writes"
+        );
+        let advice = "under `byz run`, send many different writes of this kind with your own \
+                      client, and check that `byz snapshot` then succeeds";
+        Self::new("unrepeated-write", message, advice).of(exchange)
+    }
+
     pub(super) fn refused(exchange: &Exchange, why: &str) -> Self {
         let message = format!("clients will get 502. {why}");
         let advice = "change the response; if its body is too large, raise --max-body-bytes, here \

@@ -41,6 +41,11 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(201, f"{note} {calls[self.path] if FLAW == 'counting' else ''}")
         elif self.path in ("/search", "/token"):
             self.respond(200, REPLICA if calls[self.path] == 2 else "found")
+        elif self.path == "/form":
+            status = 200 if Path("form").exists() else 302
+            Path("form").write_text("accepted")
+            Path("form.log").write_text(REPLICA)
+            self.respond(status, "")
         elif self.path == "/logout":
             times["login"] = 0.0
             self.respond(200, "bye")

@@ -117,6 +117,25 @@ fn a_bounded_history_needs_equal_files_after_many_writes() {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_form_that_is_accepted_once_is_one_write_and_its_log_is_no_obstacle() {
+    let (project, app) = (project(), ["python3", "-S", "awkward.py", "none"]);
+    let ran = doctor(&project, "", &["POST /form"], &app)
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&ran.stdout);
+    for expected in [
+        "after 1 write, but not every kind",
+        "POST /form: the status is 302, but 200 when",
+        "differing  form.log (only logs",
+        "the top of the project",
+        "kept at a restart",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_token_of_today_is_valid_unless_the_clock_is_that_of_an_old_recording() {
     let issued = UNIX_EPOCH.elapsed().unwrap().as_secs() - 60;
     let (project, request) = (project(), format!("GET /issued/{issued}"));
