@@ -75,7 +75,7 @@ async fn an_app_that_is_down_is_waited_for() {
         let execution = bench.batch(&["POST /a"]);
         bench.send(execution).await;
         bench
-            .until(|health| health.detail.contains("Is the app running?"))
+            .until(|health| health.detail.contains("may still be starting"))
             .await;
         let _app = bench.start_app(&state).await;
         assert_eq!(bench.outcomes().await, ["200 1"]);

@@ -275,6 +275,10 @@ impl Watcher {
     fn reasons(answers: &[Option<WholeStatus>]) -> String {
         let statuses = statuses_of(answers);
         let mut text = String::from("still waiting for a quorum:");
+        let is_down = |it: &WholeStatus| it.causes().contains(&Cause::AppDown);
+        if answers.iter().flatten().any(is_down) {
+            text.push_str(" the app may still be starting");
+        }
         for (replica, status) in statuses.iter().enumerate() {
             let reason = match status {
                 None => "its sidecar does not respond; see its log".to_owned(),
@@ -288,8 +292,9 @@ impl Watcher {
             let _ = write!(text, "\n  next: {advice}");
         } else if statuses.iter().flatten().any(|status| !status.app.healthy) {
             text.push_str(
-                "\n  next: check that the app listens on 127.0.0.1, on the port in the PORT variable \
-                 or in {port}, and that it responds to GET / or to its --health-path",
+                "\n  next: wait while the app starts. If it has started, check that it listens on \
+                 127.0.0.1, on the port in the PORT variable or in {port}, and that it responds to \
+                 GET / or to its --health-path",
             );
         }
         text
@@ -316,4 +321,20 @@ pub(super) async fn statuses<T: DeserializeOwned + Send + 'static>(
 fn shortened(path: &Path) -> PathBuf {
     let here = std::env::current_dir().unwrap_or_default();
     path.strip_prefix(&here).unwrap_or(path).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_app_that_does_not_answer_is_first_taken_to_be_starting() {
+        let mut answer = WholeStatus::default();
+        answer.status.reasons = vec!["the app does not answer: Connection refused".to_owned()];
+        let text = Watcher::reasons(&[Some(answer)]);
+        let (first, _) = text.split_once('\n').unwrap();
+        assert!(first.ends_with("may still be starting"), "{text}");
+        assert!(text.contains("next: wait while"), "{text}");
+        assert!(!Watcher::reasons(&[None]).contains("starting"));
+    }
 }

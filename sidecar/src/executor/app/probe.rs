@@ -16,6 +16,8 @@ use crate::config::App;
 use crate::runtime::backoff::Backoff;
 use crate::telemetry::detail::Detail;
 
+const STARTING: &str = "It may still be starting.";
+
 /// The first pause before an app that is down is probed again.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
 
@@ -158,7 +160,7 @@ impl Prober {
             Err(failure) => {
                 self.note_down(&failure);
                 Err(failure.detail().within(|failure| {
-                    format!("GET {path} (app.healthPath) failed: {failure}. Is the app running?")
+                    format!("GET {path} (app.healthPath) failed: {failure}. {STARTING}")
                 }))
             }
         }
@@ -195,7 +197,7 @@ impl Prober {
     fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), Detail> {
         checked.map_err(|failure| {
             self.note_down(&failure);
-            let message = |it: &str| format!("The app is not listening: {it}. Is the app running?");
+            let message = |it: &str| format!("The app is not listening: {it}. {STARTING}");
             failure.detail().within(message)
         })
     }
