@@ -67,7 +67,9 @@ pub(crate) async fn take(replicas: &Replicas, timeout: Duration) -> Result<u64, 
     if !goal.is_crash_safe {
         output::warn(
             "the app is not declared crash-safe: if it fails to stop, every replica replays the \
-             requests since its last snapshot",
+             requests since its last snapshot\n  next: nothing, if the app exits cleanly on \
+             SIGTERM; `byz doctor` checks that, and whether you can declare it with --crash-safe \
+             (spec.app.state.crashSafe)",
         );
     }
     replicas.give(Order::Snapshot(goal.call), |_| true).await?;
