@@ -127,7 +127,7 @@ impl<I: Clone + PartialEq> Planner<I> {
         }
         if self.setbacks.gives_up_at(ordinal) {
             // No call is shown to be the cause, so none is skipped or may be voided.
-            let trial = self.skipped.stored().trial;
+            let trial = self.trial_before(call);
             let remedy = trial.map_or(Remedy::Correction, Remedy::Repair);
             return Step::Stop(Harm::Untraced, remedy);
         }

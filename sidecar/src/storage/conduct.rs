@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Digest, Membership, ReplicaId};
+use byzantine_recovery::RestartPlace;
 use byzantine_recovery::differences::{Choice, Claim, Conduct, Event, Holdings, voters};
 use byzantine_recovery::directory::Seat;
 use tokio::sync::watch;
@@ -123,6 +124,15 @@ impl ConductBoard {
     /// The last call of the newest agreed snapshot of a `Directory` app.
     pub(crate) fn newest_agreed(&self) -> Option<u64> {
         lock(&self.state).holdings.newest_agreed()
+    }
+
+    pub(crate) fn is_certified(&self, snapshot: Digest) -> bool {
+        lock(&self.state).holdings.is_certified(snapshot)
+    }
+
+    /// Whether q members have a snapshot at this point, and none of those is certified.
+    pub(crate) fn is_split(&self, point: impl Into<RestartPlace>) -> bool {
+        lock(&self.state).holdings.is_split(point.into())
     }
 
     /// Rule 91: the next step at a restart point. A snapshot that it names is fetched until the next

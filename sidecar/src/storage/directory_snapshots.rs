@@ -75,6 +75,7 @@ use warnings::Warnings;
 pub(crate) use board::Board;
 pub(crate) use chunks::intact_chunk;
 pub(crate) use common_times::OtherTimes;
+use common_times::Retiming;
 pub use databases::is_database_name;
 pub(crate) use download::Download;
 pub use exclude::Exclude;
@@ -138,6 +139,7 @@ pub struct DirectorySnapshots {
     difference: Mutex<Option<DirectoryDifference>>,
     /// The app's page, beside which the preloaded library records what may explain a difference.
     app_page: OnceLock<PathBuf>,
+    retiming: Mutex<Retiming>,
     last_shutdown: Mutex<LastShutdown>,
     origin: Mutex<Origin>,
     skipped_points: Mutex<SkippedPoints>,
@@ -165,6 +167,7 @@ impl DirectorySnapshots {
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
             app_page: OnceLock::new(),
+            retiming: Mutex::default(),
             last_shutdown: Mutex::new(LastShutdown::load(store.join("last-shutdown"))),
             origin: Mutex::default(),
             skipped_points: Mutex::new(SkippedPoints::load(data)),
@@ -217,6 +220,7 @@ impl DirectorySnapshots {
         _: Permit,
         source: Option<(&Self, &Summary)>,
     ) -> Result<Replaced, SnapshotError> {
+        self.retiming().end();
         let mut roots = lock(&self.roots);
         roots.prepare(true)?;
         let has_snapshots = source.is_some() || lock(&self.catalog).all().next().is_some();
@@ -436,12 +440,6 @@ impl DirectorySnapshots {
         let first: Vec<String> = all.by_ref().take(limit).collect();
         let count = first.len() + all.count();
         Ok((first, count, Explanation::of(&own, &other, limit)))
-    }
-
-    /// The times of a peer's encoded listing, if a local snapshot differs from it in nothing else.
-    pub(crate) fn other_times(&self, own: &Summary, other: &[u8]) -> Option<OtherTimes> {
-        let (own, other) = (self.listing(own).ok()?, Listing::parse(other).ok()?);
-        OtherTimes::between(&own.with_empty_indexes(), &other.with_empty_indexes())
     }
 
     pub(crate) fn has_garbage(&self) -> bool {

@@ -8,7 +8,7 @@ It has one thread. If FAULTS/threaded exists at its start, only calls wait for o
 /store    Gets a 500 without any effect while FAULTS/full exists, unless FAULTS/spared-REPLICA does.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
           While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
-/fickle   While FAULTS/fickle-REPLICA exists, closes the connection if the count is 0 or 1, in turns.
+/fickle   While FAULTS/fickle-REPLICA exists, closes the connection at the counts 0 and 1 in turn.
 /quiet    Responds without the count.
 /regret   Takes effect, and gets a 500.
 /first    Gets a 500 without any effect unless the count is 0.

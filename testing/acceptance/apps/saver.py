@@ -1,7 +1,7 @@
 """Counts POST requests in memory, and saves the count on a timer.
 
 On replica N the timer saves after N+1 reads, and then creates the file N in the directory that the
-argument names.
+argument names. A POST to /time only returns the time of the saved file.
 """
 
 import os
@@ -33,12 +33,17 @@ class Saver(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers.get("content-length", 0)))
-        self.do_GET()
+        if self.path != "/time":
+            return self.do_GET()
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(str(SAVED.stat().st_mtime_ns).encode())
 
     def log_message(self, format: str, *args: object) -> None:
         pass
 
 
-threading.Thread(target=save, daemon=True).start()
+if not SAVED.exists():
+    threading.Thread(target=save, daemon=True).start()
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Saver).serve_forever()

@@ -1,5 +1,7 @@
 //! Rule 90: which snapshots of a `Directory` app the members have, and what follows from their number.
 
+use std::collections::BTreeSet;
+
 use byzantine_proof::Digest;
 
 use crate::restarts::RestartPlace;
@@ -81,6 +83,14 @@ impl Holdings {
         let is_known = |it: &&Holding| self.count(it.digest, |it| it.is_certified) >= self.quorum;
         let known = self.all.iter().filter(is_known);
         known.map(|it| it.place.ordinal).max().unwrap_or(0)
+    }
+
+    /// Whether q members have a snapshot at this place, and none of those is certified.
+    #[doc(hidden)]
+    pub fn is_split(&self, place: RestartPlace) -> bool {
+        let there = self.all.iter().filter(|it| it.place == place);
+        let members: BTreeSet<u8> = there.map(|it| it.replica).collect();
+        members.len() >= self.quorum && self.certified_at(place).is_none()
     }
 
     pub(super) fn certified_at(&self, place: RestartPlace) -> Option<Digest> {

@@ -261,6 +261,9 @@ impl RestartPoints {
                 self.captured = Some((point.ordinal, own.digest()));
                 let conduct = self.report.conduct();
                 conduct.tell(differences::Event::Captured(point.into(), own.digest()));
+                if conduct.is_active() && conduct.conduct().owed() <= point.ordinal {
+                    self.store.retiming().open(point);
+                }
                 conduct.news.send_replace(());
             }
             Err(error) => {

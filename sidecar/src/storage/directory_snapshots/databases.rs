@@ -6,7 +6,8 @@
 use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
-use super::common_times::{OtherTimes, with_common_times};
+use byzantine_proof::Digest;
+
 use super::displaced::Displaced;
 use super::scan::walk;
 use super::{DirectorySnapshots, Listing, Offer, Summary};
@@ -32,17 +33,16 @@ impl DirectorySnapshots {
     /// else then have the same one. A capture itself leaves those files as they are, because replicas
     /// of earlier releases do, and must get the same digest.
     pub(crate) fn offer_with_empty_indexes(&self, own: &Summary) -> Result<(), SnapshotError> {
-        self.offer_with_common_times(own, &[], 1)
+        let listing = self.listing(own)?.with_empty_indexes();
+        self.offer_in_place_of(own, &listing).map(drop)
     }
 
-    /// The same, with the times that [`with_common_times`] chooses.
-    pub(crate) fn offer_with_common_times(
+    /// Offers a second snapshot at the point of `own`, with the same content. Returns its digest if it is new.
+    pub(super) fn offer_in_place_of(
         &self,
         own: &Summary,
-        peers: &[&OtherTimes],
-        rank: usize,
-    ) -> Result<(), SnapshotError> {
-        let listing = with_common_times(self.listing(own)?.with_empty_indexes(), peers, rank);
+        listing: &Listing,
+    ) -> Result<Option<Digest>, SnapshotError> {
         let mut staging = self.chunks.stage("indexes");
         let summary = Summary {
             point: own.point,
@@ -52,11 +52,12 @@ impl DirectorySnapshots {
         staging.commit()?;
         // An outvoted replica may have discarded it meanwhile.
         let mut catalog = lock(&self.catalog);
-        if !catalog.is_clean(own.digest()) || catalog.is_clean(summary.digest()) {
-            return Ok(());
+        let (digest, certified) = (summary.digest(), false);
+        if !catalog.is_clean(own.digest()) || catalog.is_clean(digest) {
+            return Ok(None);
         }
-        let certified = false;
-        catalog.insert(Offer { summary, certified })
+        catalog.insert(Offer { summary, certified })?;
+        Ok(Some(digest))
     }
 
     /// Whether a snapshot has the files of a kept copy, whose `-shm` files are empty.

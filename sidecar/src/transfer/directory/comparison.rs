@@ -1,6 +1,5 @@
 //! Names the files in which a local snapshot differs, by fetching the listing of a peer's, and then
-//! the chunks that may explain why. If only `SQLite`'s indexes or times differ, it offers a snapshot on
-//! which the replicas can agree.
+//! the chunks that may explain why. Before that, a [`Survey`] gets the listings of all peers.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +8,7 @@ use byzantine_proof::{Digest, ReplicaId};
 use super::DirectoryMessage;
 use super::reports::Reports;
 use super::survey::Survey;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, OtherTimes, Summary};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
 use crate::telemetry::status::DirectoryDifference;
 
 /// The time between the starts of two comparisons, and so the time that each may take.
@@ -30,8 +29,7 @@ pub(super) struct Comparisons {
     attempts: usize,
     /// The local snapshot that was compared last.
     finished: Option<Digest>,
-    /// Present where replicas agree on times.
-    survey: Option<Survey>,
+    survey: Survey,
 }
 
 struct Comparison {
@@ -39,6 +37,7 @@ struct Comparison {
     other: Summary,
     listing: Vec<u8>,
     received: usize,
+    is_for_survey: bool,
     /// Present once the listings are known to differ.
     explanation: Option<Explanation>,
     difference: DirectoryDifference,
@@ -51,7 +50,9 @@ impl Comparisons {
         (reports, has_choices): (&Reports, bool),
         now: Instant,
     ) -> Option<(ReplicaId, DirectoryMessage)> {
-        if self.started.is_some_and(|started| now < started + INTERVAL) {
+        // The app's next call waits for a survey.
+        let is_urgent = self.current.is_none() && store.retiming().open_at().is_some();
+        if !is_urgent && self.started.is_some_and(|started| now < started + INTERVAL) {
             return None;
         }
         self.current = None;
@@ -63,18 +64,14 @@ impl Comparisons {
         if self.finished == Some(own.digest()) {
             return None;
         }
-        (self.started, self.attempts) = (Some(now), self.attempts.wrapping_add(1));
-        let (peer, other) = if has_choices {
-            let survey = self.survey.get_or_insert_default();
-            survey.turn_to(own.digest());
-            let next = dissent.iter().find(|it| survey.asks(it.0)).copied();
-            if next.is_none() && end_round(survey, store, reports, &own) {
-                self.finished = Some(own.digest());
-            }
-            next?
+        self.attempts = self.attempts.wrapping_add(1);
+        let is_for_survey = store.retiming().open_at() == Some(own.point);
+        let (peer, other) = if is_for_survey {
+            self.survey.next(store, reports, &own, &dissent)?
         } else {
             dissent[self.attempts % dissent.len()]
         };
+        self.started = Some(now);
         let mut difference = DirectoryDifference::default();
         (difference.ordinal, difference.peer) = (own.point.ordinal, peer.0);
         difference.from_certified = reports.holdings.is_certified(other.digest());
@@ -88,6 +85,7 @@ impl Comparisons {
             other: other.clone(),
             listing: Vec::new(),
             received: 0,
+            is_for_survey,
             explanation: None,
             difference,
         };
@@ -117,65 +115,23 @@ impl Comparisons {
             }
             current.listing.extend_from_slice(bytes);
             current.received += 1;
-            if current.awaited().is_none() && current.conclude(self.survey.as_mut(), store) {
+            let is_whole = current.awaited().is_none();
+            if is_whole && current.is_for_survey {
+                let times = store.other_times(&current.own, &current.listing);
+                self.survey.record(from, times);
+                self.started = None;
+            } else if is_whole && current.compare_listings(store) {
                 self.finished = Some(current.own.digest());
             }
         }
         let request = current.request();
-        if request.is_none() {
-            self.current = None;
-            // The next peer of a round is asked at once.
-            self.started.take_if(|_| self.survey.is_some());
-        }
+        self.current.take_if(|_| request.is_none());
         request
     }
 }
 
-/// Offers the snapshot with common times if a quorum has the same content. Returns whether no further
-/// round is needed.
-fn end_round(
-    survey: &mut Survey,
-    store: &DirectorySnapshots,
-    reports: &Reports,
-    own: &Summary,
-) -> bool {
-    let (others, equal) = (survey.end_round(), OtherTimes::default());
-    let holders = reports.holders(own.digest()).map(|_| &equal);
-    let peers: Vec<&OtherTimes> = others.iter().chain(holders).collect();
-    if !others.is_empty()
-        && peers.len() + 1 >= reports.quorum
-        && let Err(error) = store.offer_with_common_times(own, &peers, reports.weak_quorum)
-    {
-        tracing::warn!(%error, "cannot store a snapshot with common modification times");
-    }
-    survey.has_reported && (others.is_empty() || survey.is_exhausted())
-}
-
 impl Comparison {
-    /// Takes the whole listing. Returns whether no other peer needs to be asked.
-    fn conclude(&mut self, survey: Option<&mut Survey>, store: &DirectorySnapshots) -> bool {
-        let Some(survey) = survey else {
-            return self.compare_listings(store);
-        };
-        let is_certified = self.difference.from_certified;
-        match store.other_times(&self.own, &self.listing) {
-            Some(_) if is_certified && store.offers().iter().any(|it| it.summary == self.other) => {
-                return true;
-            }
-            Some(times) => {
-                survey.record(ReplicaId(self.difference.peer), times);
-                if survey.is_quiet() {
-                    return false;
-                }
-            }
-            None if is_certified => return self.compare_listings(store),
-            None => {}
-        }
-        survey.has_reported = survey.has_reported || self.compare_listings(store);
-        false
-    }
-
-    /// Returns whether the difference is known.
+    /// Returns whether no other peer needs to be asked.
     fn compare_listings(&mut self, store: &DirectorySnapshots) -> bool {
         match store.differences(&self.own, &self.listing, NAMED_PATHS) {
             // They differ only in `-shm` files. Until one is certified, the next peer is asked too.
@@ -191,7 +147,8 @@ impl Comparison {
                 // The peer may send nothing more.
                 store.note_difference(self.difference.clone());
                 self.explanation = Some(explanation);
-                return true;
+                // Another peer may differ in more than times.
+                return store.other_times(&self.own, &self.listing).is_none();
             }
             Err(error) => {
                 tracing::debug!(from = self.difference.peer, %error, "cannot compare snapshots");

@@ -4,58 +4,63 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::{Digest, ReplicaId};
 
-use crate::storage::directory_snapshots::OtherTimes;
+use super::reports::Reports;
+use crate::storage::directory_snapshots::{DirectorySnapshots, OtherTimes, Summary};
 
-/// After so many rounds without a common snapshot, the difference is reported.
-const QUIET_ROUNDS: usize = 2;
-
-/// After so many, the peers are not asked again.
-const MAX_ROUNDS: usize = 12;
+/// How often the peers are asked about one restart point. Replicas that have heard different peers
+/// choose different times, and need another round.
+const MAX_ROUNDS: usize = 8;
 
 /// What the peers have in place of one local snapshot.
 #[derive(Default)]
 pub(super) struct Survey {
-    own: Option<Digest>,
+    /// The last call and the digest of that snapshot.
+    own: Option<(u64, Digest)>,
     rounds: usize,
     /// The peers that were asked in this round, with their times if nothing else differs.
     asked: BTreeMap<ReplicaId, Option<OtherTimes>>,
-    /// Whether a difference was reported.
-    pub(super) has_reported: bool,
 }
 
 impl Survey {
-    /// Starts again, unless it is about that snapshot.
-    pub(super) fn turn_to(&mut self, own: Digest) {
-        if self.own != Some(own) {
-            *self = Self::default();
-            self.own = Some(own);
+    /// The peer to ask now. At the end of a round there is none, and the result is offered.
+    pub(super) fn next<'a>(
+        &mut self,
+        store: &DirectorySnapshots,
+        reports: &Reports,
+        own: &Summary,
+        dissent: &[(ReplicaId, &'a Summary)],
+    ) -> Option<(ReplicaId, &'a Summary)> {
+        let subject = (own.point.ordinal, own.digest());
+        match self.own.replace(subject) {
+            Some(last) if last == subject => {}
+            Some((call, _)) if call == subject.0 => self.asked.clear(),
+            _ => (self.rounds, self.asked) = Default::default(),
         }
+        let Some(next) = dissent.iter().find(|it| !self.asked.contains_key(&it.0)) else {
+            self.end_round(store, reports, own);
+            return None;
+        };
+        self.asked.insert(next.0, None);
+        Some(*next)
     }
 
-    /// Whether the peer's turn in this round is now.
-    pub(super) fn asks(&mut self, peer: ReplicaId) -> bool {
-        let is_new = !self.asked.contains_key(&peer);
-        self.asked.entry(peer).or_default();
-        is_new
+    pub(super) fn record(&mut self, peer: ReplicaId, times: Option<OtherTimes>) {
+        self.asked.insert(peer, times);
     }
 
-    pub(super) fn record(&mut self, peer: ReplicaId, times: OtherTimes) {
-        self.asked.insert(peer, Some(times));
-    }
-
-    /// Whether a difference in times alone is still expected to end by itself.
-    pub(super) const fn is_quiet(&self) -> bool {
-        self.rounds < QUIET_ROUNDS
-    }
-
-    /// Returns the times of the peers that differ in nothing else.
-    pub(super) fn end_round(&mut self) -> Vec<OtherTimes> {
+    fn end_round(&mut self, store: &DirectorySnapshots, reports: &Reports, own: &Summary) {
+        let (mut asked, equal) = (std::mem::take(&mut self.asked), OtherTimes::default());
+        let holders = reports.holders(own.digest());
+        asked.extend(holders.map(|(peer, _)| (peer, Some(equal.clone()))));
+        let peers: Vec<&OtherTimes> = asked.values().flatten().collect();
+        if peers.len() + 1 >= reports.quorum
+            && let Err(error) = store.offer_with_common_times(own, &peers, reports.weak_quorum)
+        {
+            tracing::warn!(%error, "cannot store a snapshot with common modification times");
+        }
         self.rounds += 1;
-        let asked = std::mem::take(&mut self.asked);
-        asked.into_values().flatten().collect()
-    }
-
-    pub(super) const fn is_exhausted(&self) -> bool {
-        self.rounds >= MAX_ROUNDS
+        if self.rounds == MAX_ROUNDS || asked.len() - peers.len() >= reports.weak_quorum {
+            store.retiming().close();
+        }
     }
 }

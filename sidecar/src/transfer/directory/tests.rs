@@ -22,7 +22,9 @@ struct Group {
     delivered: usize,
 }
 
-fn membership() -> Membership {
+fn exchange(replica: &Replica, id: usize) -> Exchange {
+    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
+    let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
     let home = tempfile::tempdir().unwrap();
     let members = (0..4).map(|id| {
         Keystore::generate(&home.path().join(id.to_string()))
@@ -30,13 +32,8 @@ fn membership() -> Membership {
             .member(ReplicaId(id))
     });
     let service = ServiceName::new("app", "local", "test.example").unwrap();
-    Membership::new(service, 0, 1, 3, members.collect()).unwrap()
-}
-
-fn exchange(replica: &Replica, id: usize) -> Exchange {
-    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
-    let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
-    Exchange::new(&snapshots, &membership(), ReplicaId(id.try_into().unwrap())).unwrap()
+    let membership = Membership::new(service, 0, 1, 3, members.collect()).unwrap();
+    Exchange::new(&snapshots, &membership, ReplicaId(id.try_into().unwrap())).unwrap()
 }
 
 impl Group {
@@ -446,12 +443,11 @@ fn a_file_that_is_only_named_like_an_index_is_compared() {
 type Times = [u64; 4];
 
 impl Group {
-    /// With the rules of behavior version 8, and a snapshot whose files have these times.
+    /// With a snapshot whose files have these times, before the next call.
     fn with_times(files: &[(&str, Times)], content: [&str; 4]) -> Self {
         let group = Self::new();
-        for exchange in &group.exchanges {
-            let conduct = exchange.snapshots.conduct();
-            conduct.begin(&membership(), exchange.replica, 0);
+        for replica in &group.replicas {
+            replica.store.retiming().open(point(1));
         }
         group.capture(4, 1, |index, replica| {
             for (name, times) in files {
@@ -481,7 +477,7 @@ fn snapshots_that_differ_only_in_times_are_certified_with_the_second_latest() {
         ("none", [8; 4]),
     ];
     let mut group = Group::with_times(&files, ["saved"; 4]);
-    group.run(90, |_, message| Some(message));
+    group.settle();
     assert_eq!(group.certified(), [Some(100); 4]);
     for replica in 0..4 {
         assert_eq!(group.replicas[replica].store.status().difference, None);
@@ -512,4 +508,16 @@ fn common_times_hide_no_difference_in_content() {
         let difference = replica.store.status().difference.unwrap();
         assert_eq!(difference.files, ["/notes (content)"]);
     }
+}
+
+#[test]
+fn times_stay_once_the_app_has_continued() {
+    let mut group = Group::with_times(&[("notes", [1, 2, 3, 4])], ["saved"; 4]);
+    for replica in &group.replicas {
+        replica.store.retiming().end();
+    }
+    group.run(30, |_, message| Some(message));
+    assert_eq!(group.certified(), [None; 4]);
+    let difference = group.replicas[0].store.status().difference.unwrap();
+    assert_eq!(difference.files, ["/notes (modification time)"]);
 }

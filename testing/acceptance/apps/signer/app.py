@@ -1,4 +1,4 @@
-"""Makes a key at its start, and answers each POST with two randomized signatures, in a new thread."""
+"""Makes keys at its start, and answers each POST in a new thread with two randomized signatures."""
 
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

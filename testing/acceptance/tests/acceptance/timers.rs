@@ -21,9 +21,19 @@ async fn the_snapshot_of_a_file_that_a_timer_saves_is_certified() {
         let mark = saved.path().join(replica.to_string());
         until("the timer", async || mark.exists(), |it| *it).await;
     }
-    let ran = byz(["snapshot", "--data", &service.data().display().to_string()]);
+    let data = service.data().display().to_string();
+    let ran = byz(["snapshot", "--data", &data]);
     assert_eq!(ran.code, Some(0), "{ran:?}");
-    let read = client.call(&Call::get("/", "after"), 0).await;
+    // Each app continues with the snapshot's time, which a replay finds too.
+    let time = client
+        .call(&Call::post("/time", &json!({}), "time"), 0)
+        .await;
+    assert_eq!(time.status(), 200);
+    let status = byz(["status", "--data", &data]).output;
+    assert!(!status.contains("another response"), "{status}");
+    service.kill_everything();
+    service.start().await;
+    let read = service.client().call(&Call::get("/", "after"), 0).await;
     assert_eq!(read.verified.body, b"1");
     service.stop().await;
 }

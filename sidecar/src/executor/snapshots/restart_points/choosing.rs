@@ -15,6 +15,9 @@ use crate::storage::directory_snapshots::RestartPoint;
 /// Between two looks at what the members report.
 const PAUSE: Duration = Duration::from_millis(5);
 
+/// How long the next call waits for a snapshot with common modification times.
+const TIMES_WAIT: Duration = Duration::from_secs(5);
+
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
 impl RestartPoints {
@@ -33,6 +36,7 @@ impl RestartPoints {
             let offers = self.store.clean_offers();
             offers.iter().any(|it| it.summary.digest() == snapshot)
         };
+        let awaits_times = || board.is_split(point) && self.store.retiming().open_at().is_some();
         let mut choice = Choice::Wait(false);
         while has(own) {
             choice = board.choose(began.elapsed());
@@ -41,25 +45,31 @@ impl RestartPoints {
                 Choice::Take(snapshot, _) if has(snapshot) => break,
                 Choice::Wait(true) | Choice::Take(_, true) => health.rebuilding(WAITING),
                 Choice::Wait(_) | Choice::Take(..) => {}
+                _ if began.elapsed() < TIMES_WAIT && awaits_times() => {}
                 _ => break,
             }
             tokio::time::sleep(PAUSE).await;
         }
+        // The peers may count on a snapshot that this replica has offered.
+        let retimed = self.store.retiming().end().filter(|it| has(*it));
         let snapshot = match choice {
             Choice::Take(snapshot, _) if has(snapshot) => snapshot,
-            _ => own,
+            _ if board.is_certified(own) => own,
+            _ => retimed.unwrap_or(own),
         };
-        if is_fetching {
+        if is_fetching || retimed.is_some() {
             let store = Arc::clone(&self.store);
             board.end_choice(snapshot);
             run_blocking(move || store.continue_from(point, snapshot)).await;
         }
         if snapshot != own {
-            let ordinal = point.ordinal;
-            tracing::warn!(
-                ordinal,
-                "the app continues from the files of other replicas"
-            );
+            if retimed != Some(snapshot) {
+                let ordinal = point.ordinal;
+                tracing::warn!(
+                    ordinal,
+                    "the app continues from the files of other replicas"
+                );
+            }
             self.board().tell(directory::Event::Superseded);
         }
         snapshot == own
