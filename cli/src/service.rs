@@ -3,6 +3,7 @@
 pub(crate) mod activity;
 pub(crate) mod admin;
 pub(crate) mod availability;
+pub(crate) mod backup_socket;
 pub(crate) mod data;
 pub(crate) mod last_copies;
 pub(crate) mod local_policy;

@@ -2,8 +2,8 @@
 
 mod destination;
 mod replicas;
-mod response;
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -11,12 +11,13 @@ use clap::Args;
 use serde_json::json;
 
 use crate::error::CliError;
+use crate::files::write_error;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::output::{self, OutputFormat};
+use crate::service::backup_socket::Failure;
 use crate::signals::Interruptions;
 use destination::Destination;
 use replicas::ReplicaArguments;
-use response::Failure;
 
 /// Arguments of `byz online-backup`.
 #[derive(Debug, Args)]
@@ -62,7 +63,11 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
     let mut attempts = Vec::new();
     for replica in &service.replicas {
         let (number, mut part) = (replica.number, destination.begin()?);
-        let (sequence, bytes) = match replica.back_up(&service.request, &mut part).await {
+        let mut store = |bytes: &[u8]| {
+            let written = part.as_file_mut().write_all(bytes);
+            written.map_err(|it| Failure::Local(write_error(part.path())(it).into()))
+        };
+        let (sequence, bytes) = match replica.ask(&service.request, &mut store).await {
             Ok(stored) => stored,
             Err(Failure::Local(error)) => return Err(error),
             Err(Failure::Replica(why)) => {

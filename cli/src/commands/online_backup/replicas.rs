@@ -1,23 +1,16 @@
 //! The replicas that can be asked for a backup: one sidecar, those of `byz run`, or a service's pods.
 
-#[cfg(target_os = "linux")]
-use std::path::PathBuf;
-
 use byzantine_proof::Digest;
 use byzantine_status::BackupRequest;
 use clap::Args;
 use serde_json::Value;
-use tempfile::NamedTempFile;
 
-use super::response::{Failure, exchange};
 use crate::commands::backup::recovery::{BLUEPRINT_FILE, Blueprint};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::pods;
-use crate::kubernetes::kubectl::{
-    CONTAINER_PROGRAM, Kubectl, POD_CONFIG, REQUEST_TIMEOUT, RESOURCE, SERVICE_LABEL, failure,
-    items,
-};
+use crate::kubernetes::kubectl::{RESOURCE, SERVICE_LABEL, failure, items};
 use crate::output;
+use crate::service::backup_socket::{Place, Replica};
 use crate::service::target::ServiceArguments;
 
 /// The length of a service's ID, in hexadecimal digits.
@@ -41,17 +34,6 @@ pub(super) struct Service {
     pub(super) replicas: Vec<Replica>,
     /// What they cannot know to include.
     pub(super) request: BackupRequest,
-}
-
-pub(super) struct Replica {
-    pub(super) number: usize,
-    place: Place,
-}
-
-enum Place {
-    #[cfg(target_os = "linux")]
-    Data(PathBuf),
-    Pod(Kubectl, String),
 }
 
 impl ReplicaArguments {
@@ -161,54 +143,4 @@ impl ReplicaArguments {
 fn id(namespace: &str, genesis: &str) -> String {
     let digest = Digest::of(format!("{namespace} {genesis}").as_bytes());
     digest.to_string()[..ID_DIGITS].to_owned()
-}
-
-impl Replica {
-    /// Writes its backup to `file`, and returns the last sequence and the length.
-    pub(super) async fn back_up(
-        &self,
-        request: &BackupRequest,
-        file: &mut NamedTempFile,
-    ) -> Result<(u64, u64), Failure> {
-        let done = match &self.place {
-            #[cfg(target_os = "linux")]
-            Place::Data(data) => {
-                let stream = byzantine_sidecar::backup::connect(data).await;
-                let stream = stream.map_err(|error| {
-                    let why = format!("no sidecar listens in {}: {error}", data.display());
-                    Failure::of(why, "start the service, and run this as the sidecar's user")
-                })?;
-                exchange(stream.into_split(), request, file).await?
-            }
-            Place::Pod(kubectl, pod) => self.in_pod(kubectl, pod, request, file).await?,
-        };
-        done.ok_or_else(|| Failure::of("the connection has ended early", "try again"))
-    }
-
-    async fn in_pod(
-        &self,
-        kubectl: &Kubectl,
-        pod: &str,
-        request: &BackupRequest,
-        file: &mut NamedTempFile,
-    ) -> Result<Option<(u64, u64)>, Failure> {
-        let replica = format!("--replica={}", self.number);
-        let exec = ["exec", "--stdin", pod, "--container=sidecar", "--"];
-        let words = [
-            &exec[..],
-            &[CONTAINER_PROGRAM, "backup", POD_CONFIG, &replica],
-        ]
-        .concat();
-        let mut process = kubectl.spawn(&words).await.map_err(CliError::from)?;
-        let pipes = process.stdout.take().zip(process.stdin.take());
-        let done = exchange(pipes.expect("its streams are piped"), request, file).await?;
-        if done.is_none()
-            && let Ok(Err(error)) = tokio::time::timeout(REQUEST_TIMEOUT, process.finish()).await
-        {
-            let next = "check that the pod runs a sidecar of this release, and that you may \
-                        create pods/exec";
-            return Err(Failure::of(error, next));
-        }
-        Ok(done)
-    }
 }

@@ -1,19 +1,17 @@
-//! Sends a replica the request for a backup, and stores its response.
+//! Sends a replica a request, and reads its response.
 
 use std::fmt::Display;
-use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::ContentHasher;
-use byzantine_status::{BackupMessage, BackupRequest};
-use tempfile::NamedTempFile;
+use byzantine_status::BackupMessage;
+use serde::Serialize;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
 };
 use tokio::time::timeout;
 
 use crate::error::CliError;
-use crate::files::write_error;
 use crate::output;
 
 /// How long a replica may send nothing.
@@ -25,8 +23,11 @@ const MAX_MESSAGE_BYTES: u64 = 1 << 20;
 /// Between two lines about the progress, where no terminal shows it.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Why there is no backup.
-pub(super) enum Failure {
+/// Takes the bytes of a response.
+pub(crate) type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<(), Failure>;
+
+/// Why there is no complete response.
+pub(crate) enum Failure {
     /// Another replica may succeed. The text has the next step.
     Replica(String),
     Local(CliError),
@@ -50,8 +51,8 @@ impl From<CliError> for Failure {
 /// transit.
 pub(super) async fn exchange(
     (input, mut output): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
-    request: &BackupRequest,
-    file: &mut NamedTempFile,
+    request: &impl Serialize,
+    sink: Sink<'_>,
 ) -> Result<Option<(u64, u64)>, Failure> {
     let line = serde_json::to_string(request).expect("texts always serialise") + "\n";
     // If the other side does not read it, its response says why.
@@ -63,8 +64,7 @@ pub(super) async fn exchange(
         match next.map_err(|_| Failure::of("it does not respond", "see `byz status`"))?? {
             Some((BackupMessage::Data(_), bytes)) => {
                 hasher.update(&bytes);
-                let written = file.as_file_mut().write_all(&bytes);
-                written.map_err(|it| CliError::from(write_error(file.path())(it)))?;
+                sink(&bytes)?;
             }
             Some((BackupMessage::Progress(copied, end), _)) => progress.show(copied, end),
             Some((BackupMessage::Failed(error), _)) => return Err(Failure::Replica(error)),
