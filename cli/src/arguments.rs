@@ -23,6 +23,8 @@ use crate::commands::check::CheckArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::doctor::DoctorArguments;
 use crate::commands::evidence::EvidenceArguments;
+#[cfg(target_os = "linux")]
+use crate::commands::export::ExportArguments;
 use crate::commands::keygen::KeygenArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::migrate::MigrateArguments;
@@ -40,8 +42,9 @@ use crate::commands::status::StatusArguments;
 #[cfg(not(target_os = "linux"))]
 use crate::commands::unsupported::{
     Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
-    Ignored as GuardArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
-    Ignored as RunArguments, Ignored as SidecarArguments, Ignored as VerifyBackupArguments,
+    Ignored as ExportArguments, Ignored as GuardArguments, Ignored as MigrateArguments,
+    Ignored as ReconfigureArguments, Ignored as RunArguments, Ignored as SidecarArguments,
+    Ignored as VerifyBackupArguments,
 };
 use crate::commands::verify::VerifyArguments;
 #[cfg(target_os = "linux")]
@@ -153,6 +156,8 @@ pub(crate) enum Command {
     OnlineBackup(OnlineBackupArguments),
     /// Verify an online backup offline
     VerifyBackup(VerifyBackupArguments),
+    /// Write the app's current data as ordinary files
+    Export(ExportArguments),
     /// Stop a service on Kubernetes, and copy its volumes and keys
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a copy of `byz backup`

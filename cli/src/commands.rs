@@ -10,6 +10,8 @@ pub(crate) mod check;
 #[cfg(target_os = "linux")]
 pub(crate) mod doctor;
 pub(crate) mod evidence;
+#[cfg(target_os = "linux")]
+pub(crate) mod export;
 pub(crate) mod keygen;
 #[cfg(target_os = "linux")]
 pub(crate) mod migrate;

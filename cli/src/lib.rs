@@ -30,7 +30,7 @@ use std::process::ExitCode;
 
 use crate::arguments::{Arguments, Command};
 #[cfg(target_os = "linux")]
-use crate::commands::{audit, bench, doctor, migrate, reconfigure, run, verify_backup};
+use crate::commands::{audit, bench, doctor, export, migrate, reconfigure, run, verify_backup};
 use crate::commands::{
     backup, call, check, evidence, keygen, online_backup, policy, proxy, recover, replace,
     snapshot, status, verify, void,
@@ -91,6 +91,8 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),
         #[cfg(target_os = "linux")]
         Command::VerifyBackup(arguments) => block_on(verify_backup::execute(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Export(arguments) => block_on(export::execute(arguments)),
         Command::Backup(arguments) => block_on(backup::backup(arguments)),
         Command::Restore(arguments) => block_on(backup::restore(arguments)),
         Command::Completions(arguments) => {

@@ -1,11 +1,12 @@
 //! Online backups: a running replica's ledger, snapshot and secret in one encrypted, signed file.
 //!
 //! `docs/reference/backup-format.md` specifies the file. [`Source`] writes it, and [`unpack()`]
-//! verifies it and makes a replica's directory of it.
+//! verifies it and makes a replica's directory of it. [`export`] gives out the app's own files.
 
 mod age;
 mod contents;
 mod error;
+pub mod export;
 mod format;
 mod rebuild;
 mod socket;

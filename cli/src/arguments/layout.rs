@@ -7,7 +7,7 @@ pub(super) const GROUPS: [(&str, &str); 5] = [
     ("Operate", "reconfigure replace snapshot void"),
     (
         "Back up",
-        "online-backup verify-backup recover backup restore",
+        "online-backup verify-backup recover backup restore export",
     ),
     ("Other", "bench keygen migrate completions"),
 ];
@@ -21,8 +21,8 @@ pub(super) struct Layout {
     pub(super) sections: &'static [(&'static str, &'static str)],
 }
 
-pub(super) const LAYOUTS: [Layout; 10] = [
-    RUN, DOCTOR, CALL, PROXY, VERIFY, POLICY, AUDIT, RECOVER, PROPOSE, APPLY,
+pub(super) const LAYOUTS: [Layout; 11] = [
+    RUN, DOCTOR, CALL, PROXY, VERIFY, POLICY, AUDIT, RECOVER, EXPORT, PROPOSE, APPLY,
 ];
 
 const RUN: Layout = Layout {
@@ -206,6 +206,27 @@ const AUDIT: Layout = Layout {
             "recorded-base project no-project link seed-dir view",
         ),
         ISOLATION,
+    ],
+};
+
+const EXPORT: Layout = Layout {
+    command: "export",
+    common: &[
+        NAMESPACE,
+        ("data", "The data directory of `byz run`"),
+        ("no-snapshot", ""),
+        ("backup", ""),
+        (
+            "identity",
+            "The file of age-keygen that decrypts the backup",
+        ),
+        ("policy", "The trusted policy that verifies the backup"),
+        ("output", ""),
+    ],
+    sections: &[
+        ("Time limits", "timeout"),
+        ("One sidecar", "config replica"),
+        KUBERNETES,
     ],
 };
 

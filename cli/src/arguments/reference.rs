@@ -11,7 +11,7 @@ use super::{Arguments, help};
 const REGENERATE: &str = "BYZANTINE_REWRITE=1 cargo test -p byz --lib reference";
 
 const PLATFORMS: &str = "`byz COMMAND -h` shows a command's common options, and `byz COMMAND --help` the same information as this page.\n\n\
-    `run`, `doctor`, `audit`, `bench`, `reconfigure`, `migrate`, `verify-backup`, `recover --backup` and `keygen` without `--client` \
+    `run`, `doctor`, `audit`, `bench`, `reconfigure`, `migrate`, `verify-backup`, `export`, `recover --backup` and `keygen` without `--client` \
     require Linux. So do `snapshot`, `void`, `online-backup` and `recover` without a NAME. Everything else works on any platform.";
 
 #[test]

@@ -17,8 +17,8 @@ use crate::storage::versions;
 pub(super) const KEYS: &str = "keys";
 pub(super) const DATA: &str = "data";
 pub(super) const SHARED: &str = "shared";
-const SEED: &str = "seed";
-const BASES: &str = "bases";
+pub(super) const SEED: &str = "seed";
+pub(super) const BASES: &str = "bases";
 
 const BESIDE_KEYS: [&str; 4] = ["behavior", "start", "secret-fingerprint", "restart-at-most"];
 const IN_DATA: [&str; 4] = [

@@ -1,4 +1,4 @@
-//! The Unix socket in the data directory on which a sidecar gives out backups.
+//! The Unix socket in the data directory on which a sidecar gives out backups and exports.
 //!
 //! Whoever asks names the recipient, and so can read the secret and all requests. Therefore only
 //! the sidecar's own user and root may ask, who can read its files anyway.
@@ -18,7 +18,7 @@ use tokio::net::UnixListener;
 use tokio::task::JoinHandle;
 
 use super::error::refused;
-use super::{Result, Source};
+use super::{Result, Source, export};
 use crate::runtime::tasks::lock;
 use crate::runtime::unix_socket;
 
@@ -134,7 +134,7 @@ fn admit(
         ))
     } else if lock(current).is_some() {
         Some(refused(
-            "another backup is being taken",
+            "another backup is being taken, or an export",
             "try again when that has ended",
         ))
     } else {
@@ -158,15 +158,9 @@ fn admit(
 }
 
 fn serve(stream: &UnixStream, source: &Source, turn: Turn) {
-    let last = match take(stream, source) {
-        Ok(report) => {
-            tracing::info!(sequence = report.sequence, "a backup was taken");
-            BackupMessage::Done(report)
-        }
-        Err(error) => {
-            tracing::warn!(%error, "a backup has failed");
-            BackupMessage::Failed(error.to_string())
-        }
+    let last = match respond(stream, source) {
+        Ok(report) => BackupMessage::Done(report),
+        Err(error) => BackupMessage::Failed(error.to_string()),
     };
     // The client may ask again as soon as it has the last message.
     drop(turn);
@@ -174,30 +168,46 @@ fn serve(stream: &UnixStream, source: &Source, turn: Turn) {
     let _ = send(stream, &last);
 }
 
-fn take(stream: &UnixStream, source: &Source) -> Result<BackupReport> {
+fn respond(stream: &UnixStream, source: &Source) -> Result<BackupReport> {
     let mut line = Vec::new();
     BufReader::new(stream.take(MAX_REQUEST_BYTES)).read_until(b'\n', &mut line)?;
-    let request: BackupRequest = serde_json::from_slice(&line).map_err(|error| {
-        let why = format!("the request cannot be read: {error}");
-        refused(why, "use the byz of the sidecar's release")
-    })?;
-    let mut reported = Instant::now();
     let mut output = Output {
         stream,
         hasher: ContentHasher::default(),
-        began: reported,
+        began: Instant::now(),
     };
-    let end = source.take(&request, &mut output, |copied, end| {
+    let mut report = BackupReport::default();
+    if let Ok(request) = serde_json::from_slice(&line) {
+        let exporter = source.exporter()?;
+        exporter.respond(&request, &mut |bytes| output.write_all(bytes))?;
+        if matches!(request, export::Request::Files { .. }) {
+            tracing::info!("the app's files were exported");
+        }
+    } else {
+        let taken = take(&line, source, &mut output);
+        report.sequence =
+            taken.inspect_err(|error| tracing::warn!(%error, "a backup has failed"))?;
+        tracing::info!(sequence = report.sequence, "a backup was taken");
+    }
+    report.sha256 = output.hasher.finish().digest.to_string();
+    Ok(report)
+}
+
+/// Returns the last sequence of the backup.
+fn take(request: &[u8], source: &Source, output: &mut Output<'_>) -> Result<u64> {
+    let request: BackupRequest = serde_json::from_slice(request).map_err(|error| {
+        let why = format!("the request cannot be read: {error}");
+        refused(why, "use the byz of the sidecar's release")
+    })?;
+    let (stream, mut reported) = (output.stream, output.began);
+    let end = source.take(&request, output, |copied, end| {
         if reported.elapsed() < PROGRESS_INTERVAL {
             return Ok(());
         }
         reported = Instant::now();
         send(stream, &BackupMessage::Progress(copied.0, end.0))
     })?;
-    let mut report = BackupReport::default();
-    report.sequence = end.0;
-    report.sha256 = output.hasher.finish().digest.to_string();
-    Ok(report)
+    Ok(end.0)
 }
 
 fn send(mut stream: &UnixStream, message: &BackupMessage) -> io::Result<()> {

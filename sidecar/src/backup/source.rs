@@ -14,6 +14,7 @@ use byzantine_status::BackupRequest;
 
 use super::age::{Encryptor, Recipient};
 use super::error::{failed, refused};
+use super::export::Exporter;
 use super::format::{Description, Record, Writer};
 use super::rebuild::{Extent, LACKS_KEYS, Point, WITHOUT_KEYS, lacks_keys, reconfigures};
 use super::{BackupError, Result, contents};
@@ -28,6 +29,8 @@ use crate::storage::ledger::{Hold, Ledger, LedgerError};
 use crate::storage::snapshots::{CHUNK_BYTES, Manifest, Snapshots};
 
 const MAX_RECIPIENTS: usize = 16;
+
+const SWITCHING: &str = "it is switching to another app version";
 
 /// A large body is included again only after so many others.
 const REMEMBERED_BODIES: usize = 1 << 15;
@@ -135,14 +138,27 @@ impl Source {
         Ok(end.sequence)
     }
 
+    /// A version that is on trial has files that the service never had.
+    pub(super) fn exporter(&self) -> Result<Exporter> {
+        if self.stored_chain()?.current().app() != self.config.app.label() {
+            return Err(refused(SWITCHING, "try again after the switch"));
+        }
+        let (ledger, snapshots) = (Arc::clone(&self.ledger), Arc::clone(&self.snapshots));
+        Ok(Exporter::new(Arc::clone(&self.config), ledger, snapshots))
+    }
+
+    fn stored_chain(&self) -> Result<Chain> {
+        let (members, http) = (self.first.membership().clone(), self.first.http().clone());
+        Ok(Configurations::new(&self.config.keys).load(members, http)?)
+    }
+
     fn replica(&self) -> ReplicaId {
         ReplicaId(self.config.replica)
     }
 
     /// The configurations of exactly the log up to `end`.
     fn chain(&self, end: &LedgerState) -> Result<Chain> {
-        let (members, http) = (self.first.membership().clone(), self.first.http().clone());
-        let chain = Configurations::new(&self.config.keys).load(members, http)?;
+        let chain = self.stored_chain()?;
         let (current, later) = (chain.current(), "try again when `byz status` is healthy");
         if end.sequence.0 == 0 {
             let next = "make a backup once the service has answered a request";
@@ -152,7 +168,7 @@ impl Source {
             return Err(refused("it is completing a reconfiguration", later));
         }
         if current.switch().is_some() || current.app() != self.config.app.label() {
-            return Err(refused("it is switching to another app version", later));
+            return Err(refused(SWITCHING, later));
         }
         Ok(chain)
     }

@@ -205,6 +205,9 @@ pub(crate) const DIRECTORY_LISTING_BYTES: usize = 64 << 20;
 /// The unit in which files are hashed, stored and transferred. It is part of the format.
 pub(crate) const DIRECTORY_CHUNK_BYTES: usize = 512 << 10;
 
+/// The snapshots that a replica describes for an export.
+pub(crate) const EXPORT_OFFERS: usize = 8;
+
 /// What one restore copies to another file system to keep the files that it replaces.
 pub(crate) const DISPLACED_COPY_BYTES: u64 = 1 << 30;
 

@@ -42,6 +42,7 @@ pub(crate) mod tests;
 mod times;
 mod unchosen;
 mod warnings;
+mod whole;
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -88,6 +89,7 @@ pub(crate) use skipped::SkippedPoints;
 pub(crate) use stance::{Peers, Stance};
 pub use summary::{Offer, RestartPoint, Summary};
 pub(crate) use warnings::Topic;
+pub(crate) use whole::Whole;
 
 /// The name of the store in the data directory.
 pub(crate) const STORE: &str = "directory-snapshots";
@@ -418,12 +420,15 @@ impl DirectorySnapshots {
         chunk: &Digest,
     ) -> Option<Vec<u8>> {
         lock(&self.catalog).lease(peer, snapshot);
-        let read = self.chunks.has(chunk).then(|| self.chunks.read(chunk))?;
-        read.inspect_err(|error| {
-            tracing::warn!(%error, "cannot read a snapshot chunk for a peer");
-            self.has_garbage.store(true, Ordering::Relaxed);
-        })
-        .ok()
+        let read = self.chunks.has(chunk).then(|| self.read_chunk(chunk))?;
+        read.inspect_err(|error| tracing::warn!(%error, "cannot read a snapshot chunk for a peer"))
+            .ok()
+    }
+
+    /// After a failure, the next garbage collection notes which snapshots lack the chunk.
+    fn read_chunk(&self, chunk: &Digest) -> Result<Vec<u8>, SnapshotError> {
+        let read = self.chunks.read(chunk);
+        read.inspect_err(|_| self.has_garbage.store(true, Ordering::Relaxed))
     }
 
     /// The paths at which a local snapshot differs from a peer's encoded listing: the first `limit`

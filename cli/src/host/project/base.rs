@@ -6,6 +6,7 @@
 mod audited;
 mod data;
 mod databases;
+mod exported;
 mod restored;
 mod written;
 

@@ -24,6 +24,23 @@ fn back_up(service: &Service, desk: &Path) {
     service.full_strength();
 }
 
+/// The packages from before and after the adoption are in the base and in a snapshot.
+fn export(service: &Service, desk: &Path, policy: &str) {
+    let [live, saved, online] =
+        ["live", "saved", "online.age"].map(|it| desk.join(it).display().to_string());
+    let identity = backups::identity().display().to_string();
+    let exported = byz(["export", &live, NAME, "-n", service.namespace()]);
+    print!("{}{}", exported.output, exported.errors);
+    says(&exported, 0, &["lack no later write", "agreed by"]);
+    let words = ["export", &saved, "--backup", &online, "-i", &identity];
+    let exported = byz([&words[..], &["--policy", policy]].concat());
+    says(&exported, 0, &["is trusted"]);
+    for (directory, name) in [(&live, "before"), (&live, "saved"), (&saved, "before")] {
+        let text = std::fs::read_to_string(format!("{directory}/{name}-1.0.tar.gz"));
+        assert_eq!(text.expect("the package is exported").trim_end(), name);
+    }
+}
+
 /// Accepts a recovery, and downloads the packages with verified proofs.
 fn has_kept(service: &Service, policy: &str, recovery: &str, packages: &[&str]) {
     let endpoint = service.endpoint();
@@ -64,6 +81,7 @@ async fn pypiserver_is_adopted_backed_up_recovered_and_released() {
     back_up(&service, desk.path());
     has_endpoints(&index);
     serves_and_stores(&service, "saved").await;
+    export(&service, desk.path(), &policy);
 
     destroy(&index.namespace, &service, "1,2");
     await_loss(&service);

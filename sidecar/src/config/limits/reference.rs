@@ -568,6 +568,17 @@ fn directories() -> String {
 | connections of the recorded client | 32; further ones wait |
 | `--idle` | 24 hours |
 
+## Exports
+
+| Item | Limit |
+|---|---|
+| the snapshots that a replica offers to [`byz export`](backups.md#exports) | the newest {EXPORT_OFFERS}, described in at most 256 KiB |
+| the entries and the listing of an export | those of a snapshot, for the base and the snapshot together |
+| the wait for offers | 2 minutes; 3 seconds for the last f replicas, once the others agree |
+| a replica that sends no chunk for a minute | is not asked again |
+| a replica that sends less than 8 MiB in a minute | is asked again after the others |
+| memory | grows with the number of entries, and by about 100 bytes for each 512 KiB of content |
+
 ## Directory apps\n\n\
          Beyond the first four limits no [snapshot](../internals/directory-snapshots.md) is taken, and `/status` names the cause.\n\
          Files that match `state.exclude` do not count. The total size is limited by the listing, which has 32 bytes for each\n\

@@ -114,7 +114,7 @@ impl FileTime {
 
 impl Content {
     /// Each chunk with its length.
-    pub(super) fn pieces(&self) -> impl Iterator<Item = (Digest, usize)> + '_ {
+    pub fn pieces(&self) -> impl Iterator<Item = (Digest, usize)> + '_ {
         let offsets = (0..self.bytes).step_by(DIRECTORY_CHUNK_BYTES);
         self.chunks.iter().zip(offsets).map(|(digest, offset)| {
             let left = usize::try_from(self.bytes - offset).unwrap_or(usize::MAX);
@@ -122,7 +122,7 @@ impl Content {
         })
     }
 
-    pub(super) fn is_valid(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         self.bytes.div_ceil(DIRECTORY_CHUNK_BYTES as u64) == self.chunks.len() as u64
     }
 }
@@ -132,7 +132,7 @@ impl Node {
         matches!(self, Self::Directory { .. })
     }
 
-    pub(super) const fn content(&self) -> Option<&Content> {
+    pub(crate) const fn content(&self) -> Option<&Content> {
         match self {
             Self::File { content, .. } => Some(content),
             _ => None,
@@ -161,7 +161,7 @@ impl Listing {
     }
 
     /// The canonical bytes, if the listing is within its limits.
-    pub(super) fn encode_checked(&self) -> Result<Vec<u8>, ListingError> {
+    pub(crate) fn encode_checked(&self) -> Result<Vec<u8>, ListingError> {
         let (bytes, entries) = (self.encode(), self.0.values().map(Tree::len).sum::<usize>());
         let fits = bytes.len() <= DIRECTORY_LISTING_BYTES && entries <= DIRECTORY_ENTRIES;
         fits.then_some(bytes).ok_or(ListingError::TooLarge)
@@ -217,7 +217,7 @@ impl Listing {
     }
 
     /// The content of every listed file.
-    pub(super) fn contents(&self) -> impl Iterator<Item = &Content> {
+    pub fn contents(&self) -> impl Iterator<Item = &Content> {
         self.0
             .values()
             .flat_map(Tree::values)

@@ -26,6 +26,9 @@ use crate::config::StateDirectory;
 use crate::config::limits::DIRECTORY_DEPTH;
 use crate::error::SnapshotError;
 
+/// The file in the store that caches the hashes of the bases' files.
+pub(super) const BASE_HASHES: &str = "base-hashes";
+
 /// All roots of one app.
 pub(super) struct Roots {
     all: Vec<Root>,
@@ -62,7 +65,7 @@ impl Roots {
             exclude: Exclude::new(&settings.exclude)?,
             logs: Logs::new(&settings.logs)?,
             hashes: Hashes::load(store.join("root-hashes")),
-            base_hashes: store.join("base-hashes"),
+            base_hashes: store.join(BASE_HASHES),
             restored_bases: store.join("restored-bases"),
             has_bases: false,
             started_at: None,

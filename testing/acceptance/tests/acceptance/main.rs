@@ -22,6 +22,7 @@ mod directory_stops;
 mod directory_transfer;
 mod doctor;
 mod evidence;
+mod exports;
 mod failover;
 mod faults;
 mod flips;
