@@ -62,6 +62,8 @@ pub(crate) use app::listening::listening_in_pod;
 pub use app::listening::listening_socket;
 #[doc(hidden)]
 pub use app::listening::sock_diag::listening as listening_sockets;
+#[doc(hidden)]
+pub use app::output_marks::{NO_REQUEST_MARK, OUTPUT_PIPES_VARIABLE, REPLAY_MARK};
 use app::stamp::ordinal;
 use determinism::Inputs;
 use history_notice::HistoryNotice;

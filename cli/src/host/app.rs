@@ -17,6 +17,7 @@ mod log_file;
 pub(crate) mod opt_outs;
 pub(crate) mod options;
 pub(crate) mod outbound;
+pub(crate) mod output_pipe;
 mod pid_namespace;
 pub(crate) mod process;
 mod process_group;

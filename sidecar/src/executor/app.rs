@@ -13,6 +13,7 @@ pub(super) mod idleness;
 pub(super) mod instance;
 pub(super) mod listening;
 pub(super) mod outgoing;
+pub(super) mod output_marks;
 pub(super) mod pass;
 pub(super) mod plain;
 mod plain_connection;

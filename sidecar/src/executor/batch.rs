@@ -291,7 +291,11 @@ impl Executor {
         let Some(instance) = self.recovery.bring_to(&mut self.app, first).await else {
             return vec![None; items.len()];
         };
-        let results = self.app.call_together(execution, items, &instance).await;
+        let occasion = Occasion::of(execution, &*self.history);
+        let calls = self
+            .app
+            .call_together(execution, items, &instance, occasion);
+        let results = calls.await;
         let mut outcomes = Vec::with_capacity(items.len());
         for (item, result) in items.iter().zip(results) {
             let number = ordinal(item).unwrap_or_default();

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::Executor;
 use super::app::caller::interposed;
 use super::app::instance::{Callee, Instance};
+use super::app::output_marks::Work;
 use super::app::stamp::Stamp;
 use super::recovery::Readiness;
 use crate::message::response::{AppBody, Received};
@@ -76,6 +77,7 @@ impl Executor {
     /// finished that read or exceeded `app.timeout`.
     async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
         self.app.client().wait_until_closed().await;
+        self.app.mark(Work::UnorderedRead(read.call.place.sequence));
         let limit = self.app.timeout();
         let mut exchange = pin!(timeout(limit, self.read(&read.call, instance)));
         if let Ok(outcome) = timeout_at(read.deadline, &mut exchange).await {

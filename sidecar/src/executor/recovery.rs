@@ -428,6 +428,7 @@ impl Recovery {
                 if self.health_checked.elapsed() < HEALTH_INTERVAL {
                     return;
                 }
+                app.mark_other_work().await;
                 match app.prober().check_health().await {
                     Ok(()) => {
                         self.tracker.hung_since = None;
@@ -443,6 +444,7 @@ impl Recovery {
             _ => {
                 self.tracker.withdraw_restart_request();
                 self.tracker.note_exit(app);
+                app.mark_other_work().await;
                 match app.prober().check_health().await {
                     Ok(()) => self.reconcile(app, u64::MAX).await,
                     Err(detail) => self.probe_failed(app, detail).await,

@@ -153,6 +153,7 @@ async fn download(
     ordinal: u64,
 ) -> Result<SnapshotWriter, BulkFailure> {
     app.wait_until_idle().await;
+    app.mark_other_work().await;
     let mut writer = store.begin(sequence, ordinal)?;
     let path = app.snapshot_path().unwrap_or_default();
     let callee = Callee::new(app.instances(), instance);

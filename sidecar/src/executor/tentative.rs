@@ -15,6 +15,7 @@ use super::app::caller::CallResult;
 use super::app::failure::CallFailure;
 use super::app::instance::Instance;
 use super::app::stamp::ordinal;
+use super::determinism::Occasion;
 use crate::message::response::{AppBody, Received, Spooled};
 use crate::storage::blobs::BlobStore;
 use crate::telemetry::Metrics;
@@ -143,7 +144,10 @@ impl Executor {
             if !self.is_call(item) {
                 continue;
             }
-            let given = self.app.call_together(execution, items, instance).await;
+            let given = self
+                .app
+                .call_together(execution, items, instance, Occasion::New)
+                .await;
             for (number, result) in items.iter().filter_map(ordinal).zip(given) {
                 calls += u64::from(result.is_some());
                 failed |= !matches!(result, Some(Ok(_)));

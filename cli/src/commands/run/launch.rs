@@ -7,6 +7,7 @@ use byzantine_behavior::Feature;
 use byzantine_config::StateDirectory;
 use byzantine_resource::{Determinism, StateType};
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
+use byzantine_sidecar::executor::OUTPUT_PIPES_VARIABLE;
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
@@ -14,6 +15,7 @@ use super::{creation, legacy, replay};
 use crate::error::CliError;
 use crate::host::app::launch::{AppLaunch, Preload, Variables, Workspace};
 use crate::host::app::launcher;
+use crate::host::app::output_pipe::PIPES_FILE;
 use crate::host::app::process::Launch;
 use crate::host::app::reader::ReaderFiles;
 use crate::host::console::Label;
@@ -39,6 +41,7 @@ pub(super) fn app(
     let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))
+        .marking_output()
         .variables(&variables)
         .behavior(behavior)
         .preload(preload(plan, run, replica, behavior))
@@ -67,16 +70,20 @@ pub(super) fn sidecar(plan: &Plan, run: &RunDirectory, replica: usize) -> Launch
     if let Some(fault) = plan.faults.get(&replica) {
         arguments.extend(["--fault".into(), fault.name().into()]);
     }
+    let variables = [
+        (APP_VOLUME_VARIABLE, directory.app()),
+        (OUTPUT_PIPES_VARIABLE, directory.0.join(PIPES_FILE)),
+    ];
     Launch {
         what: format!("the sidecar of replica {replica}"),
         label: Label::new(replica, "sidecar"),
         program: executable::path(),
         arguments,
-        environment: vec![(
-            APP_VOLUME_VARIABLE.to_owned(),
-            directory.app().display().to_string(),
-        )],
+        environment: variables
+            .map(|(name, path)| (name.to_owned(), path.display().to_string()))
+            .into(),
         log: directory.0.join("sidecar.log"),
+        replay_label: None,
         log_only: &replay::LOG_MESSAGES,
         shared_port: None,
         directory: directory.0,

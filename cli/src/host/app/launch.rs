@@ -75,6 +75,7 @@ pub(crate) struct AppLaunch<'a> {
     stop_grace: Option<Duration>,
     is_durable: bool,
     spares_home: bool,
+    replay_label: Option<Label>,
     reader: Option<ReaderFiles>,
 }
 
@@ -99,6 +100,7 @@ impl<'a> AppLaunch<'a> {
             stop_grace: None,
             is_durable: false,
             spares_home: false,
+            replay_label: None,
             reader: None,
         }
     }
@@ -146,6 +148,15 @@ impl<'a> AppLaunch<'a> {
     pub(crate) fn sparing_home(self, spares_home: bool) -> Self {
         Self {
             spares_home,
+            ..self
+        }
+    }
+
+    /// Lets its sidecar mark which request each line of its output belongs to.
+    pub(crate) fn marking_output(self) -> Self {
+        let replay_label = Some(Label::new(self.replica, "replay"));
+        Self {
+            replay_label,
             ..self
         }
     }
@@ -207,6 +218,7 @@ impl<'a> AppLaunch<'a> {
                 Workspace::Legacy(directory) => directory.app(),
             },
             log: self.own_directory().0.join("app.log"),
+            replay_label: self.replay_label.clone(),
             log_only: &[],
             what: self.name.clone(),
             shared_port: None,

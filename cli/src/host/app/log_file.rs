@@ -7,11 +7,19 @@ use std::path::{Path, PathBuf};
 /// At this size the file becomes `NAME.old` and a new one begins.
 const MAX_BYTES: u64 = 32 << 20;
 
+/// Begins each line that says what the next lines belong to.
+const HEADING: &str = "[byz]";
+
+/// Replaces that text in a process's own lines.
+const ESCAPED: &str = r"\[byz\]";
+
 /// An open log file.
 pub(super) struct LogFile {
     path: PathBuf,
     file: File,
     bytes: u64,
+    /// That of the last line that was written since the file was opened.
+    mark: String,
 }
 
 impl LogFile {
@@ -23,17 +31,24 @@ impl LogFile {
             path: path.to_owned(),
             file,
             bytes,
+            mark: String::new(),
         })
     }
 
-    /// Appends a line.
-    pub(super) fn line(&mut self, line: &str) -> io::Result<()> {
+    /// Appends a line, below a heading if it has another mark than the last. `mark` may be empty.
+    pub(super) fn line(&mut self, mark: &str, line: &str) -> io::Result<()> {
         if self.bytes >= MAX_BYTES {
             std::fs::rename(&self.path, self.path.with_extension("log.old"))?;
             *self = Self::open(&self.path)?;
         }
-        let text = format!("{line}\n");
+        let text = match mark {
+            "" => format!("{line}\n"),
+            _ if mark == self.mark => format!("{}\n", line.replace(HEADING, ESCAPED)),
+            _ => format!("{HEADING} {mark}\n{}\n", line.replace(HEADING, ESCAPED)),
+        };
         self.bytes += text.len() as u64;
-        self.file.write_all(text.as_bytes())
+        self.file.write_all(text.as_bytes())?;
+        mark.clone_into(&mut self.mark);
+        Ok(())
     }
 }

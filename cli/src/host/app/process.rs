@@ -8,24 +8,23 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use byzantine_sidecar::executor::REPLAY_MARK;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::error::Elapsed;
 
 use super::AppError;
 use super::log_file::LogFile;
+use super::output_pipe::{OutputPipe, PIPES_FILE};
 use super::shared_port::SharedPort;
 use super::transcript::Transcript;
 use crate::host::console::{Console, Label};
 
 /// The most lines that are withheld; a process that prints more is shown from then on.
 const MAX_WITHHELD: usize = 1000;
-
-/// A longer line is cut into several, in bytes.
-const LONGEST_LINE: usize = 8 * 1024;
 
 /// How long output may still come after the end of a process, from what it left behind.
 const LAST_OUTPUT: Duration = Duration::from_millis(500);
@@ -40,6 +39,8 @@ pub(crate) struct Launch {
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) directory: PathBuf,
     pub(crate) log: PathBuf,
+    /// For an app whose sidecar marks its output: the label of what it prints in a replay.
+    pub(crate) replay_label: Option<Label>,
     /// Lines that contain one of these go only to the log file.
     pub(crate) log_only: &'static [&'static str],
     /// For an app: how to start it instead, so that it sees the same port as the other replicas'.
@@ -61,7 +62,8 @@ pub(crate) struct Process {
     group: Pid,
     stdin: Option<ChildStdin>,
     sink: Arc<Mutex<Sink>>,
-    readers: Vec<JoinHandle<()>>,
+    readers: [JoinHandle<()>; 2],
+    has_ended: watch::Sender<bool>,
     /// How long a drop waits for the guard.
     drop_timeout: Option<Duration>,
 }
@@ -81,6 +83,13 @@ impl Process {
             source,
         };
         let log = LogFile::open(&launch.log).map_err(failed)?;
+        let (output, stdout) = OutputPipe::new().map_err(failed)?;
+        let (errors, stderr) = OutputPipe::new().map_err(failed)?;
+        let (mut pipes, file) = ([output, errors], launch.log.with_file_name(PIPES_FILE));
+        if launch.replay_label.is_some() {
+            // A full disk must not keep the app from starting.
+            let _ = OutputPipe::request_marks(&mut pipes, &file);
+        }
         let mut command = Command::new(&launch.program);
         command
             .args(&launch.arguments)
@@ -89,38 +98,32 @@ impl Process {
             .current_dir(&launch.directory)
             .process_group(0)
             .kill_on_drop(true);
-        command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+        command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
         let mut child = command.spawn().map_err(failed)?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());
         let group = Pid::from_raw(id.expect("a process that was not waited for has an id"));
         let sink = Arc::new(Mutex::new(Sink {
             console: console.clone(),
             label: launch.label.clone(),
+            replay_label: launch.replay_label.clone(),
             log,
             log_only: launch.log_only,
             transcript: Transcript::default(),
             withheld: (echo == Echo::OnRequest).then(Vec::new),
         }));
-        let readers = [
-            child
-                .stdout
-                .take()
-                .map(|pipe| tokio::spawn(collect(pipe, Arc::clone(&sink)))),
-            child
-                .stderr
-                .take()
-                .map(|pipe| tokio::spawn(collect(pipe, Arc::clone(&sink)))),
-        ];
-        let (stdin, readers) = (child.stdin.take(), readers.into_iter().flatten().collect());
+        let (stdin, has_ended) = (child.stdin.take(), watch::Sender::new(false));
+        let readers = pipes.map(|pipe| {
+            let sink = Arc::clone(&sink);
+            let line = move |mark: &str, bytes: &[u8]| lock(&sink).line(mark, bytes);
+            tokio::spawn(pipe.collect(has_ended.subscribe(), line))
+        });
         Ok(Self {
             child,
             group,
             stdin,
             sink,
             readers,
+            has_ended,
             drop_timeout: None,
         })
     }
@@ -158,6 +161,7 @@ impl Process {
         let _ = killpg(self.group, Signal::SIGKILL);
         self.drop_timeout = None;
         let _ = self.child.wait().await;
+        self.has_ended.send_replace(true);
         for reader in &mut self.readers {
             if tokio::time::timeout(LAST_OUTPUT, &mut *reader)
                 .await
@@ -272,62 +276,43 @@ fn describe_signal(number: i32) -> String {
 struct Sink {
     console: Console,
     label: Label,
+    replay_label: Option<Label>,
     log: LogFile,
     log_only: &'static [&'static str],
     transcript: Transcript,
     /// `None` once the output is shown.
-    withheld: Option<Vec<String>>,
+    withheld: Option<Vec<(Label, String)>>,
 }
 
 impl Sink {
-    fn line(&mut self, bytes: &[u8]) {
+    fn line(&mut self, mark: &str, bytes: &[u8]) {
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']);
         // A full disk must not stop the process that writes.
-        let _ = self.log.line(line);
+        let _ = self.log.line(mark, line);
         self.transcript.push(line);
+        let of_replay = self
+            .replay_label
+            .as_ref()
+            .filter(|_| mark.ends_with(REPLAY_MARK));
+        let label = of_replay.unwrap_or(&self.label).clone();
         match &mut self.withheld {
             _ if self.log_only.iter().any(|text| line.contains(text)) => {}
-            Some(lines) if lines.len() < MAX_WITHHELD => lines.push(line.to_owned()),
+            Some(lines) if lines.len() < MAX_WITHHELD => lines.push((label, line.to_owned())),
             _ => {
                 self.release();
-                self.console.log(&self.label, line);
+                self.console.log(&label, line);
             }
         }
     }
 
     fn release(&mut self) {
-        for line in self.withheld.take().into_iter().flatten() {
-            self.console.log(&self.label, &line);
+        for (label, line) in self.withheld.take().into_iter().flatten() {
+            self.console.log(&label, &line);
         }
     }
 }
 
 fn lock(sink: &Mutex<Sink>) -> MutexGuard<'_, Sink> {
     sink.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Reads lines until the end, with a limit on each.
-async fn collect(pipe: impl AsyncRead + Unpin, sink: Arc<Mutex<Sink>>) {
-    let (mut reader, mut line) = (BufReader::new(pipe), Vec::new());
-    while let Ok(buffer) = reader.fill_buf().await {
-        if buffer.is_empty() {
-            break;
-        }
-        let free = LONGEST_LINE - line.len();
-        let end = buffer
-            .iter()
-            .position(|byte| *byte == b'\n')
-            .map(|index| index + 1);
-        let taken = end.unwrap_or(buffer.len()).min(free);
-        line.extend_from_slice(&buffer[..taken]);
-        reader.consume(taken);
-        if line.ends_with(b"\n") || line.len() == LONGEST_LINE {
-            lock(&sink).line(&line);
-            line.clear();
-        }
-    }
-    if !line.is_empty() {
-        lock(&sink).line(&line);
-    }
 }

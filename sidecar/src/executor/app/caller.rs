@@ -22,6 +22,7 @@ use super::health::Health;
 use super::idleness::{Idleness, has_watcher, wait_until_idle};
 use super::instance::{Callee, Instance, Instances};
 use super::outgoing::Outgoing;
+use super::output_marks::{OutputMarks, Work};
 use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal, summary};
@@ -105,6 +106,7 @@ pub(in crate::executor) struct Caller {
     reader_paths: Option<ReaderPaths>,
     /// Whether it calls a reader, beside which others run.
     is_reader: bool,
+    marks: OutputMarks,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -182,6 +184,7 @@ impl Caller {
             drifts: Drifts::default(),
             reader_paths: None,
             is_reader: false,
+            marks: OutputMarks::of_app(),
         }
     }
 
@@ -204,6 +207,7 @@ impl Caller {
         });
         caller.prober.await_loading();
         caller.is_reader = true;
+        caller.marks = self.marks.of_reader(&reader.control);
         Ok(caller)
     }
 
@@ -321,9 +325,23 @@ impl Caller {
         }
     }
 
+    /// Says what the app's next output belongs to.
+    pub(in crate::executor) fn mark(&self, work: Work<'_>) {
+        self.marks.mark(work);
+    }
+
+    /// Says that it belongs to no request, once the app has finished the last call.
+    pub(in crate::executor) async fn mark_other_work(&self) {
+        if self.marks.are_wanted() && self.late.is_none() {
+            self.client.wait_until_closed().await;
+            self.mark(Work::Other);
+        }
+    }
+
     /// Does all that precedes SIGTERM at a restart point.
     pub(in crate::executor) async fn prepare_stop(&mut self, point: RestartPoint) {
         self.wait_until_idle().await;
+        self.mark(Work::Other);
         self.inputs.stop_at(point);
         self.client.close_all();
     }
@@ -338,6 +356,13 @@ impl Caller {
     ) -> io::Result<Option<Outgoing>> {
         let request = self.request(execution, item, ordinal)?;
         Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs, occasion);
+        // A reader's calls count as replays only so that its connections are blocked.
+        let shown = if self.is_reader {
+            Occasion::New
+        } else {
+            occasion
+        };
+        self.mark(Work::Call(item.place, shown));
         Ok(request)
     }
 
@@ -491,8 +516,10 @@ impl Caller {
         execution: &Execution,
         items: &[ExecutionItem],
         instance: &Instance,
+        occasion: Occasion,
     ) -> Vec<Option<CallResult>> {
         self.client.wait_until_closed().await;
+        self.mark(Work::Concurrent(items, occasion));
         let started = Instant::now();
         let mut calls = JoinSet::new();
         for (position, item) in items.iter().enumerate() {

@@ -9,13 +9,14 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::Execution;
 use byzantine_consensus::limits::INLINE_BYTES;
+use byzantine_consensus::{Execution, Place};
 use byzantine_proof::RequestBase;
 
 use super::caller::{CallResult, Caller, OrderedCall};
 use super::instance::Instance;
 use super::outgoing::Outgoing;
+use super::output_marks::Work;
 use super::stamp::{Stamp, ordinal};
 use crate::executor::determinism::{Moment, Occasion};
 use crate::message::response::{AppBody, Received};
@@ -30,6 +31,7 @@ pub(in crate::executor) struct Prepared(VecDeque<PreparedCall>);
 struct PreparedCall {
     /// Among the items of the batch.
     position: usize,
+    place: Place,
     ordinal: u64,
     base: RequestBase,
     request: Outgoing,
@@ -88,6 +90,7 @@ impl Prepared {
             app.client().wait_until_closed().await;
         }
         app.inputs().enter(&call.moment, occasion);
+        app.mark(Work::Call(call.place, occasion));
         let result = app.call(call.request, instance, call.ordinal).await;
         let base = call.base;
         Some((call.ordinal, Sent { base, result }))
@@ -128,6 +131,7 @@ impl PreparedCall {
         let rules = app.rules(item.place);
         Some(Self {
             position,
+            place: item.place,
             ordinal,
             base: rules.responder.rules().check(&item.request).ok()?,
             request: app.request(batch, item, ordinal).ok()??,

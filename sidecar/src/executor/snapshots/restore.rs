@@ -38,6 +38,7 @@ pub(in crate::executor) async fn upload(
     let (shared, wanted) = (Arc::clone(snapshots), manifest.clone());
     let file = run_blocking(move || shared.checked(&wanted)).await;
     let file = file.map_err(|error| Failure::new(Cause::Unreadable, error.to_string()))?;
+    app.mark_other_work().await;
     let callee = Callee::new(app.instances(), instance);
     let uploaded = app
         .client()

@@ -62,6 +62,7 @@ async fn read(
     );
     let outgoing = outgoing.ok_or("is no valid request")?;
     app.wait_until_idle().await;
+    app.mark_other_work().await;
     stamp.begin(app.inputs(), Occasion::Replay);
     let callee = Callee::new(app.instances(), instance);
     let exchange = app.client().read(outgoing, callee, MAX_RESPONSE_BYTES);
