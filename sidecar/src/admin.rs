@@ -2,6 +2,7 @@
 
 mod current;
 mod excerpts;
+mod held_data;
 mod launcher;
 mod ledger;
 mod opening;
@@ -25,6 +26,7 @@ use server::{Page, Pages, json, page, plain, serve};
 
 pub(crate) use current::ConfiguredAdmin;
 pub use excerpts::{EXCERPTS_FILE, Excerpts};
+pub(crate) use held_data::HeldDataReporter;
 pub(crate) use ledger::LedgerReporter;
 pub(crate) use opening::{serve_unready, while_opening};
 pub use report::Reporter;

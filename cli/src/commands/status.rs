@@ -5,6 +5,7 @@ mod configuration;
 mod convictions;
 mod differences;
 mod findings;
+mod held_data;
 mod kubernetes;
 mod ledgers;
 mod operator;
@@ -183,10 +184,14 @@ fn addresses(arguments: &StatusArguments, directory: Option<&Path>) -> Result<Ve
 
 /// Corrects the answers by what the replicas' own files say.
 fn check_against(directory: &Path, answers: &mut [Option<WholeStatus>]) {
+    let created = ServiceRecord::read(directory).map_or(0, |it| it.created);
     for (replica, answer) in answers.iter_mut().enumerate() {
         let ledger = ReplicaDirectory::of(directory, replica).ledger();
         // Another service may have taken the ports of a stopped one.
         answer.take_if(|_| has_no_sidecar(&ledger));
+        if let Some(answer) = answer {
+            held_data::add_local(answer, directory, replica, created);
+        }
         // What differing answers said stands in a file that only the replicas' owner reads. A
         // replica has written it before it answered.
         let excerpts = std::fs::read(ledger.join(EXCERPTS_FILE)).ok();
@@ -226,6 +231,7 @@ fn as_json(page: &Page<'_>) -> Value {
         "state": Verdict::of(page.answers), "faultsLeft": faults_left(page.answers),
         "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(statuses),
+        "oldestData": held_data::Oldest::of(page.answers, page.now_ms),
         "differences": differences::Agreed::of(page.answers, statuses),
     })
 }

@@ -12,6 +12,7 @@ mod differences;
 mod directory;
 mod evidence;
 mod file_causes;
+mod held_data;
 mod ledger;
 #[doc(hidden)]
 pub mod legacy;
@@ -39,6 +40,7 @@ pub use evidence::EvidenceStatus;
 pub use file_causes::{ExplainedFile, FileCause};
 #[doc(hidden)]
 pub use file_causes::{ORDER_ADVICE, ORDER_SOURCE};
+pub use held_data::{HeldCopy, HeldData, HeldKind};
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 #[doc(hidden)]
 pub use message::inert;
@@ -87,6 +89,9 @@ pub struct WholeStatus {
         skip_serializing_if = "Option::is_none"
     )]
     pub recent_calls: Option<RecentCalls>,
+    /// The copies of the app's data that it holds; absent on earlier releases.
+    #[serde(default, rename = "heldData", skip_serializing_if = "Option::is_none")]
+    pub held: Option<HeldData>,
     /// The facts behind `reasons` and `app.detail`, as sent. [`Self::causes`] reads them.
     #[serde(flatten)]
     pub causes: Causes,

@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
-use super::{Admin, LedgerReporter, launcher, outbound, voids};
+use super::{Admin, HeldDataReporter, LedgerReporter, launcher, outbound, voids};
 use crate::peers::Releases;
 use crate::storage::directory_snapshots::Topic;
 use crate::storage::version_settings::{VersionSettings, how_to_confirm};
@@ -28,6 +28,7 @@ const ENDPOINT_REMOVAL: Duration = Duration::from_secs(1);
 pub(crate) struct ConfiguredAdmin {
     pub(crate) admin: Admin,
     pub(crate) ledger: LedgerReporter,
+    pub(crate) held: HeldDataReporter,
     pub(crate) chain: Chain,
     /// The causes behind the health of the app.
     pub(crate) causes: watch::Receiver<Vec<Cause>>,
@@ -152,7 +153,11 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
     async fn page(&self, path: &str) -> Option<Page> {
         let current = Arc::clone(&self.borrow());
         match path {
-            "/status" => Some(json(&current.status())),
+            "/status" => {
+                let (mut status, reporter) = (current.status(), &current.admin.reporter);
+                status.held = Some(current.held.status(&reporter.ledger, &reporter.snapshots));
+                Some(json(&status))
+            }
             "/metrics" => {
                 let metrics = current.admin.telemetry.metrics();
                 metrics.set_status(&current.status());

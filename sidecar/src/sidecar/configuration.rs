@@ -17,7 +17,7 @@ use super::successor::{later_chain, watch_successor};
 use super::vote_recovery::Memory;
 use super::voting::Voting;
 use super::{Foundation, Shared};
-use crate::admin::{Admin, ConfiguredAdmin, Excerpts, LedgerReporter, Reporter};
+use crate::admin::{Admin, ConfiguredAdmin, Excerpts, HeldDataReporter, LedgerReporter, Reporter};
 use crate::config::Behavior;
 use crate::config::limits::buffered_bytes;
 use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
@@ -473,6 +473,7 @@ impl Seat<'_> {
                 Arc::clone(&stores.disk),
                 Arc::clone(&stores.growth),
             ),
+            held: HeldDataReporter::new(config),
             chain: self.chain.clone(),
             causes: shared.causes.subscribe(),
             member: self.member,

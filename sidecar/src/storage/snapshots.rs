@@ -185,6 +185,13 @@ impl Snapshots {
         }
     }
 
+    /// The sequence of the oldest one, whether or not it is usable.
+    pub(crate) fn oldest(&self) -> Option<Sequence> {
+        let state = lock(&self.state);
+        let candidate = state.candidate.as_ref().map(|it| it.manifest.sequence);
+        state.catalog.sequences().into_iter().chain(candidate).min()
+    }
+
     /// All that may be given to the app, the newest first.
     pub fn newest_first(&self) -> Vec<Stored> {
         let state = lock(&self.state);

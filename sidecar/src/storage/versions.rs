@@ -73,7 +73,7 @@ pub(crate) fn directory(data: &Path, label: &str) -> PathBuf {
 }
 
 /// The directories of all versions that still have one.
-pub(super) fn directories(data: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+pub(crate) fn directories(data: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let later = fs::read_dir(data.join(VERSIONS)).into_iter().flatten();
     let later = later.flatten().map(|entry| entry.path());
     std::iter::once(data.to_owned()).chain(later)

@@ -9,8 +9,8 @@ use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
 use super::{
-    advice, configuration, ledgers, operator, outbound, repairs, replicas, reports, schedules,
-    table, warnings,
+    advice, configuration, held_data, ledgers, operator, outbound, repairs, replicas, reports,
+    schedules, table, warnings,
 };
 use crate::output;
 use crate::service::availability::{faults_left, newest};
@@ -41,6 +41,7 @@ impl Page<'_> {
         lines.extend(counts(self.answers, statuses));
         lines.extend(configuration::headline(statuses, is_verbose));
         lines.push(table::of(statuses, is_verbose));
+        lines.extend(held_data::Oldest::of(self.answers, self.now_ms).map(|it| it.line()));
         let mut listing = Listing {
             is_verbose,
             // A replica's own advice assumes that the others can go on without it.
@@ -84,6 +85,7 @@ impl Page<'_> {
             ),
             Section::new("the apps' directories", replicas::directories(statuses)),
             Section::new("ledgers", ledgers::findings(answers)),
+            Section::new("data held", held_data::findings(answers, self.now_ms)),
             outbound::section(answers),
             Section::new("warnings", warnings::findings(answers)),
             Section::new("schedules", schedules::findings(answers)),

@@ -115,6 +115,11 @@ impl Copies {
 }
 
 impl DirectorySnapshots {
+    /// The agreed time of the oldest snapshot, whether or not it is usable.
+    pub(crate) fn oldest_time(&self) -> Option<u64> {
+        lock(&self.catalog).all().map(|it| it.point.time).min()
+    }
+
     /// Copies the roots in place of any earlier copy, and leaves them as they are. No app process may
     /// run. `time` is given to files whose own time is not agreed. False if there are no files.
     pub(crate) fn keep(

@@ -1,0 +1,133 @@
+//! The age of the oldest data that the replicas hold.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use byzantine_status::{HeldCopy, HeldData, HeldKind, WholeStatus};
+use serde::Serialize;
+
+use super::findings::{Finding, named};
+use crate::files::is_empty;
+use crate::files::paths::ReplicaDirectory;
+use crate::output::instant::rfc3339;
+
+/// The oldest copy on any replica that reports its copies.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Oldest {
+    #[serde(flatten)]
+    copy: HeldCopy,
+    age_seconds: Option<u64>,
+    has_pruned: bool,
+    /// The replicas that may hold older data, because they do not respond or run an earlier release.
+    unreported: Vec<usize>,
+}
+
+impl Oldest {
+    pub(super) fn of(answers: &[Option<WholeStatus>], now_ms: u64) -> Option<Self> {
+        let copy = *copies(answers).first()?;
+        let is_silent = |at: &usize| answers[*at].as_ref().is_none_or(|it| it.held.is_none());
+        Some(Self {
+            copy,
+            age_seconds: age_seconds(copy, now_ms),
+            has_pruned: reports(answers).any(|it| it.has_pruned),
+            unreported: (0..answers.len()).filter(is_silent).collect(),
+        })
+    }
+
+    pub(super) fn line(&self) -> String {
+        let mut parts = vec![text(self.copy.kind, self.age_seconds)];
+        if self.has_pruned {
+            parts.push("free space may hold older, pruned requests".to_owned());
+        }
+        if !self.unreported.is_empty() {
+            parts.push(format!("unknown for {}", named(&self.unreported)));
+        }
+        format!("oldest data held: {}", parts.join("; "))
+    }
+}
+
+/// The oldest copy of each kind, for `--verbose`.
+pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Finding> {
+    let (mut all, mut seen) = (copies(answers), BTreeSet::new());
+    all.retain(|it| seen.insert(it.kind));
+    let finding = |copy: HeldCopy| {
+        let mut parts = vec![text(copy.kind, age_seconds(copy, now_ms))];
+        parts.extend(copy.since_unix_ms.map(rfc3339));
+        Finding::new(parts.join(", since ")).minor_if(true)
+    };
+    all.into_iter().map(finding).collect()
+}
+
+/// Adds the copies that `byz run` keeps without the sidecar, as old as the service.
+pub(super) fn add_local(answer: &mut WholeStatus, service: &Path, replica: usize, created: u64) {
+    let is_stateless = answer.status.app.state == "None";
+    let Some(held) = answer.held.as_mut().filter(|_| !is_stateless) else {
+        return;
+    };
+    let home = ReplicaDirectory::of(service, replica).0;
+    let is_aside = |entry: fs::DirEntry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        name.contains('.') && entry.path().is_dir() && !is_empty(&entry.path())
+    };
+    let mut entries = fs::read_dir(&home).into_iter().flatten().flatten();
+    for (kind, is_held) in [
+        (HeldKind::Base, !is_empty(&service.join("base"))),
+        (HeldKind::DisplacedFiles, entries.any(is_aside)),
+        (HeldKind::EarlierVersion, !is_empty(&home.join("versions"))),
+    ] {
+        if is_held && held.copies.iter().all(|it| it.kind != kind) {
+            held.copies.push(HeldCopy::new(kind, None));
+        }
+    }
+    for copy in &mut held.copies {
+        let is_dated = matches!(copy.kind, HeldKind::Snapshot | HeldKind::Bodies);
+        let since = copy.since_unix_ms.unwrap_or(created);
+        copy.since_unix_ms = Some(if is_dated { since } else { since.min(created) });
+    }
+}
+
+fn reports(answers: &[Option<WholeStatus>]) -> impl Iterator<Item = &HeldData> {
+    answers.iter().flatten().filter_map(|it| it.held.as_ref())
+}
+
+/// The oldest first. One of unknown age counts as older than any other.
+fn copies(answers: &[Option<WholeStatus>]) -> Vec<HeldCopy> {
+    let mut all: Vec<_> = reports(answers).flat_map(|it| it.copies.clone()).collect();
+    all.sort_by_key(|it| (it.since_unix_ms, it.kind));
+    all
+}
+
+fn age_seconds(copy: HeldCopy, now_ms: u64) -> Option<u64> {
+    let since = copy.since_unix_ms?;
+    Some(now_ms.saturating_sub(since).div_ceil(1000))
+}
+
+fn text(kind: HeldKind, age_seconds: Option<u64>) -> String {
+    let what = match kind {
+        HeldKind::Base => "the base or adopted files",
+        HeldKind::DisplacedFiles => "displaced files",
+        HeldKind::KeptFiles => "kept files",
+        HeldKind::EarlierVersion => "an earlier version's data",
+        HeldKind::DamagedData => "quarantined data",
+        HeldKind::Differences => "excerpts of responses",
+        HeldKind::Snapshot => "a snapshot",
+        HeldKind::Bodies => "request bodies",
+        _ => "other data",
+    };
+    match age_seconds {
+        Some(seconds) => format!("{what}, up to {} old", rounded_up(seconds)),
+        None => format!("{what}, up to as old as the service"),
+    }
+}
+
+/// In the largest unit of which it has more than two.
+fn rounded_up(seconds: u64) -> String {
+    let units = [(86_400, "days"), (3600, "hours"), (60, "minutes")];
+    match units.into_iter().find(|(unit, _)| seconds > 2 * unit) {
+        Some((unit, name)) => format!("{} {name}", seconds.div_ceil(unit)),
+        None => humantime::format_duration(Duration::from_secs(seconds)).to_string(),
+    }
+}
