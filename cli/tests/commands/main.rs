@@ -32,6 +32,8 @@ mod four_replicas;
 #[cfg(target_os = "linux")]
 mod guard;
 #[cfg(target_os = "linux")]
+mod held_data;
+#[cfg(target_os = "linux")]
 mod help;
 mod https;
 #[cfg(target_os = "linux")]
@@ -53,6 +55,8 @@ mod naming;
 #[cfg(target_os = "linux")]
 mod online_backups;
 mod orders;
+#[cfg(target_os = "linux")]
+mod output_marks;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
 mod readers;
