@@ -112,9 +112,10 @@ impl Process {
             withheld: (echo == Echo::OnRequest).then(Vec::new),
         }));
         let (stdin, has_ended) = (child.stdin.take(), watch::Sender::new(false));
-        let readers = pipes.map(|pipe| {
+        let [output, errors] = pipes;
+        let readers = [(output, false), (errors, true)].map(|(pipe, is_error)| {
             let sink = Arc::clone(&sink);
-            let line = move |mark: &str, bytes: &[u8]| lock(&sink).line(mark, bytes);
+            let line = move |mark: &str, bytes: &[u8]| lock(&sink).line(mark, bytes, is_error);
             tokio::spawn(pipe.collect(has_ended.subscribe(), line))
         });
         Ok(Self {
@@ -285,12 +286,12 @@ struct Sink {
 }
 
 impl Sink {
-    fn line(&mut self, mark: &str, bytes: &[u8]) {
+    fn line(&mut self, mark: &str, bytes: &[u8], is_error: bool) {
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']);
         // A full disk must not stop the process that writes.
         let _ = self.log.line(mark, line);
-        self.transcript.push(line);
+        self.transcript.push(line, is_error);
         let of_replay = self
             .replay_label
             .as_ref()
