@@ -63,7 +63,8 @@ fn concurrent_requests_and_their_replay_are_marked(options: &str) {
             .iter()
             .map(|it| scope.spawn(move || service.call("POST", it)));
         let calls: Vec<_> = calls.collect();
-        Vec::from_iter(calls.into_iter().map(|it| it.join().unwrap()))
+        let names = calls.into_iter().map(|it| it.join().unwrap());
+        names.collect::<Vec<_>>()
     });
     let app = service.project.read("data/replica-0/app.pid");
     kill(Pid::from_raw(app.trim().parse().unwrap()), Signal::SIGKILL).unwrap();

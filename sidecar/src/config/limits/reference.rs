@@ -199,6 +199,7 @@ fn page() -> String {
         + &schedules()
         + &voiding()
         + &evidence()
+        + &tools()
         + &directories()
 }
 
@@ -521,7 +522,7 @@ fn reconfiguration() -> String {
     )
 }
 
-fn directories() -> String {
+fn tools() -> String {
     format!(
         "\n## Audit by replay
 
@@ -578,8 +579,13 @@ fn directories() -> String {
 | a replica that sends no chunk for a minute | is not asked again |
 | a replica that sends less than 8 MiB in a minute | is asked again after the others |
 | memory | grows with the number of entries, and by about 100 bytes for each 512 KiB of content |
+"
+    )
+}
 
-## Directory apps\n\n\
+fn directories() -> String {
+    format!(
+        "\n## Directory apps\n\n\
          Beyond the first four limits no [snapshot](../internals/directory-snapshots.md) is taken, and `/status` names the cause.\n\
          Files that match `state.exclude` do not count. The total size is limited by the listing, which has 32 bytes for each\n\
          {} KiB of content.\n\n| Item | Limit |\n|---|---|\n\

@@ -272,7 +272,7 @@ impl<'a> Replays<'a> {
         let label = &pause.switch.version;
         let with_keys = |it: Rerun| it.with_keys_of(label);
         let new = self.replace(running, label, pause.sequence, with_keys);
-        let new = new.await?;
+        let new = Box::pin(new).await?;
         if new.directory.is_none() {
             new.start().await?;
             return Ok(new.rerun.load(given).await.map_err(failed)?);
@@ -295,7 +295,7 @@ impl<'a> Replays<'a> {
         let pause = Pause::before(self.copy.chain(), label).map(|(pause, _)| pause);
         let conversion = pause.filter(|it| is_conversion(label, it.switch.handover));
         let converted = |it: Rerun| it.converted_after(conversion.map_or(0, |it| it.ordinal));
-        let running = self.replace(running, label, sequence, converted).await?;
+        let running = Box::pin(self.replace(running, label, sequence, converted)).await?;
         running.start().await?;
         let (mut sequence, mut repeated) = (Sequence(0), 0);
         while catches_up && repeated < done {
