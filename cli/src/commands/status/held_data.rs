@@ -107,7 +107,7 @@ fn age_seconds(copy: HeldCopy, now_ms: u64) -> Option<u64> {
 
 fn text(kind: HeldKind, age_seconds: Option<u64>) -> String {
     let what = match kind {
-        HeldKind::Base => "the base or adopted files",
+        HeldKind::Base => "the files that the app started from",
         HeldKind::DisplacedFiles => "displaced files",
         HeldKind::KeptFiles => "kept files",
         HeldKind::EarlierVersion => "an earlier version's data",
@@ -118,6 +118,9 @@ fn text(kind: HeldKind, age_seconds: Option<u64>) -> String {
         _ => "other data",
     };
     match age_seconds {
+        Some(seconds) if kind == HeldKind::Base => {
+            format!("{what}, held for {}", rounded_up(seconds))
+        }
         Some(seconds) => format!("{what}, up to {} old", rounded_up(seconds)),
         None => format!("{what}, up to as old as the service"),
     }
