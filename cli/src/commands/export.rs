@@ -6,7 +6,7 @@ mod fetch;
 mod report;
 mod sources;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use byzantine_sidecar::backup::export::Request;
@@ -16,6 +16,7 @@ use clap::Args;
 use crate::client::input;
 use crate::commands::snapshot;
 use crate::error::CliError;
+use crate::files::paths::DEFAULT_PARENT;
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::output::{self, OutputFormat};
 use crate::service::target::{Replicas, ServiceArguments};
@@ -42,7 +43,7 @@ Exit codes: 0 exported; 1 nothing was exported; 2 usage error; 3 the service or 
 Examples:
   byz export ../wallet-data
   byz export wallet-data wallet -n shop
-  byz export wallet-data --backup wallet.age --identity identity --policy policy")]
+  byz export ../wallet-data --backup wallet.age --identity identity --policy policy")]
 #[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config", "backup"])))]
 pub(crate) struct ExportArguments {
     /// The directory to write, which must be new or empty
@@ -74,6 +75,7 @@ pub(crate) struct ExportArguments {
 
 pub(crate) async fn execute(arguments: ExportArguments) -> Result<ExitCode, CliError> {
     destination::check(&arguments.directory)?;
+    refuse_project(&arguments.directory)?;
     let sources = match arguments
         .backup
         .as_deref()
@@ -89,6 +91,23 @@ pub(crate) async fn execute(arguments: ExportArguments) -> Result<ExitCode, CliE
     let report = interruptions.guard(export(&arguments, &sources)).await?;
     report.print(arguments.output);
     Ok(ExitCode::SUCCESS)
+}
+
+/// The next start of `byz run` would give the export to every replica.
+fn refuse_project(directory: &Path) -> Result<(), CliError> {
+    let parent = Path::new(".").join(directory.parent().unwrap_or(directory));
+    let place = directory.canonicalize().or_else(|_| parent.canonicalize());
+    let paths = place.ok().zip(Path::new(".").canonicalize().ok());
+    let is_inside = paths.is_some_and(|(place, here)| place.starts_with(here));
+    if !is_inside || !Path::new(DEFAULT_PARENT).is_dir() {
+        return Ok(());
+    }
+    Err(CliError::Usage {
+        problem: "DIR is in the project of a `byz run`, whose next start would give the export to \
+                  every replica"
+            .to_owned(),
+        next: "name a directory outside this one, such as ../export",
+    })
 }
 
 async fn export(arguments: &ExportArguments, sources: &Sources) -> Result<Report, CliError> {

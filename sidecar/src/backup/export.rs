@@ -112,7 +112,7 @@ impl Exporter {
                 format!(
                     "the app has the state type {kind:?} and no snapshotPath, so it has no snapshots"
                 ),
-                "read the data through the app's own routes",
+                "read the data through the app's own routes, or switch to the state type Directory",
             ));
         }
         let manifests = self.snapshots.offered();
@@ -149,6 +149,7 @@ impl Exporter {
             plain,
             request: self.request_of(call),
             later_writes: later_writes.filter(|_| self.has_all_writes),
+            last_call: self.ledger.tip().ordinal,
         })
     }
 

@@ -1,4 +1,4 @@
-//! Chooses the newest files that f+1 replicas offer. Nothing in the result is the word of f or fewer.
+//! Chooses the newest files that f+1 replicas offer. Fewer replicas can only cause doubt.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,6 +36,8 @@ pub(super) struct Agreement {
     pub(super) exact: Option<(Description, Vec<usize>)>,
     pub(super) request: Option<LastRequest>,
     pub(super) later_writes: Option<u64>,
+    /// Whether any replica knows of a later call, of whatever kind.
+    pub(super) has_later_calls: bool,
     /// The replicas that have only other files after that call.
     pub(super) differing: Vec<usize>,
 }
@@ -83,12 +85,18 @@ impl Agreement {
             |it: &&LastRequest| requests.iter().filter(|one| one == it).count() > faults;
         let mut differing = having(&|it| it.call == chosen.call);
         differing.retain(|it| !holders.contains(it));
+        let counts: Vec<u64> = at_call.filter_map(|it| it.later_writes).collect();
+        // Users leave on this word. A write may be known to only one of 2f+1 replicas.
+        let lacks_none = counts.len() > 2 * faults
+            && counts.iter().all(|it| *it == 0)
+            && all().all(|it| it.call <= chosen.call);
         Some(Self {
             call: chosen.call,
             plain: (chosen.plain.clone(), holders),
             exact,
             request: requests.iter().find(is_agreed).copied(),
-            later_writes: bounded(at_call.filter_map(|it| it.later_writes).collect(), faults),
+            later_writes: bounded(counts, faults).filter(|it| *it > 0 || lacks_none),
+            has_later_calls: all().any(|it| it.last_call > chosen.call),
             differing,
         })
     }
@@ -147,14 +155,15 @@ async fn offers_of(source: &Source) -> Result<Vec<Offer>, Failure> {
 fn disagreement(sources: &Sources, has_offers: bool, lines: &str) -> CliError {
     if sources.is_backup {
         let why = format!("the backup has no files to export\n{lines}");
-        return failure(why, "see the cause above, or use another backup");
+        return failure(why, "see the cause above");
     }
     if !has_offers {
-        return failure(
-            format!("no replica offers the app's files\n{lines}"),
-            "see the causes above. A sidecar that does not know the field `export` is of an earlier \
-             release; upgrade it, or run `byz online-backup` and then `byz export --backup`",
-        );
+        let next = if lines.contains("`export`") {
+            "upgrade the sidecars, or run `byz online-backup` and then `byz export --backup`"
+        } else {
+            "see the cause above"
+        };
+        return failure(format!("no replica offers the app's files\n{lines}"), next);
     }
     let needed = sources.faults + 1;
     failure(
@@ -183,6 +192,20 @@ mod tests {
         assert_eq!((agreed.plain.1, agreed.exact), (vec![0, 1], None));
         let offers = [(0, own("a")), (1, own("b")), (2, own("b"))].into();
         assert_eq!(Agreement::of(&offers, 1).unwrap().exact.unwrap().1, [1, 2]);
+    }
+
+    #[test]
+    fn no_later_write_is_claimed_only_if_a_quorum_says_so_and_none_objects() {
+        for (counts, expected) in [
+            (&[0, 0, 0][..], Some(0)),
+            (&[2, 0, 0], None),
+            (&[0, 0, 0, 2], None),
+            (&[0, 0], None),
+        ] {
+            let offers = counts.iter().map(|it| vec![offer(5, "true", "", *it)]);
+            let agreed = Agreement::of(&offers.enumerate().collect(), 1).unwrap();
+            assert_eq!(agreed.later_writes, expected, "{counts:?}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use byzantine_sidecar::storage::directory_snapshots::Listing;
+use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
 use serde::Serialize;
 
 use super::agreement::{Agreement, named};
@@ -32,10 +32,13 @@ pub(super) struct Report {
     request: Option<String>,
     time: Option<String>,
     later_writes: Option<u64>,
+    has_later_calls: bool,
     replicas: Vec<usize>,
     differing: Vec<usize>,
     trusted: Option<usize>,
     has_times: bool,
+    /// The symbolic links that name an absolute path.
+    absolute_links: Vec<String>,
 }
 
 /// Shows how many bytes are written.
@@ -63,10 +66,12 @@ impl Report {
             request: request.map(|it| format!("{}.{}", it.sequence, it.index)),
             time: request.map(|it| humantime::format_rfc3339_seconds(time(it.time_ms)).to_string()),
             later_writes: agreed.later_writes,
+            has_later_calls: agreed.has_later_calls,
             trusted: replicas.first().copied().filter(|_| sources.is_backup),
             replicas,
             differing: agreed.differing.clone(),
             has_times: agreed.exact.is_some(),
+            absolute_links: absolute_links(listing),
         }
     }
 
@@ -76,6 +81,23 @@ impl Report {
                 "{} offered other files, which were not used\n  next: see `byz status`",
                 named(&self.differing)
             ));
+        }
+        if !self.absolute_links.is_empty() {
+            output::warn(format_args!(
+                "these links name an absolute path, and so not the exported files: {}\n  next: \
+                 point them into the export before you run the app there",
+                output::summary(&self.absolute_links)
+            ));
+        }
+        if self.call == 0 || self.later_writes != Some(0) {
+            let next = match self.trusted {
+                Some(_) => "run `byz snapshot` before the backup",
+                None => {
+                    "stop the writes, and export the running service without --no-snapshot; \
+                         it must have had a request"
+                }
+            };
+            output::note(format_args!("for the latest files, {next}"));
         }
         if format == OutputFormat::Json {
             return output::print_json(self);
@@ -113,14 +135,29 @@ impl Report {
     fn lack(&self) -> String {
         let place = self.trusted.map_or("", |_| " in the backup's log");
         match self.later_writes {
+            Some(0) if self.call == 0 => "they lack whatever the app has written".to_owned(),
+            Some(0) if self.has_later_calls => format!(
+                "they lack no later write{place}, but what the app has stored for later reads or \
+                 failed requests"
+            ),
             Some(0) => format!("they lack no later write{place}"),
             Some(count) => {
                 let writes = counted(count, "later write", "later writes");
                 format!("they lack {writes}{place}")
             }
-            None => "they may lack later writes: too few replicas can count them".to_owned(),
+            None => "they may lack later writes: the replicas cannot count them alike".to_owned(),
         }
     }
+}
+
+fn absolute_links(listing: &Listing) -> Vec<String> {
+    let is_absolute =
+        |node: &Node| matches!(node, Node::Symlink { target, .. } if target.starts_with(b"/"));
+    let entries = listing.0.values().flatten();
+    let links = entries.filter(|(_, node)| is_absolute(node));
+    links
+        .map(|(path, _)| line(String::from_utf8_lossy(path)))
+        .collect()
 }
 
 impl Progress {

@@ -45,6 +45,8 @@ pub struct Offer {
     pub request: Option<LastRequest>,
     /// The number of acknowledged writes after that call, if it is known.
     pub later_writes: Option<u64>,
+    /// The last call in the replica's ledger.
+    pub last_call: u64,
 }
 
 /// Identifies an encoded listing, and through it all content.

@@ -193,9 +193,10 @@ async fn false_files_of_a_replica_are_not_exported() {
     forge_snapshot(&service, 0, 6);
     forge_snapshot(&service, 0, 7);
     let stopped = report(&service, "stopped", &[]);
+    // Replica 0 claims a later call, and nothing shows that it is the faulty one.
     assert_eq!(
         (&stopped["call"], &stopped["laterWrites"]),
-        (&json!(6), &json!(0))
+        (&json!(6), &Value::Null)
     );
     assert_eq!(stopped["differing"], json!([0]));
     has_files(&place(&service, "stopped"), &project, 4);
