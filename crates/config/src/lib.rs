@@ -6,12 +6,14 @@
 
 mod app;
 mod check;
+mod command;
 mod config;
 mod duration_text;
 mod enrolment;
 mod error;
 mod file;
 mod ledger;
+mod operation;
 mod outbound;
 mod read_only;
 mod read_paths;
@@ -24,11 +26,13 @@ mod warnings;
 mod yaml_limits;
 
 pub use app::{APP_VOLUME_VARIABLE, App, AppState, Determinism, ReplayCheck, StateKind};
+pub use command::{Command, CommandError, CommandResult};
 pub use config::{Config, Listen, UNNUMBERED, read};
 pub use enrolment::Enrolment;
 pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
 pub use ledger::{History, Ledger};
+pub use operation::Operation;
 pub use outbound::Outbound;
 pub use read_paths::ReadPaths;
 pub use readers::{Reader, ReaderPaths, Readers};

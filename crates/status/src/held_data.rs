@@ -11,6 +11,26 @@ pub struct HeldData {
     pub copies: Vec<HeldCopy>,
     /// Whether it has pruned bodies, whose bytes stay in its files until their space is used again.
     pub has_pruned: bool,
+    /// Why no purge may begin.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purge_obstacle: Option<String>,
+    /// The service's latest purge that this replica knows of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purge: Option<PurgeStatus>,
+}
+
+/// How far a replica is with a purge.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PurgeStatus {
+    /// The label of the version that began with it.
+    pub label: String,
+    /// Whether the sidecar has removed every earlier copy.
+    pub is_done: bool,
+    /// Otherwise, what it does or waits for.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub detail: String,
 }
 
 /// Something that can contain data which the app has since deleted.

@@ -40,7 +40,7 @@ pub use evidence::EvidenceStatus;
 pub use file_causes::{ExplainedFile, FileCause};
 #[doc(hidden)]
 pub use file_causes::{ORDER_ADVICE, ORDER_SOURCE};
-pub use held_data::{HeldCopy, HeldData, HeldKind};
+pub use held_data::{HeldCopy, HeldData, HeldKind, PurgeStatus};
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 #[doc(hidden)]
 pub use message::inert;

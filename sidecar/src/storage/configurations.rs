@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
+use byzantine_config::Command;
 use byzantine_proof::{
     Chain, Configuration, Digest, HttpSettings, MAX_RECONFIGURATION_BYTES, Membership,
     Reconfiguration,
@@ -20,6 +21,12 @@ const RECOVERIES: &str = "recoveries";
 const APPROVED: &str = "approved";
 /// The successor that the replica only prepares for.
 const PROPOSED: &str = "proposed";
+
+/// The command that the replica runs in the pause whose label names it.
+const APPROVED_COMMAND: &str = "approved-command";
+
+/// The command that the replica tries while that pause is proposed.
+const PROPOSED_COMMAND: &str = "proposed-command";
 
 /// The configurations of one replica.
 #[derive(Debug, Clone)]
@@ -125,6 +132,42 @@ impl Configurations {
             }
         }
         Ok(found)
+    }
+
+    /// Rule 94: has the replica make the trial of a command. It does not serve meanwhile.
+    pub fn propose_command(&self, command: &Command) -> Result<(), SidecarError> {
+        self.write_command(PROPOSED_COMMAND, command)
+    }
+
+    /// Has the replica run a command in the pause whose label names it.
+    pub fn approve_command(&self, command: &Command) -> Result<(), SidecarError> {
+        self.write_command(APPROVED_COMMAND, command)?;
+        self.remove(PROPOSED_COMMAND)
+    }
+
+    /// Takes any command away.
+    pub fn withdraw_command(&self) -> Result<(), SidecarError> {
+        self.remove(PROPOSED_COMMAND)
+            .and_then(|()| self.remove(APPROVED_COMMAND))
+    }
+
+    /// The command that a label names, if the replica has been given it for the trial or the pause.
+    pub(crate) fn command(&self, label: &str, is_trial: bool) -> Option<Command> {
+        let name = if is_trial {
+            PROPOSED_COMMAND
+        } else {
+            APPROVED_COMMAND
+        };
+        let command: Command =
+            serde_json::from_slice(&fs::read(self.keys.join(name)).ok()?).ok()?;
+        command.is_named_by(label).then_some(command)
+    }
+
+    fn write_command(&self, name: &str, command: &Command) -> Result<(), SidecarError> {
+        write(
+            &self.keys.join(name),
+            &serde_json::json!(command).to_string(),
+        )
     }
 
     fn proof(&self, number: usize) -> PathBuf {
