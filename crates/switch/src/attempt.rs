@@ -25,6 +25,11 @@ pub struct Attempt {
     pub detail: String,
 }
 
+impl Attempt {
+    /// The `detail` of a dry run whose trial has passed. Its stage is `Refused`.
+    pub const DRY_RUN_PASSED: &str = "the trial passed, and a dry run changes nothing";
+}
+
 /// How far a switch is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Stage {
@@ -80,6 +85,29 @@ pub enum Hold {
     /// A conversion replays every request on the main process, which readers would contradict.
     #[error("a conversion to Directory cannot also turn on readers")]
     ReadersByReplay,
+    /// Only files can be given to a command, or be told from earlier ones.
+    #[error("only the data of a Directory app can be changed by a command, or purged")]
+    NotDirectory,
+    /// Nothing would give a command the agreed time and randomness, or block its connections.
+    #[error("a command needs provided determinism, which blocks its connections")]
+    OwnDeterminism,
+    /// Everybody may have a copy.
+    #[error("a public ledger cannot be purged")]
+    PublicLedger,
+    /// A replica reports a [reason](crate::Replica::purge_obstacle) against a purge.
+    #[error("replica {replica} cannot be purged now")]
+    PurgeObstacle {
+        /// The first such replica.
+        replica: u32,
+    },
+    /// The members could not order the pause.
+    #[error("a purge needs {needed} ready replicas, and {ready} are ready")]
+    NoQuorum {
+        /// The members that serve.
+        ready: usize,
+        /// A quorum.
+        needed: usize,
+    },
 }
 
 impl Hold {
@@ -87,12 +115,20 @@ impl Hold {
     pub const fn next_step(self) -> &'static str {
         match self {
             Self::Replay => "set spec.rollout.replay to true, or revert the change",
-            Self::NoSpareReplica { .. } => "repair or replace the others first",
+            Self::NoSpareReplica { .. } | Self::NoQuorum { .. } => {
+                "repair or replace the others first"
+            }
             Self::RotationByReplay => {
                 "restore spec.app.secretGeneration (--secret-generation), and raise it once the app \
                  serves with spec.app.state.snapshotPath or as a Directory app"
             }
             Self::PublicSecret => "restore spec.app.secretGeneration (--secret-generation)",
+            Self::NotDirectory => {
+                "change the data through requests; a Memory app can be converted to Directory"
+            }
+            Self::OwnDeterminism => "switch to a version that changes the data when it starts",
+            Self::PublicLedger => "export the data, and start a new service from it",
+            Self::PurgeObstacle { .. } => "follow the advice of `byz status` first",
             Self::StateType => "restore spec.app.state.type, or create a new service",
             Self::NoComparePaths => "name them in spec.rollout.comparePaths (--compare-path)",
             Self::ReadersByReplay => {

@@ -7,12 +7,14 @@
 //! | Approve the pause | The trial has passed |
 //! | Start the new version everywhere | The members have paused, and a quorum has the same snapshot if one is needed |
 //! | Refuse, before the pause | The trial's replica fails, a stage takes too long, or the caller objects |
+//! | Abort the pause | No quorum can hand over the same snapshot any more |
 //! | End the pause | The members have voted for one of the versions |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use byzantine_proof::{Configuration, Handover, Switch};
+use byzantine_config::Operation;
+use byzantine_proof::{Change, Configuration, Handover, Switch};
 use byzantine_status::{AppVersionStatus, VersionPhase};
 
 use crate::attempt::{Attempt, Hold, Stage};
@@ -24,6 +26,8 @@ use crate::terms::Terms;
 const TRIAL_MARGIN: Duration = Duration::from_secs(30);
 
 const UNEQUAL_STATE: &str = "the old version's state differs between replicas";
+
+const UNEQUAL_RESULT: &str = "the replicas' files differ after the command";
 
 /// One observation of a service, from which the next step of a switch follows.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +61,12 @@ impl<'a> Planner<'a> {
     pub fn begin(&self, version: &str) -> Result<Attempt, Hold> {
         self.terms.handover()?;
         let (stage, trial) = match self.current.membership().n() {
+            // The code stays the same, and a replica that is down must not delay an erasure.
+            _ if Operation::of_label(version) == Some(Operation::Purge) => {
+                self.check_purge()?;
+                (Stage::Pausing, u32::MAX)
+            }
+            1 if self.terms.is_dry_run => (Stage::Preparing, 0),
             // A single provider has no replica to spare. The pause is its trial, and can be undone.
             1 => (Stage::Pausing, 1),
             // Orchestrators that each tried the version could take more than f replicas out.
@@ -105,8 +115,10 @@ impl<'a> Planner<'a> {
         }
         let has_paused = self.current.number() > attempt.configuration;
         // The timeouts that follow are only its effect.
-        let is_explained =
-            attempt.stage == Stage::Pausing && attempt.detail.starts_with(UNEQUAL_STATE);
+        let is_explained = attempt.stage == Stage::Pausing
+            && [UNEQUAL_STATE, UNEQUAL_RESULT]
+                .iter()
+                .any(|it| attempt.detail.starts_with(it));
         if has_paused
             && !is_explained
             && let Some(failure) = self.failure_in_pause(&attempt)
@@ -154,6 +166,30 @@ impl<'a> Planner<'a> {
             && self.members().any(|(_, it)| is_silent(it))
     }
 
+    /// The end of a pause that can only time out. The caller approves it, so that requests wait
+    /// no longer than they must.
+    pub fn abort(&self, attempt: &Attempt) -> Option<Configuration> {
+        let is_paused = self
+            .current
+            .switch()
+            .is_some_and(|it| it.version == attempt.version);
+        let is_due = is_paused && attempt.stage == Stage::Pausing && self.is_hopeless(attempt);
+        is_due.then(|| self.current.successor(Change::Abort).ok())?
+    }
+
+    fn check_purge(&self) -> Result<(), Hold> {
+        if let Some((replica, _)) = self.members().find(|(_, it)| it.purge_obstacle.is_some()) {
+            return Err(Hold::PurgeObstacle { replica });
+        }
+        let (ready, needed) = (
+            self.members().filter(|it| it.1.serves).count(),
+            self.quorum(),
+        );
+        (ready >= needed)
+            .then_some(())
+            .ok_or(Hold::NoQuorum { ready, needed })
+    }
+
     /// Rule 45: a backup without which a quorum still serves.
     fn spare_replica(&self) -> Result<u32, Hold> {
         let serving = || self.members().filter(|(_, it)| it.serves);
@@ -192,6 +228,11 @@ impl<'a> Planner<'a> {
         };
         let failed = report.and_then(failed_because);
         if is_done && failed.is_none() {
+            // A single provider that tried the new version would not serve meanwhile.
+            let is_last = next == Stage::Pausing || self.current.membership().n() == 1;
+            if self.terms.is_dry_run && is_last {
+                return Err(Attempt::DRY_RUN_PASSED.to_owned());
+            }
             return Ok(next);
         }
         if let Some(failure) = failure(attempt.trial, trial, failed) {
@@ -254,22 +295,41 @@ impl<'a> Planner<'a> {
         first.or((loaded.len() > 1).then_some(differ))
     }
 
+    /// Whether so many members have another snapshot than most, or whose command has failed, that no
+    /// quorum is left. The trial's replica hands over nothing.
+    fn is_hopeless(&self, attempt: &Attempt) -> bool {
+        let has_command = Operation::of_label(&attempt.version) == Some(Operation::Exec);
+        let has_failed = |it: &(u32, &Replica)| {
+            has_command
+                && about(it.1, &attempt.from)
+                    .and_then(failed_because)
+                    .is_some()
+        };
+        let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
+        let most = given.values().map(Vec::len).max().unwrap_or_default();
+        let others = given.values().map(Vec::len).sum::<usize>() - most;
+        let dissent = others + self.members().filter(has_failed).count();
+        let hands_over = |it: &(u32, _)| self.is_shared() || it.0 != attempt.trial;
+        dissent > 0 && self.members().filter(hands_over).count() < self.quorum() + dissent
+    }
+
     /// Why no quorum can hand over the same snapshot, as if an app that was outvoted still serves.
-    /// The trial's replica hands over nothing.
     fn unequal_state(&self, attempt: &Attempt) -> Option<String> {
         let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
-        let most = given.values().map(Vec::len).max()?;
-        let dissent = given.values().map(Vec::len).sum::<usize>() - most;
-        let hands_over = |it: &(u32, _)| self.is_shared() || it.0 != attempt.trial;
-        let members = self.members().filter(hands_over).count();
-        (dissent > 0 && members < self.quorum() + dissent).then(|| {
-            format!(
-                "{UNEQUAL_STATE}: {}. A quorum must hand over the same; `byz status` says how to \
-                 repair the replicas. For a Directory app, `byz recover --from-files` continues from \
-                 the files of one",
-                listed(&given)
-            )
-        })
+        let (what, next) = match Operation::of_label(&attempt.version) {
+            Some(Operation::Exec) => (
+                UNEQUAL_RESULT,
+                "The command must depend on nothing but the files and its input. If `byz snapshot` \
+                 fails too, they differed before",
+            ),
+            _ => (
+                UNEQUAL_STATE,
+                "A quorum must hand over the same; `byz status` says how to repair the replicas. \
+                 For a Directory app, `byz recover --from-files` continues from the files of one",
+            ),
+        };
+        (given.len() > 1 && self.is_hopeless(attempt))
+            .then(|| format!("{what}: {}. {next}", listed(&given)))
     }
 
     /// Why a pause was aborted if no sidecar has said so. One that has crashed says nothing.

@@ -23,4 +23,6 @@ pub struct Replica {
     pub has_crashed: bool,
     /// Whether another orchestrator runs it, so that only `serves` is known.
     pub is_remote: bool,
+    /// Why its sidecar says that no purge may begin.
+    pub purge_obstacle: Option<String>,
 }

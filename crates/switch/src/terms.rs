@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use byzantine_config::Operation;
 use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_resource::{Additions, Rollout, Spec, State, StateType};
+use byzantine_resource::{Additions, Determinism, Rollout, Spec, State, StateType};
 
 use crate::attempt::Hold;
 use crate::settings::Settings;
@@ -16,6 +17,7 @@ pub struct Terms {
     pub(crate) max_pause: Duration,
     /// Why no consent makes this switch possible.
     obstacle: Option<Hold>,
+    pub(crate) is_dry_run: bool,
 }
 
 impl Terms {
@@ -33,6 +35,7 @@ impl Terms {
             may_replay: rollout.replay,
             max_pause: rollout.max_pause.duration().unwrap_or_default(),
             obstacle: None,
+            is_dry_run: false,
         }
     }
 
@@ -57,6 +60,27 @@ impl Terms {
     #[must_use]
     pub const fn allowing_replay(mut self) -> Self {
         self.may_replay = true;
+        self
+    }
+
+    /// Rules 94 and 95: adds what an operation needs of a service with this spec.
+    #[must_use]
+    pub fn for_operation(mut self, operation: Operation, spec: &Spec) -> Self {
+        let is_directory =
+            spec.app.state.kind == StateType::Directory && self.handover == Handover::Snapshot;
+        let obstacle = match operation {
+            _ if !is_directory => Some(Hold::NotDirectory),
+            Operation::Purge => spec.http.public_ledger.then_some(Hold::PublicLedger),
+            _ => (spec.app.determinism() == Determinism::Own).then_some(Hold::OwnDeterminism),
+        };
+        self.obstacle = obstacle.or(self.obstacle);
+        self
+    }
+
+    /// With `true`, the attempt ends after its trial.
+    #[must_use]
+    pub const fn dry_run(mut self, is_dry_run: bool) -> Self {
+        self.is_dry_run = is_dry_run;
         self
     }
 
