@@ -14,6 +14,7 @@ mod identity;
 mod order_tool;
 mod points;
 pub mod program;
+mod purging;
 mod recover_tool;
 mod relay;
 mod retention;

@@ -26,6 +26,8 @@ pub struct HeldData {
 pub struct PurgeStatus {
     /// The label of the version that began with it.
     pub label: String,
+    /// The agreed time of its pause, in milliseconds since 1970.
+    pub unix_ms: u64,
     /// Whether the sidecar has removed every earlier copy.
     pub is_done: bool,
     /// Otherwise, what it does or waits for.

@@ -155,7 +155,8 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
         match path {
             "/status" => {
                 let (mut status, reporter) = (current.status(), &current.admin.reporter);
-                status.held = Some(current.held.status(&reporter.ledger, &reporter.snapshots));
+                let (ledger, snapshots) = (&reporter.ledger, &reporter.snapshots);
+                status.held = Some(current.held.status(ledger, snapshots, &status.status));
                 Some(json(&status))
             }
             "/metrics" => {

@@ -1,7 +1,8 @@
 //! Finds the oldest copy of each kind that this replica holds of the app's data.
 //!
 //! A copy dates from the state that it shows, and not from the time at which it was written here.
-//! Where that is not recorded, it counts as old as the service. No directory of the app is walked.
+//! Where that is not recorded, it counts as old as the service, or as its last purge. No directory
+//! of the app is walked.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,8 @@ use std::sync::Mutex;
 
 use byzantine_config::Config;
 use byzantine_consensus::Sequence;
-use byzantine_status::{EXCERPTS_FILE, HeldCopy, HeldData, HeldKind};
+use byzantine_status::{EXCERPTS_FILE, HeldCopy, HeldData, HeldKind, PurgeStatus, Status};
+use tokio::sync::watch;
 
 use crate::runtime::tasks::lock;
 use crate::storage::directory_snapshots::{RECORDS, STORE};
@@ -31,6 +33,8 @@ pub(crate) struct HeldDataReporter {
     first_start: Option<u64>,
     /// The first entry, the first with bodies, and that of the oldest snapshot.
     times: [EntryTime; 3],
+    purge: Option<watch::Receiver<PurgeStatus>>,
+    is_public: bool,
 }
 
 /// The agreed time of the entry that was asked for last, so that the ledger is read once for each.
@@ -38,7 +42,7 @@ pub(crate) struct HeldDataReporter {
 struct EntryTime(Mutex<Option<(Sequence, u64)>>);
 
 impl HeldDataReporter {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, purge: Option<watch::Receiver<PurgeStatus>>) -> Self {
         let roots = config.directory.iter().flat_map(|it| &it.roots);
         let first_start = config.app.determinism.as_ref().map(|it| it.start);
         Self {
@@ -48,13 +52,23 @@ impl HeldDataReporter {
             displaced: config.directory.as_ref().map(|it| it.displaced.clone()),
             first_start: first_start.filter(|it| *it > 0),
             times: Default::default(),
+            purge,
+            is_public: config.http.public_ledger,
         }
     }
 
-    pub(super) fn status(&self, ledger: &Ledger, snapshots: &Snapshots) -> HeldData {
+    pub(super) fn status(
+        &self,
+        ledger: &Ledger,
+        snapshots: &Snapshots,
+        status: &Status,
+    ) -> HeldData {
         let [first, of_bodies, of_snapshot] = &self.times;
         let first = first.of(ledger, Sequence(1));
+        let purge = self.purge.as_ref().map(|it| it.borrow().clone());
+        let purged = purge.as_ref().filter(|it| it.is_done);
         let created = self.first_start.into_iter().chain(first).min();
+        let created = created.max(purged.map(|it| it.unix_ms).filter(|it| *it > 0));
         let first_bodies = ledger.first_bodies().max(Sequence(1));
         let directories = snapshots.directories();
         let of_point = directories.and_then(|it| it.oldest_time());
@@ -69,8 +83,32 @@ impl HeldDataReporter {
         let undated = self.undated().map(|kind| HeldCopy::new(kind, created));
         let mut held = HeldData::default();
         held.copies = undated.chain(dated).collect();
-        held.has_pruned = first_bodies > Sequence(1);
+        let erased = purged.and_then(|_| ledger.purge_floor());
+        held.has_pruned = first_bodies > erased.unwrap_or_default().next();
+        held.purge_obstacle = self.purge_obstacle(snapshots, status).map(str::to_owned);
+        held.purge = purge;
         held
+    }
+
+    /// Rule 95: a purge must not destroy what may be the only way to some acknowledged writes.
+    fn purge_obstacle(&self, snapshots: &Snapshots, status: &Status) -> Option<&'static str> {
+        if self.is_public {
+            return Some("its ledger is public, so that anyone can replay every request");
+        }
+        let (store, directory) = (snapshots.directories()?, status.directory.as_ref()?);
+        let points = directory.points.as_ref();
+        let kept = store.kept().map(|it| it.extent.finished);
+        if directory.unconfirmed_conversion.is_some() {
+            Some("its conversion from Memory is not confirmed; `byz status` says how to confirm it")
+        } else if status.app.replay_mismatch || points.is_some_and(|it| it.remedy.is_some()) {
+            Some("its replay differs, so it is muted; `byz status` says how to repair it")
+        } else if points.is_some_and(|it| it.files_needed) {
+            Some("`byz recover --from-files` may need its files; follow `byz status` first")
+        } else if kept > Some(store.certified_ordinal().unwrap_or(0)) {
+            Some("its kept files may hold writes that no snapshot has; run `byz snapshot` first")
+        } else {
+            None
+        }
     }
 
     fn undated(&self) -> impl Iterator<Item = HeldKind> {

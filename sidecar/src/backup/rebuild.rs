@@ -1,13 +1,14 @@
 //! Whether an app can be rebuilt from a backup. The replica and the verifier ask the same question.
 
 use byzantine_config::StateKind;
-use byzantine_consensus::{Batch, Content, LedgerState, Sequence};
+use byzantine_consensus::{LedgerState, Sequence};
 use byzantine_proof::{Chain, Digest};
 use byzantine_recovery::{Floor, key_expiry};
 
 use super::Result;
 use crate::storage::directory_snapshots::Summary;
 use crate::storage::ledger::Ledger;
+pub(super) use crate::storage::ledger::reconfigures;
 use crate::storage::snapshots::Manifest;
 
 pub(super) const LACKS_KEYS: &str = "its log lacks idempotency keys that are still remembered";
@@ -94,9 +95,4 @@ impl Extent<'_> {
 /// Whether a request up to `anchor` may still be remembered at `end`. A recovery refuses such a log.
 pub(super) fn lacks_keys(chain: &Chain, anchor: &LedgerState, end: &LedgerState) -> bool {
     anchor.sequence.0 > 0 && key_expiry(chain, anchor.sequence, anchor.time) >= end.time
-}
-
-/// Whether an encoded batch is a RECONFIGURE, after which a log is of no use without its proof.
-pub(super) fn reconfigures(batch: &[u8]) -> bool {
-    Batch::decode(batch).is_some_and(|it| matches!(it.content, Content::Reconfigure(_)))
 }

@@ -97,6 +97,13 @@ impl Driver {
             HorizonCommand::IsConnected(peer, tell) => {
                 let _ = tell.send(self.world.parts.peers.is_connected(peer));
             }
+            HorizonCommand::Rewrite(copy, done) => {
+                self.world.make_durable()?;
+                let _ = done.send(self.world.parts.ledger.finish_rewrite(*copy));
+                // This fails if the new file may not be durable.
+                self.world.parts.ledger.shorten_tail()?;
+            }
+            HorizonCommand::Renew(done) => self.maintenance.awaited_renewal = Some(done),
             HorizonCommand::Adopt(anchor, done) => {
                 assert!(
                     self.core.is_suspended(),

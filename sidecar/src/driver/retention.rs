@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Answer, Record, Request, Sequence, UnixMillis};
 use byzantine_proof::Digest;
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::{Driver, WorldParts};
@@ -61,6 +62,8 @@ pub(super) struct Maintenance {
     measured: Option<Instant>,
     tidied: Option<Instant>,
     pub(super) horizon_due: Instant,
+    /// A purge that waits for the next renewal.
+    pub(super) awaited_renewal: Option<oneshot::Sender<()>>,
 }
 
 impl Maintenance {
@@ -71,6 +74,7 @@ impl Maintenance {
             measured: None,
             tidied: None,
             horizon_due: Instant::now(),
+            awaited_renewal: None,
         }
     }
 }
@@ -80,12 +84,16 @@ impl Driver {
         let WorldParts { journal, blobs, .. } = &self.world.parts;
         self.is_interval_over()
             || journal.is_long()
+            || self.maintenance.awaited_renewal.is_some()
             || (self.maintenance.swept.elapsed() >= SWEEP_INTERVAL && !blobs.is_swept())
     }
 
     pub(super) fn after_renewal(&mut self) -> Result<(), SidecarError> {
         self.maintenance.durable = self.world.parts.ledger.sequence();
         self.sweep();
+        if let Some(done) = self.maintenance.awaited_renewal.take() {
+            let _ = done.send(());
+        }
         self.prune(
             self.world.parts.ledger.time(),
             self.retained.snapshots.prunable(self.maintenance.durable),

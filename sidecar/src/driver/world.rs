@@ -174,6 +174,9 @@ impl DriverIo {
     pub(super) fn tell_bodies(&self, to: ReplicaId, first: Sequence) {
         let (snapshots, certified) = (self.snapshots.as_ref(), self.parts.ledger.sequence());
         let assured = snapshots.map_or(first, |it| it.assured(first, certified));
+        // Rule 95: a follower stops exactly at a purge's floor, and so needs no margin below it.
+        let purged = self.parts.ledger.purge_floor().map(Sequence::next);
+        let assured = assured.max(first.min(purged.unwrap_or_default()));
         let first = self.disclosure.told(to, first, assured);
         let bodies = Message::Bodies { first };
         self.queue(Recipients::One(to), &Frame::State(bodies.encode()));

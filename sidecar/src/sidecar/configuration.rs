@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 
 use super::identity::{address_of, keys_for};
 use super::points::PointMember;
+use super::purging::Purger;
 use super::successor::{later_chain, watch_successor};
 use super::vote_recovery::Memory;
 use super::voting::Voting;
@@ -152,6 +153,8 @@ impl Opened<'_> {
         let (peers, peer_events) = seat.peers(shared)?;
         let links: Option<Arc<BodyLinks>> = peers.bodies().cloned();
         let releases = seat.releases(&peers);
+        let (horizon, horizon_commands) = transfer.horizon_commands();
+        let purger = seat.purger(&shared.health, horizon);
         // In this order, a switch that has begun never looks withdrawn.
         shared.chain.send_replace(seat.chain.clone());
         shared.proposal.send_replace(Proposal::None);
@@ -180,7 +183,7 @@ impl Opened<'_> {
             data: Some(seat.foundation.config.data.clone()),
             evidence: Some(seat.evidence()),
             reads,
-            horizon_commands: Some(transfer.horizon_commands()),
+            horizon_commands: Some(horizon_commands),
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
             due_point: shared.due_point.subscribe(),
@@ -192,8 +195,8 @@ impl Opened<'_> {
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,
             front: seat.front(&gateway, links, reader),
-            admin: Arc::new(seat.admin(shared, releases.clone())),
-            watcher: seat.watcher(shared, &gateway.driver, releases),
+            admin: Arc::new(seat.admin(shared, releases.clone(), purger.as_ref())),
+            watcher: seat.watcher(shared, &gateway.driver, releases, purger),
             gateway,
             superseded,
             transfer: JoinSet::new(),
@@ -261,8 +264,14 @@ impl Seat<'_> {
     }
 
     /// Only a member follows its administrator's successor, and votes for voiding calls.
-    fn watcher(&self, shared: &Shared, driver: &Driver, releases: Releases) -> JoinSet<()> {
-        let mut watcher = JoinSet::new();
+    fn watcher(
+        &self,
+        shared: &Shared,
+        driver: &Driver,
+        releases: Releases,
+        purger: Option<Purger>,
+    ) -> JoinSet<()> {
+        let mut watcher: JoinSet<()> = purger.map(Purger::run).into_iter().collect();
         if self.member {
             let (verdict, proposal) = (shared.verdict.subscribe(), shared.proposal.clone());
             watcher.spawn(watch_successor(
@@ -443,7 +452,12 @@ impl Seat<'_> {
         Arc::new(front.reading(reader).after(self.foundation.rules.earlier()))
     }
 
-    fn admin(&self, shared: &Shared, releases: Releases) -> ConfiguredAdmin {
+    fn admin(
+        &self,
+        shared: &Shared,
+        releases: Releases,
+        purger: Option<&Purger>,
+    ) -> ConfiguredAdmin {
         let Foundation { config, stores, .. } = self.foundation;
         let app_page = config.app.determinism.as_ref().map(|it| it.page.clone());
         if let Some((store, page)) = stores.snapshots.directories().zip(app_page.as_ref()) {
@@ -473,7 +487,7 @@ impl Seat<'_> {
                 Arc::clone(&stores.disk),
                 Arc::clone(&stores.growth),
             ),
-            held: HeldDataReporter::new(config),
+            held: HeldDataReporter::new(config, purger.map(Purger::status)),
             chain: self.chain.clone(),
             causes: shared.causes.subscribe(),
             member: self.member,

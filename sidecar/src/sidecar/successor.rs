@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_config::Config;
+use byzantine_config::{Config, Operation};
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -96,6 +96,12 @@ fn check(
 ) -> Result<Successor, String> {
     current.change_to(&next).map_err(|it| it.to_string())?;
     HttpRules::of(config, &next).map_err(|it| it.to_string())?;
+    let operation = next
+        .switch()
+        .and_then(|it| Operation::of_label(&it.version));
+    if operation == Some(Operation::Purge) && config.http.public_ledger {
+        return Err("a public ledger cannot be purged".to_owned());
+    }
     let own = ReplicaId(config.replica);
     let listed = next
         .membership()

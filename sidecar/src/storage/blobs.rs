@@ -6,6 +6,7 @@
 //! goes only when the journal has just been renewed, and so names nothing that the core does not.
 
 mod damage;
+mod erasure;
 mod pack_file;
 mod packed_bodies;
 mod packs;

@@ -29,6 +29,7 @@ mod kept;
 mod listing;
 mod logs;
 mod omitted;
+mod purging;
 mod record;
 mod roots;
 mod scan;

@@ -22,10 +22,12 @@ mod old_hashes;
 mod open;
 mod prune;
 mod read;
+mod rewrite;
 mod rows;
 mod salvage;
 mod serve;
 mod start;
+mod store;
 mod table;
 mod tail;
 mod tree;
@@ -33,15 +35,15 @@ mod write;
 mod writeback;
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use borsh::BorshDeserialize;
 use byzantine_consensus::{Certificate, LedgerState, UnixMillis};
 use byzantine_proof::{Chain, Checkpoint, Digest, Membership, SignedCheckpoint};
-use redb::{Database, ReadTransaction, ReadableDatabase as _};
 
 use crate::runtime::tasks::lock;
+use store::{Reading, Store};
 use tail::Tail;
 
 pub(crate) use backup::Hold;
@@ -52,7 +54,9 @@ pub use history::{CallRange, History, Proved};
 pub use horizon::PrunedEntries;
 pub use old_hashes::OldHashes;
 pub use prune::Dispensable;
+pub use rewrite::{LedgerRewrite, ReplacedFile};
 pub use serve::Kept;
+pub(crate) use serve::reconfigures;
 
 pub use crate::error::LedgerError;
 
@@ -63,9 +67,9 @@ pub struct Ledger {
     path: PathBuf,
     /// Before the database, so that the tables which it holds open are closed first.
     tail: Mutex<Tail>,
-    database: Database,
+    database: Store,
     verdict: integrity::Verdict,
-    writeback: writeback::Writeback,
+    writeback: Mutex<writeback::Writeback>,
     /// The members of epoch 0.
     membership: Arc<Membership>,
     /// The later ones, once it has been told of them.
@@ -78,6 +82,8 @@ pub struct Ledger {
     bound: Mutex<bound::Bound>,
     /// Locked during a step of pruning.
     held: Mutex<Option<backup::Held>>,
+    /// Whether a purge is copying the file. It is set under the lock of `held`.
+    is_rewriting: Arc<AtomicBool>,
     end: Mutex<End>,
 }
 
@@ -135,12 +141,12 @@ impl Ledger {
     }
 
     /// The file, with all that was appended so far.
-    fn read(&self) -> Result<ReadTransaction> {
+    fn read(&self) -> Result<Reading> {
         self.read_through(Sequence(u64::MAX))
     }
 
     /// The file, with all that was appended up to `last`.
-    fn read_through(&self, last: Sequence) -> Result<ReadTransaction> {
+    fn read_through(&self, last: Sequence) -> Result<Reading> {
         let mut tail = lock(&self.tail);
         if tail
             .sequences
@@ -149,7 +155,7 @@ impl Ledger {
         {
             self.flush(&mut tail)?;
         }
-        Ok(self.database.begin_read()?)
+        self.database.begin_read()
     }
 
     /// The certificate as clients see it. The core has checked it, so that it has k valid ones.

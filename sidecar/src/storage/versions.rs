@@ -5,14 +5,15 @@
 //! successor. They are apart from the regular ones, on which pruning and restart points depend.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::{fs, io};
 
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Configuration, Handover, INITIAL_VERSION};
 
 use super::directory_snapshots::{self, DirectorySnapshots};
+use super::leftovers::remove_entries;
 use super::snapshots::{Snapshots, failed};
 use crate::config::StateDirectory;
 use crate::error::SnapshotError;
@@ -159,6 +160,24 @@ impl Versions {
                 tracing::warn!(%error, path = %path.display(), "cannot remove the files of an unused app version");
             }
         }
+    }
+
+    /// Rule 95: durably removes all that any other version has.
+    pub(crate) fn remove_except(&self, labels: &[String]) -> io::Result<()> {
+        let is_old = |label: &str| labels.iter().all(|it| it != label);
+        let later = self.data.join(VERSIONS);
+        let mut open = lock(&self.open);
+        open.retain(|store, _| {
+            let label = store
+                .strip_prefix(&later)
+                .ok()
+                .and_then(|it| it.iter().next());
+            !is_old(&label.map_or(INITIAL_VERSION.into(), |it| it.to_string_lossy()))
+        });
+        if is_old(INITIAL_VERSION) {
+            remove_entries(&self.data, |name| own_files().any(|it| it == name))?;
+        }
+        remove_entries(&later, is_old)
     }
 
     fn open(&self, path: PathBuf) -> Result<Arc<Snapshots>, SnapshotError> {

@@ -18,6 +18,9 @@ use super::{Command, Ended, HorizonCommand, Message, TICK, Transfer};
 /// After this long another peer is asked.
 pub(super) const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Each peer is asked so often for entries that end at a purge's floor, before any others are taken.
+const FLOOR_ROUNDS: usize = 3;
+
 /// How far it has come.
 pub(super) struct Following {
     follower: Follower,
@@ -65,6 +68,17 @@ impl Transfer {
     fn is_without_bodies(&self) -> bool {
         let next = self.parts.ledger.sequence().next();
         is_pruned_by_peers(next, self.bodies.values().copied(), &self.parts.membership)
+    }
+
+    /// Rule 95: whether entries lead past a purge's floor although the later bodies are kept. The
+    /// floor may be the only snapshot, and is of no use without them.
+    fn passes_floor(&self, entries: &Entries) -> bool {
+        let (ledger, bodies) = (&self.parts.ledger, self.bodies.values().copied());
+        ledger.purge_floor().is_some_and(|floor| {
+            ledger.sequence() < floor
+                && floor < entries.checkpoint.sequence()
+                && !is_pruned_by_peers(floor.next(), bodies, &self.parts.membership)
+        })
     }
 
     async fn begin_following(&mut self) -> Result<(), Ended> {
@@ -182,12 +196,17 @@ impl Transfer {
         from: ReplicaId,
         entries: Entries,
     ) -> Result<(), Ended> {
+        let passes_floor = self.passes_floor(&entries);
         let Some(following) = &mut self.following else {
             return Ok(());
         };
         if self.others[following.source] != from {
             following.anchors.record_entries(from);
             return Ok(());
+        }
+        if passes_floor && following.fruitless < FLOOR_ROUNDS * self.others.len() {
+            following.note_failure(from);
+            return self.ask_for_entries(1).await;
         }
         let (next, slow) = (following.follower.next(), following.asked.elapsed() > TICK);
         match following

@@ -10,7 +10,7 @@ use byzantine_proof::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Ended, QUEUE, Transfer};
-use crate::storage::ledger::OldHashes;
+use crate::storage::ledger::{LedgerError, LedgerRewrite, OldHashes, ReplacedFile};
 
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 254;
@@ -33,6 +33,13 @@ pub(crate) enum HorizonCommand {
     Adopt(Box<LedgerState>, oneshot::Sender<()>),
     /// To tell whether the link to a peer is up.
     IsConnected(ReplicaId, oneshot::Sender<bool>),
+    /// To continue the ledger in a purge's copy of its file.
+    Rewrite(
+        Box<LedgerRewrite>,
+        oneshot::Sender<Result<ReplacedFile, LedgerError>>,
+    ),
+    /// To renew the journal and to sweep the large bodies; told once that is done.
+    Renew(oneshot::Sender<()>),
 }
 
 impl HorizonMessage {
@@ -47,11 +54,13 @@ impl HorizonMessage {
 }
 
 impl Transfer {
-    /// Where its commands about the horizon come out. Without this it offers and adopts no anchor.
-    pub(crate) fn horizon_commands(&mut self) -> mpsc::Receiver<HorizonCommand> {
+    /// The channel of its commands about the horizon. Without this it offers and adopts no anchor.
+    pub(crate) fn horizon_commands(
+        &mut self,
+    ) -> (mpsc::Sender<HorizonCommand>, mpsc::Receiver<HorizonCommand>) {
         let (commands, received) = mpsc::channel(QUEUE);
-        self.horizon_commands = Some(commands);
-        received
+        self.horizon_commands = Some(commands.clone());
+        (commands, received)
     }
 
     /// Rule 35: a guest is served, and nothing that it says is counted.

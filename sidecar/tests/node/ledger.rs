@@ -551,3 +551,58 @@ fn contents(ledger: &Ledger) -> Result<Vec<String>, LedgerError> {
     all.push(format!("{:?}", ledger.entry_digests(Sequence(1), 100)?));
     Ok(all)
 }
+
+#[test]
+fn a_rewrite_erases_the_earlier_bodies_and_keeps_all_that_is_appended_meanwhile() {
+    for is_deferred in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut chain, path) = (
+            Chain::new(directory.path()),
+            directory.path().join("ledger"),
+        );
+        let has = |text: &[u8]| {
+            let bytes = std::fs::read(&path).unwrap();
+            bytes.windows(text.len()).any(|it| it == text)
+        };
+        let ledger = chain.open(&path).unwrap();
+        if is_deferred {
+            ledger.defer_index().unwrap();
+        }
+        chain.remembered = 1_000_000;
+        let mut answers = Vec::new();
+        let mut append = |body: &'static str, times| {
+            chain.body = Bytes::from(body);
+            for _ in 0..times {
+                let certified = chain.next(10);
+                answers.extend(certified.sequences.iter().map(|it| it.answers[0].clone()));
+                ledger.append(certified).unwrap();
+                ledger.make_durable().unwrap();
+            }
+        };
+        append("earlier secret", 30);
+        append("later body", 2);
+        let full = |_| Err(std::io::ErrorKind::StorageFull.into());
+        assert!(ledger.begin_rewrite(Sequence(300), full).is_err());
+        assert!(has(b"earlier secret") && !path.with_extension("copy").exists());
+        let copy = ledger.begin_rewrite(Sequence(300), |_| Ok(())).unwrap();
+        append("body during the copy", 30);
+        let digests = ledger.entry_digests(Sequence(1), 1000).unwrap();
+        drop(ledger.finish_rewrite(copy).unwrap());
+        append("last body", 1);
+        assert!(!has(b"earlier secret") && has(b"later body") && has(b"body during the copy"));
+        let check = |ledger: &Ledger| {
+            assert_eq!(ledger.first_bodies(), Sequence(301));
+            assert_eq!(ledger.entry_digests(Sequence(1), 620).unwrap(), digests);
+            for (sequence, answer) in (1..).zip(&answers) {
+                let leaf = ledger.remembered(&answer.key_hash, answer.request_id);
+                let proved = ledger.proved(leaf.unwrap().unwrap()).unwrap();
+                assert_eq!(proved.is_some(), sequence > 300);
+                assert!(ledger.consistency(sequence, 1260).unwrap().is_some());
+            }
+            assert!(ledger.entries(Sequence(301)).unwrap().is_some());
+        };
+        check(&ledger);
+        drop(ledger);
+        check(&chain.open(&path).unwrap());
+    }
+}

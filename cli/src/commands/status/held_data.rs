@@ -1,6 +1,6 @@
 //! The age of the oldest data that the replicas hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -49,7 +49,7 @@ impl Oldest {
     }
 }
 
-/// The oldest copy of each kind, for `--verbose`.
+/// The unfinished purges, and for `--verbose` the oldest copy of each kind.
 pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Finding> {
     let (mut all, mut seen) = (copies(answers), BTreeSet::new());
     all.retain(|it| seen.insert(it.kind));
@@ -58,10 +58,30 @@ pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Find
         parts.extend(copy.since_unix_ms.map(rfc3339));
         Finding::new(parts.join(", since ")).minor_if(true)
     };
-    all.into_iter().map(finding).collect()
+    let copies = all.into_iter().map(finding);
+    unfinished_purges(answers).chain(copies).collect()
 }
 
-/// Adds the copies that `byz run` keeps without the sidecar, as old as the service.
+fn unfinished_purges(answers: &[Option<WholeStatus>]) -> impl Iterator<Item = Finding> {
+    let mut replicas = BTreeMap::<&str, Vec<usize>>::new();
+    for (replica, answer) in answers.iter().enumerate() {
+        let purge = answer
+            .as_ref()
+            .and_then(|it| it.held.as_ref()?.purge.as_ref());
+        if let Some(purge) = purge.filter(|it| !it.is_done) {
+            replicas.entry(&purge.detail).or_default().push(replica);
+        }
+    }
+    replicas.into_iter().map(|(detail, replicas)| {
+        let text = format!(
+            "the purge is not finished on {}: {detail}",
+            named(&replicas)
+        );
+        Finding::new(text.trim_end_matches([':', ' ']))
+    })
+}
+
+/// Adds the copies that `byz run` keeps without the sidecar, as old as the service or its last purge.
 pub(super) fn add_local(answer: &mut WholeStatus, service: &Path, replica: usize, created: u64) {
     let is_stateless = answer.status.app.state == "None";
     let Some(held) = answer.held.as_mut().filter(|_| !is_stateless) else {
@@ -82,6 +102,8 @@ pub(super) fn add_local(answer: &mut WholeStatus, service: &Path, replica: usize
             held.copies.push(HeldCopy::new(kind, None));
         }
     }
+    let purged = held.purge.as_ref().filter(|it| it.is_done);
+    let created = purged.map_or(created, |it| it.unix_ms.max(created));
     for copy in &mut held.copies {
         let is_dated = matches!(copy.kind, HeldKind::Snapshot | HeldKind::Bodies);
         let since = copy.since_unix_ms.unwrap_or(created);

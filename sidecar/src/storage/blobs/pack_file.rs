@@ -148,6 +148,25 @@ fn row(parts: &[&[u8]]) -> Vec<u8> {
     row
 }
 
+/// Overwrites what lies between the table, the `used` bodies and the end with zeros, durably.
+pub(super) fn erase_around(file: &File, mut used: Vec<Extent>, file_bytes: u64) -> io::Result<()> {
+    used.sort_unstable();
+    let ends = used.iter().map(|it| it.end());
+    let starts = used.iter().map(|it| it.offset.into()).chain([file_bytes]);
+    let gaps = [TABLE_BYTES.into()].into_iter().chain(ends).zip(starts);
+    let gaps: Vec<(u64, u64)> = gaps.filter(|(from, to)| from < to).collect();
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    // No row may outlast its body, which a start would then take for intact.
+    file.sync_data()?;
+    for (from, to) in gaps {
+        let length = usize::try_from(to - from).map_err(io::Error::other)?;
+        file.write_all_at(&vec![0; length], from)?;
+    }
+    file.sync_data()
+}
+
 /// The packs in a directory of bodies. Links and special files are left out.
 pub(super) fn paths(bodies: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(bodies.join(PACKS)) {

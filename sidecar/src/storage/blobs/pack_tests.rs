@@ -324,3 +324,34 @@ fn a_replaced_body_does_not_keep_its_pack() {
     store.release(&released).unwrap();
     assert!(packs(&home).is_empty() && has_intact(&store, 0));
 }
+
+#[test]
+fn a_purge_leaves_no_byte_of_an_unnamed_body_beside_the_named_ones() {
+    let home = tempfile::tempdir().unwrap();
+    let store = open(&home);
+    let long = b"secret".repeat(100_000);
+    store_all(&store, 1..4);
+    for bytes in [&b"secret".repeat(2000), &long] {
+        store.write(&Blob::of(bytes), bytes).unwrap();
+    }
+    store_all(&store, 4..7);
+    store.sync().unwrap();
+    let in_ledger = |digest: &Digest| (1..7).any(|it| body(it).0.digest == *digest);
+    let has_secret = || {
+        let mut packs = packs(&home).into_iter().map(|it| fs::read(it).unwrap());
+        packs.any(|it| it.windows(6).any(|it| it == b"secret"))
+    };
+    let unnamed = store.sweep_unnamed(in_ledger).unwrap();
+    assert_eq!(unnamed.len(), 2);
+    for _ in 0..2 {
+        store.sweep(&BTreeSet::new(), IDLE, in_ledger).unwrap();
+    }
+    assert!(!unnamed.iter().any(|it| store.awaits_sweep(it)));
+    assert!(has_secret() && !store.contains(&Blob::of(&long)));
+    store.erase_removed().unwrap();
+    assert!(!has_secret());
+    store_all(&store, 7..9);
+    let store = open(&home);
+    assert!((1..9).all(|it| has_intact(&store, it)));
+    assert!(!store.contains(&Blob::of(&b"secret".repeat(2000))));
+}

@@ -16,6 +16,7 @@ use rustix::fs::{Advice, fadvise};
 
 use super::pack_file::{self, Extent, Fill, Listed, PACKS, TABLE_BYTES, Table};
 use crate::config::limits::{PACKED_BODIES, SPARSE_PACKS};
+use crate::storage::leftovers::remove_entries;
 
 /// The bodies of a pack move once they take less than this part of it.
 const SPARSE_PART: u64 = 4;
@@ -239,6 +240,40 @@ impl Packs {
             return Err(ErrorKind::QuotaExceeded.into());
         }
         fs::rename(pack, aside.join(pack.file_name().unwrap_or_default()))
+    }
+
+    /// Overwrites all of a pack but its table and its bodies with zeros, durably.
+    pub(super) fn erase_unused(&self, path: &Path) -> io::Result<()> {
+        let file = match File::options().read(true).write(true).open(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            file => file?,
+        };
+        let Some((id, pack)) = self.files.iter().find(|(_, it)| it.path == path) else {
+            let why = format!("{} was unreadable; restart the sidecar", path.display());
+            return Err(io::Error::other(why));
+        };
+        // Its bodies have just moved, and it is deleted once their copies are durable.
+        if pack.used_bytes == 0 && self.open.iter().all(|it| it.id != *id) {
+            return Ok(());
+        }
+        let table = Table::read(&file)?;
+        let is_used = |it: &Listed| self.places.get(&it.digest) == Some(&(*id, it.extent));
+        let (used, unused): (Vec<_>, Vec<_>) = table.bodies.into_iter().partition(is_used);
+        let mut used: Vec<Extent> = used.iter().map(|it| it.extent).collect();
+        if used.iter().map(|it| u64::from(it.length)).sum::<u64>() != pack.used_bytes {
+            // Its table has been damaged since it was read.
+            let own = self.places.values().filter(|(pack, _)| pack == id);
+            used = own.map(|(_, extent)| *extent).collect();
+        }
+        for body in unused {
+            body.extent.mark_removed(path)?;
+        }
+        pack_file::erase_around(&file, used, table.file_bytes)
+    }
+
+    /// Removes the packs that were set aside.
+    pub(super) fn remove_damaged(&self) -> io::Result<()> {
+        remove_entries(&self.directory, |name| name == ASIDE)
     }
 
     /// The bytes that emptying the next sparse pack would write.

@@ -179,7 +179,7 @@ impl DirectorySnapshots {
     }
 
     /// Reads every chunk, also after an error, so that all corrupt ones are removed.
-    fn verify(&self, summary: &Summary) -> Result<(), SnapshotError> {
+    pub(super) fn verify(&self, summary: &Summary) -> Result<(), SnapshotError> {
         let read = |it| self.chunks.read(it).map(drop);
         let of_listing = summary.listing.chunks.iter().map(read);
         of_listing.fold(Ok(()), Result::and)?;

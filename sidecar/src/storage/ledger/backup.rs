@@ -1,5 +1,6 @@
 //! Makes pruning wait for a backup, and marks where the bodies of a restored ledger begin.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard};
 
 use byzantine_consensus::Sequence;
@@ -26,13 +27,21 @@ impl Ledger {
         Hold(self)
     }
 
-    /// The last sequence that no backup needs, for as long as the guard lasts.
+    /// The last sequence that neither a backup nor a purge's copy needs, while the guard lasts.
     pub(super) fn unheld(&self) -> (MutexGuard<'_, Option<Held>>, Sequence) {
         let guard = lock(&self.held);
-        let held = guard.as_ref().filter(|it| !it.disk.nears_low());
-        let last = held.map_or(Sequence(u64::MAX), |it| it.copied);
+        if self.is_rewriting.load(Ordering::Acquire) {
+            return (guard, Sequence(0));
+        }
+        let last = backed_up(guard.as_ref());
         (guard, last)
     }
+}
+
+/// The last sequence that no backup needs.
+pub(super) fn backed_up(held: Option<&Held>) -> Sequence {
+    let held = held.filter(|it| !it.disk.nears_low());
+    held.map_or(Sequence(u64::MAX), |it| it.copied)
 }
 
 impl Hold<'_> {

@@ -1,7 +1,7 @@
 //! The bounds of a ledger whose history is `Bounded`: its shares of the volume, and its archive.
 
 use byzantine_consensus::Sequence;
-use redb::{ReadableDatabase as _, ReadableTable as _, TableError, WriteTransaction};
+use redb::{ReadableTable as _, TableError, WriteTransaction};
 
 use super::table::USAGE;
 use super::tree::{PACKED_BYTES, TILE};
@@ -43,7 +43,8 @@ impl Ledger {
         let Some(volume) = lock(&self.bound).volume else {
             return Ok(false);
         };
-        let usage = match self.database.begin_read()?.open_table(USAGE) {
+        let read = self.database.begin_read()?;
+        let usage = match read.open_table(USAGE) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(false),
             table => table?,
         };

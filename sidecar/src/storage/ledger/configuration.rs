@@ -20,7 +20,7 @@ impl Ledger {
         let Some(checkpoint) = tip.checkpoint.filter(|_| is_later) else {
             return Ok(None);
         };
-        let entry = self.entry(&self.read()?, tip.sequence)?;
+        let entry = self.entry(&*self.read()?, tip.sequence)?;
         Ok(Ending::of(&entry.batch, &checkpoint))
     }
 
@@ -43,7 +43,7 @@ impl Ledger {
 
     /// The newest configuration for which a journal was started beside this ledger.
     pub(crate) fn configuration(&self) -> Result<u64> {
-        Ok(self.fact(&self.read()?, CONFIGURATION)?.unwrap_or(0))
+        Ok(self.fact(&*self.read()?, CONFIGURATION)?.unwrap_or(0))
     }
 
     /// Records that durably, before anything is voted or appended in the configuration.

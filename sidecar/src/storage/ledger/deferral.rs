@@ -1,7 +1,5 @@
 //! Starts to defer the index of keys, and restores its deferred rows when the ledger is opened.
 
-use redb::ReadableDatabase as _;
-
 use super::index::Schedule;
 use super::table::{DEFERRED_FORMAT, ENTRIES, FACTS, FORMAT_FACT, INDEXED};
 use super::{Ledger, Result};

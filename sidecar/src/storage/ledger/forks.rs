@@ -17,7 +17,7 @@ impl Ledger {
         if size > self.head().0 {
             return Ok(None);
         }
-        let hashes = gather(&self.read()?, |node| {
+        let hashes = gather(&*self.read()?, |node| {
             edge(size)
                 .map(|(level, index)| node(level, index))
                 .collect()

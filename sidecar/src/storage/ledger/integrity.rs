@@ -31,6 +31,16 @@ impl Verdict {
     pub(super) fn has_failed(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
+
+    /// A check that still runs holds the other reference.
+    pub(super) fn has_passed(&self) -> bool {
+        Arc::strong_count(&self.0) == 1 && !self.has_failed()
+    }
+
+    /// Stops the replica. Its next start checks the file.
+    pub(super) fn fail(&self) {
+        self.0.store(true, Ordering::Release);
+    }
 }
 
 /// Opens the file, or creates it. One of more than `foreground_bytes` is checked in the background.
@@ -66,7 +76,7 @@ fn corruption_mark(path: &Path) -> PathBuf {
     path.with_extension("corrupt")
 }
 
-fn builder() -> Builder {
+pub(super) fn builder() -> Builder {
     let mut builder = Database::builder();
     builder.set_cache_size(LEDGER_BYTES);
     builder

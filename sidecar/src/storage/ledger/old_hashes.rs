@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 use byzantine_proof::tree::{Frontier, Node};
-use redb::{Durability, ReadableDatabase as _, WriteTransaction};
+use redb::{Durability, WriteTransaction};
 
 use super::start::Start;
 use super::table::NODES;
@@ -38,7 +38,7 @@ impl Ledger {
             return Ok(None);
         }
         let first = lowest.next_multiple_of(TILE);
-        tree::gather(&self.read()?, |node| {
+        tree::gather(&*self.read()?, |node| {
             let before = partial_tiles(first).map(|(level, index)| node(level, index));
             let before = before.collect::<Option<_>>()?;
             let leaves = (first..end).map(|it| node(0, it)).collect::<Option<_>>()?;
@@ -70,7 +70,7 @@ impl Ledger {
         let mut tail = lock(&self.tail);
         let before = self.start();
         if frontier.size() != before.first_hash
-            || self.frontier(&self.database.begin_read()?, frontier.size())? != frontier
+            || self.frontier(&*self.database.begin_read()?, frontier.size())? != frontier
         {
             return Ok(false);
         }

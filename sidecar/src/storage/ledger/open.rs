@@ -7,10 +7,11 @@ use std::sync::{Arc, Mutex};
 use byzantine_consensus::LedgerState;
 use byzantine_proof::tree::Frontier;
 use byzantine_proof::{Membership, ReplicaId};
-use redb::{ReadTransaction, ReadableDatabase as _, ReadableTable as _};
+use redb::{ReadTransaction, ReadableTable as _};
 
 use super::Ledger;
 use super::entry::StoredEntry;
+use super::store::Store;
 use super::table::{
     BOUNDED_FORMAT, DEFERRED_FORMAT, ENTRIES, FACTS, FIRST_BODIES, FORMAT, FORMAT_FACT,
 };
@@ -35,9 +36,9 @@ impl Ledger {
         let (database, verdict) = integrity::open(path, foreground_bytes)?;
         let ledger = Self {
             path: path.to_owned(),
-            database,
+            database: Store::new(database),
             verdict,
-            writeback: Writeback::start(path).map_err(redb::StorageError::Io)?,
+            writeback: Mutex::new(Writeback::start(path).map_err(redb::StorageError::Io)?),
             membership,
             chain: Mutex::default(),
             bodies: AtomicU64::new(0),
@@ -46,11 +47,12 @@ impl Ledger {
             start: Mutex::default(),
             bound: Mutex::default(),
             held: Mutex::default(),
+            is_rewriting: Arc::default(),
             end: Mutex::default(),
         };
         let format = ledger.claim(replica)?;
         if format == BOUNDED_FORMAT {
-            ledger.find_start(&ledger.database.begin_read()?)?;
+            ledger.find_start(&*ledger.database.begin_read()?)?;
         }
         ledger.find_end()?;
         if format != FORMAT {

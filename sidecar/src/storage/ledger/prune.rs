@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Blob, Sequence, UnixMillis};
 use byzantine_proof::Digest;
-use redb::{Durability, ReadableDatabase as _, ReadableTable as _, WriteTransaction};
+use redb::{Durability, ReadableTable as _, WriteTransaction};
 
 use super::Ledger;
 use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, REQUESTS};
@@ -40,11 +40,13 @@ impl Ledger {
             return Ok(Vec::new());
         }
         let (named, spare) = self.bodies_between(from, end)?;
+        // A follower must be able to stop at the floor of a purge.
+        let floor = self.purge_floor().filter(|it| it.next() == end);
         let mut tail = lock(&self.tail);
         let mut write = self.database.begin_write()?;
         write.set_durability(Durability::None)?;
         drop_bodies(&write, from, end)?;
-        thin_certificates(&write, from, end)?;
+        thin_certificates(&write, from, floor.unwrap_or(end))?;
         let released = drop_blobs(&write, named, end)?;
         self.bodies.store(end.0, Ordering::Release);
         self.commit(write, &mut tail)?;
@@ -140,7 +142,11 @@ fn drop_bodies(write: &WriteTransaction, from: Sequence, end: Sequence) -> Resul
 }
 
 /// Drops each certificate whose neighbours are a window apart at most: a follower needs no more.
-fn thin_certificates(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<()> {
+pub(super) fn thin_certificates(
+    write: &WriteTransaction,
+    from: Sequence,
+    end: Sequence,
+) -> Result<()> {
     let mut table = write.open_table(CHECKPOINTS)?;
     let before = table
         .range(..from.0)?

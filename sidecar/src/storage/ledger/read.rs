@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use byzantine_consensus::{Answer, Found, Remembered, RequestId, Sequence};
 use byzantine_proof::tree::{consistency_path, inclusion_path};
 use byzantine_proof::{Digest, Tile, TlogProof};
-use redb::{ReadTransaction, ReadableDatabase as _};
+use redb::ReadTransaction;
 
 use super::Ledger;
 use super::Proved;
@@ -20,8 +20,8 @@ impl Ledger {
     pub fn find(&self, key: &Digest, id: &RequestId) -> Result<Found> {
         let mut tail = lock(&self.tail);
         Ok(Found {
-            call: tail.index.call(&self.database, key)?,
-            refusal: tail.index.refusal(&self.database, *id)?,
+            call: tail.index.call(&self.database.file(), key)?,
+            refusal: tail.index.refusal(&self.database.file(), *id)?,
         })
     }
 
@@ -32,7 +32,7 @@ impl Ledger {
 
     /// The answer to the call under a key, if that is still remembered.
     pub fn answer_of_key(&self, key: &Digest) -> Result<Option<Proved>> {
-        let call = lock(&self.tail).index.call(&self.database, key)?;
+        let call = lock(&self.tail).index.call(&self.database.file(), key)?;
         let call = call.filter(|call| call.until >= self.time());
         call.map_or(Ok(None), |call| self.proved(call))
     }
@@ -140,7 +140,7 @@ impl Ledger {
         if end > certified {
             return Ok(None);
         }
-        let hashes = gather(&self.read()?, |node| tile.content(node))?;
+        let hashes = gather(&*self.read()?, |node| tile.content(node))?;
         hashes
             .map(Some)
             .ok_or_else(|| self.missing_hash(first << level))
@@ -165,7 +165,7 @@ impl Ledger {
 
     /// The entry of a sequence that the ledger has reached.
     pub(crate) fn stored_entry(&self, sequence: Sequence) -> Result<StoredEntry> {
-        self.entry(&self.read_through(sequence)?, sequence)
+        self.entry(&*self.read_through(sequence)?, sequence)
     }
 
     pub(super) fn has(&self, sequence: Sequence) -> bool {

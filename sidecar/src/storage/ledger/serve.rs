@@ -2,7 +2,8 @@
 
 use byzantine_consensus::limits::{GIVE_BYTES, SEQUENCES};
 use byzantine_consensus::{
-    Certificate, CheckpointCertificate, Entries, Entry, Execution, Sequence, Settled, SettledAnswer,
+    Batch, Certificate, CheckpointCertificate, Content, Entries, Entry, Execution, Sequence,
+    Settled, SettledAnswer,
 };
 use byzantine_proof::tree::inclusion_path;
 use redb::{ReadTransaction, ReadableTable as _};
@@ -35,7 +36,8 @@ impl Ledger {
         self.entries_between((first, self.sequence()), false)
     }
 
-    /// A piece that has no entry after `last`, which the ledger has reached.
+    /// A piece that has no entry after `last`, which the ledger has reached. It also ends at a
+    /// RECONFIGURE, so every ledger gets that certificate: a purge leaves no snapshot but of there.
     pub(crate) fn entries_between(
         &self,
         (first, last): (Sequence, Sequence),
@@ -57,7 +59,11 @@ impl Ledger {
             if bytes > GIVE_BYTES && !entries.is_empty() {
                 break;
             }
+            let is_last = reconfigures(&entry.batch);
             entries.push(entry);
+            if is_last {
+                break;
+            }
         }
         self.with_proof(&read, first, entries).map(Some)
     }
@@ -178,6 +184,11 @@ impl Ledger {
         let whole = self.entry(read, sequence)?.whole(requests, bodies);
         whole.ok_or_else(|| self.damaged(what))
     }
+}
+
+/// Whether an encoded batch is a RECONFIGURE, after which a log is of no use without its proof.
+pub(crate) fn reconfigures(batch: &[u8]) -> bool {
+    Batch::decode(batch).is_some_and(|it| matches!(it.content, Content::Reconfigure(_)))
 }
 
 impl History for Ledger {

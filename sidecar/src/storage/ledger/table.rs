@@ -26,6 +26,9 @@ pub(super) const INDEXED: &str = "indexed";
 /// The fact that names the first sequence whose bodies are kept.
 pub(super) const FIRST_BODIES: &str = "first-bodies";
 
+/// The fact that names the pause of the last purge that was completed with this ledger.
+pub(super) const PURGED: &str = "purged";
+
 /// Sequence → [`StoredEntry`](super::entry::StoredEntry), equal on all correct replicas.
 pub(super) const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries");
 

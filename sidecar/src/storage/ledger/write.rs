@@ -49,7 +49,7 @@ impl Ledger {
             return Ok(());
         }
         self.flush(&mut tail)?;
-        self.writeback.request();
+        lock(&self.writeback).request();
         Ok(())
     }
 

@@ -1,0 +1,56 @@
+//! Rule 95: what a purge needs of the serving version's store. Its snapshots are all later ones.
+
+use std::io;
+use std::sync::atomic::Ordering;
+
+use byzantine_consensus::Sequence;
+
+use super::DirectorySnapshots;
+use crate::runtime::tasks::lock;
+use crate::storage::leftovers::remove_entries;
+
+impl DirectorySnapshots {
+    /// Whether a certified snapshot from this sequence on is intact. It reads all of its content.
+    pub(crate) fn has_intact_from(&self, first: Sequence) -> bool {
+        let mut certified = self.offers().into_iter().filter(|it| it.certified);
+        certified.any(|it| it.summary.point.sequence >= first && self.verify(&it.summary).is_ok())
+    }
+
+    /// Removes the files that restores and restart points have moved aside.
+    pub(crate) fn remove_displaced(&self) -> io::Result<()> {
+        let _no_restore = lock(&self.roots);
+        remove_entries(&self.settings.displaced, |_| true)
+    }
+
+    /// Asks for a garbage collection. Only the state transfer knows when that is safe.
+    pub(crate) fn request_collection(&self) {
+        self.has_garbage.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether that collection has ended, and is durable.
+    pub(crate) fn has_collected(&self) -> io::Result<bool> {
+        if self.has_garbage() {
+            return Ok(false);
+        }
+        let _no_collection = lock(&self.roots);
+        byzantine_files::sync_directory(&self.directory.join(super::CHUNKS)).map(|()| true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::storage::directory_snapshots::tests::{Replica, point};
+
+    #[test]
+    fn only_a_certified_intact_snapshot_that_is_late_enough_allows_a_purge() {
+        let replica = Replica::new();
+        replica.write("notes", "current");
+        let (summary, at) = (replica.capture(1), point(1).sequence);
+        assert!(!replica.store.has_intact_from(at));
+        replica.store.certify(summary).unwrap();
+        assert!(replica.store.has_intact_from(at));
+        assert!(!replica.store.has_intact_from(at.next()));
+        std::fs::write(replica.chunk_path(b"current"), "corrupt").unwrap();
+        assert!(!replica.store.has_intact_from(at));
+    }
+}
