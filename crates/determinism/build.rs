@@ -69,6 +69,7 @@ const LAUNCHER_SOURCES: &[&str] = &[
     "agent/inject.c",
     "agent/provide.c",
     "base.c",
+    "command.c",
     "descendants.c",
     "go.c",
     "go_time.c",

@@ -26,6 +26,9 @@ const char *provide(struct bytes file, const struct program *program, struct pag
 /// What differs between replicas although `provide` has succeeded, or NULL.
 const char *shortfall(struct bytes file, const struct program *program);
 
+/// command.c: replaces this process with the administrator's command in the files beside `socket`.
+_Noreturn void launch_command(const char *socket);
+
 /// supervise.c: starts and stops the command as the sidecar at `socket` directs. Returns the exit code.
 /// The supervisor of a reader outlives the command.
 int supervise(const char *socket, int is_reader, char **options, char **command);

@@ -24,6 +24,7 @@ enum { HOLD_MS = 20000 }; // a stopping sidecar leaves, or stops the app, after 
 enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
 enum { LOCKS = 'L', PAUSE = 'P', RESUME = 'C' }; // for readers
 enum { DONE = 'D', FAILED = 'F', OVERDUE = 'K' };
+enum { RUN = 'R', QUIT = 'Q' };                     // for an administrator's command
 enum { ENDED = 'E', SIGNALED = 'X' }; // sent unasked
 
 #define BIT(signal) (1ULL << ((signal) - 1))
@@ -39,6 +40,7 @@ struct supervisor {
     int failure;     // the first exit code that was neither 0 nor that of SIGTERM
     int is_ending;   // a signal has asked the container to stop
     int is_saving;   // the app has got SIGTERM at the sidecar's request
+    int is_command;  // it runs a command in place of the app
     int is_reader;
     int64_t held_until;        // unless 0, SIGTERM waits for the sidecar's end until then
     struct sockaddr_un notice; // where the sidecar is told of SIGTERM
@@ -133,7 +135,8 @@ static int await_start(struct supervisor *self, const struct sockaddr_un *addres
         while (self->connection >= 0 && !self->is_ending) {
             int event = next_event(self, FOREVER);
             reap(self);
-            if (event == START) return !self->is_ending;
+            self->is_command = event == RUN && !self->is_reader;
+            if (event == START || self->is_command) return !self->is_ending;
             if (event == TERMINATE) disconnect(self);
         }
         if (!self->is_ending) next_event(self, RETRY_MS);
@@ -142,7 +145,7 @@ static int await_start(struct supervisor *self, const struct sockaddr_un *addres
     return 0;
 }
 
-static void start(struct supervisor *self, char **options, char **command, uint64_t blocked,
+static void start(struct supervisor *self, const char *socket, char **options, char **command, uint64_t blocked,
                   int is_repeat) {
     long parent = SYSTEM(getpid);
     self->app = SYSTEM(clone, SIGCHLD);
@@ -153,6 +156,7 @@ static void start(struct supervisor *self, char **options, char **command, uint6
     SYSTEM(close, self->connection);
     block_signals(blocked);
     empty_scratch(options);
+    if (self->is_command) launch_command(socket);
     launch(command, is_repeat ? STRICT_AND_QUIET : STRICT);
 }
 
@@ -180,7 +184,8 @@ static void kill_all(struct supervisor *self) {
 static void send_reply(const struct supervisor *self, char reply) {
     char digits[DIGITS], text[1 + DIGITS];
     const char letter[] = {reply, 0};
-    JOIN(text, letter, reply == FAILED ? decimal(digits, self->failure) : "");
+    int code = reply == QUIT ? self->code : self->failure;
+    JOIN(text, letter, reply == FAILED || reply == QUIT ? decimal(digits, code) : "");
     SYSTEM(sendto, self->connection, text, strlen(text), MSG_NOSIGNAL);
 }
 
@@ -211,6 +216,7 @@ static int watch(struct supervisor *self) {
     }
     // A SIGKILL from elsewhere, such as the OOM killer, may have left the app's files incomplete.
     if (!self->app && self->was_killed) reply = 0;
+    if (self->is_command) reply = was_stopped || self->is_ending ? 0 : QUIT;
     kill_all(self);
     if (reply) send_reply(self, reply);
     disconnect(self);
@@ -238,11 +244,11 @@ int supervise(const char *socket, int is_reader, char **options, char **command)
     if (!error && SYSTEM(getpid) != 1) error = SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);
     if (error) FAIL(EXIT_SETUP, "cannot supervise processes: ", error_text(error));
     for (int is_repeat = 0; await_start(&self, &address); is_repeat = 1) {
-        start(&self, options, command, blocked, is_repeat);
+        start(&self, socket, options, command, blocked, is_repeat);
         int was_stopped = watch(&self);
-        if (self.is_ending || !(was_stopped || is_reader)) return self.code;
+        if (self.is_ending || !(was_stopped || is_reader || self.is_command)) return self.code;
         char digits[DIGITS];
-        if (!was_stopped)
+        if (!was_stopped && is_reader)
             SAY("the reader exited with code ", decimal(digits, self.code), ". The sidecar replaces it.");
     }
     return 0;

@@ -130,7 +130,7 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     uint16_t port = table ? host_of(address, length, &host) : 0;
     if (!port || port == DNS_PORT || !is_stream(file) || is_own(address, port)) return 0;
     int is_blocked = is_blocking();
-    count(&host, port, name, is_blocked);
+    if (!(table->policy & UNCOUNTED)) count(&host, port, name, is_blocked);
     if (is_blocked) return -EPERM;
     tracked[file % TRACKED] = identify(file);
     has_tracked = 1;

@@ -13,7 +13,7 @@
 enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, NAME_BYTES = 216 };
 
 /// The bits of `policy`.
-enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4 };
+enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4, UNCOUNTED = 8 };
 
 /// An IPv6 address, or an IPv4 address mapped to one.
 struct host {

@@ -31,6 +31,7 @@ const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 2625
 /// Which destinations are a replica's own, and what happens to connections to the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct OutboundPolicy {
     /// Whether they fail from the app's start, and from each replayed call, until the next new call.
     pub blocks_replays: bool,
@@ -39,6 +40,8 @@ pub struct OutboundPolicy {
     /// Whether the app keeps its state in a database. Its own are then the usual database ports, and
     /// the loopback ports to which it connects before its first call.
     pub has_database: bool,
+    /// Whether they are left out of the table, because another program runs in place of the app.
+    pub is_uncounted: bool,
     /// Ports that are its own on every host. The first 24 count.
     pub database_ports: Vec<u16>,
 }
@@ -79,21 +82,30 @@ impl Outbound {
     /// # Errors
     /// What the system says.
     pub fn open(page: &Path, policy: &OutboundPolicy) -> io::Result<Self> {
-        let (path, settings) = (table_of(page), policy.to_bytes());
+        let path = table_of(page);
         let is_whole = |it: std::fs::Metadata| it.is_file() && it.len() == LENGTH as u64;
         if !std::fs::symlink_metadata(&path).is_ok_and(is_whole) {
-            let mut table = settings.to_vec();
+            let mut table = policy.to_bytes().to_vec();
             table.resize(LENGTH, 0);
             replace(&path, &table, Permissions::from_mode(SHARED_MODE))?;
         }
-        let file = open(&path, true)?;
-        // An app that has outlived its sidecar may be in a new call, so that number stays.
-        file.write_all_at(&settings[..8], 0)?;
-        file.write_all_at(&settings[DATABASE_PORTS..], DATABASE_PORTS as u64)?;
-        Ok(Self {
-            file,
+        let outbound = Self {
+            file: open(&path, true)?,
             is_replaying: None,
-        })
+        };
+        outbound.set_policy(policy).map(|()| outbound)
+    }
+
+    /// Replaces the policy, also for a running app.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn set_policy(&self, policy: &OutboundPolicy) -> io::Result<()> {
+        let settings = policy.to_bytes();
+        // An app that has outlived its sidecar may be in a new call, so that number stays.
+        self.file.write_all_at(&settings[..8], 0)?;
+        self.file
+            .write_all_at(&settings[DATABASE_PORTS..], DATABASE_PORTS as u64)
     }
 
     /// Says whether the request that `page` has just begun is a replay.
@@ -123,7 +135,8 @@ impl OutboundPolicy {
     fn to_bytes(&self) -> [u8; SETTINGS_BYTES] {
         let bits = u64::from(self.blocks_replays)
             | u64::from(self.owns_loopback) << 1
-            | u64::from(self.has_database) << 2;
+            | u64::from(self.has_database) << 2
+            | u64::from(self.is_uncounted) << 3;
         let mut bytes = [0; SETTINGS_BYTES];
         bytes[..8].copy_from_slice(&bits.to_ne_bytes());
         let usual = USUAL_DATABASE_PORTS.iter().filter(|_| self.has_database);

@@ -417,3 +417,26 @@ fn bad_command_lines_are_explained() {
         assert!(stderr.contains(message), "{stderr}");
     }
 }
+
+#[test]
+fn a_command_runs_in_place_of_the_app_and_the_supervisor_outlives_it() {
+    let pod = Pod::new("echo app > started; exec sleep 600");
+    let script = format!("{DAEMON}; until [ -s daemon ]; do :; done; cat; echo \"$0\" >&2; exit 7");
+    let words = format!("sh\0-c\0{script}\0two words\0");
+    for (ending, text) in [
+        ("command", &*words),
+        ("input", "in\n"),
+        ("output", ""),
+        ("errors", ""),
+    ] {
+        fs::write(pod.path(&format!("control.sock.{ending}")), text).unwrap();
+    }
+    let mut stream = pod.accept();
+    stream.write_all(b"R").unwrap();
+    assert_eq!(last_words(stream), "Q7");
+    assert!(!exists(&pod.take("daemon")));
+    assert_eq!(pod.take("control.sock.output"), "in");
+    assert_eq!(pod.take("control.sock.errors"), "two words");
+    let _stream = pod.start();
+    assert_eq!(pod.take("started"), "app");
+}
