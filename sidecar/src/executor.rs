@@ -77,9 +77,11 @@ use replay::{Replayer, Voids};
 use snapshot_schedule::SnapshotSchedule;
 
 pub use app::caller::LATE_TIMEOUT;
+#[doc(hidden)]
+pub use app::command::CommandFiles;
 pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 #[doc(hidden)]
-pub use app::control::{PAUSE_READER, REPORT_LOCKS, RESUME_READER};
+pub use app::control::{COMMAND_ENDED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, RUN_COMMAND};
 pub(crate) use app::custody::Custody;
 pub use app::idleness::{Idleness, wait_until_idle};
 pub use byzantine_status::OUTVOTED_IN_MEMORY;

@@ -11,6 +11,7 @@ pub mod directory_snapshots;
 pub mod disk_space;
 pub(crate) mod evidence;
 pub(crate) mod growth;
+mod handed_over;
 pub(crate) mod inputs_record;
 pub mod keystore;
 pub mod ledger;
@@ -33,4 +34,5 @@ pub mod void_approval;
 pub(crate) mod void_log;
 
 #[doc(hidden)]
+pub use handed_over::handed_over;
 pub use serving_record::{StopRecord, has_served_files};

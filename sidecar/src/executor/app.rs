@@ -5,6 +5,7 @@ mod buffer;
 pub(super) mod caller;
 pub(super) mod client;
 mod closing;
+pub(super) mod command;
 pub(super) mod control;
 pub(super) mod custody;
 pub(super) mod failure;

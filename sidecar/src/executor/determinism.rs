@@ -170,6 +170,9 @@ impl Inputs {
     }
 
     fn set_start(&mut self, time: u64, key: Key) {
+        if let Some(Err(error)) = self.outbound.as_ref().map(|it| it.set_policy(&self.policy)) {
+            tracing::error!(target: LOG_TARGET, %error, "cannot tell the app which connections are blocked");
+        }
         let start = Start::Agreed { time, key };
         self.write(|page| page.set_start(&start));
         self.start = start;
@@ -283,6 +286,21 @@ impl Inputs {
     /// Sets what a new version finds when it starts on the old version's files.
     pub(super) fn start_migration(&mut self, time: u64) {
         self.set_start(time, self.starts().migration_key());
+    }
+
+    /// Rule 94: sets what the command of the switch to a version finds. It reaches no socket but its
+    /// own, not even this replica's gateway. The next start ends that.
+    pub(super) fn start_command(&mut self, label: &str, time: u64) -> io::Result<()> {
+        // No label has a space, so no version has these random numbers.
+        let secret = self.secret.of_version(&format!("{label} command"));
+        self.set_start(time, secret.migration_key());
+        self.declare(Occasion::Replay);
+        let mut policy = OutboundPolicy::default();
+        (policy.blocks_replays, policy.is_uncounted) = (true, true);
+        self.outbound
+            .as_ref()
+            .ok_or(io::ErrorKind::Unsupported)?
+            .set_policy(&policy)
     }
 
     /// Sets what a running new version finds while it loads the old version's snapshot.

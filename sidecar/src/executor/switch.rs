@@ -3,6 +3,7 @@
 //! The service's version executes batches and, when asked, hands over its state ([`giving`]). Any
 //! other version passes over batches, and a proposed one takes over the state ([`taking`]).
 
+mod commanding;
 mod comparing;
 mod giving;
 mod taking;
@@ -33,6 +34,7 @@ const REPLAYED: &str = "began-by-replay";
 
 /// What the executor needs to take part in switches.
 pub(crate) struct Switching {
+    config: Arc<Config>,
     roles: Roles,
     settings: Arc<VersionSettings>,
     versions: Arc<Versions>,
@@ -44,6 +46,7 @@ pub(crate) struct Switching {
 
 impl Switching {
     pub(crate) fn new(
+        config: Arc<Config>,
         roles: Roles,
         settings: Arc<VersionSettings>,
         versions: Arc<Versions>,
@@ -51,6 +54,7 @@ impl Switching {
         attempts: watch::Sender<Option<Attempt>>,
     ) -> Self {
         Self {
+            config,
             roles,
             settings,
             versions,

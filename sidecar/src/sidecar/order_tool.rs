@@ -1,10 +1,10 @@
-//! What `byz void`, `byz snapshot` and `byz recover --from-files` run in a pod, since the images have
-//! no shell. Each subcommand writes a file that the running sidecar polls.
+//! What `byz void`, `byz snapshot`, `byz recover --from-files` and `byz exec` run in a pod, since the
+//! images have no shell. Each subcommand writes a file that the running sidecar polls, or prints one.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use byzantine_config::Config;
+use byzantine_config::{CommandResult, Config};
 use byzantine_proof::Digest;
 use byzantine_recovery::Position;
 use clap::{Args, Parser};
@@ -16,6 +16,11 @@ use crate::storage::void_approval::VoidApproval;
 #[derive(Debug, Parser)]
 #[command(name = "byzantine-sidecar")]
 enum Order {
+    /// Print how the last command of `byz exec` has ended here, as JSON.
+    CommandResult {
+        #[command(flatten)]
+        replica: Replica,
+    },
     /// Approve voiding the request at which this replica's replay has stopped.
     Void {
         /// The request, as the replica's status names it.
@@ -68,8 +73,8 @@ struct Replica {
     replica: Option<u8>,
 }
 
-/// Runs the subcommand `void`, `request-snapshot`, `request-files`, `request-pause` or `approve-files`,
-/// if the process was started with it.
+/// Runs the subcommand `void`, `request-snapshot`, `request-files`, `request-pause`, `approve-files` or
+/// `command-result`, if the process was started with it.
 pub fn run_order_tool() -> Option<ExitCode> {
     let first = std::env::args_os().nth(1)?;
     if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
@@ -82,12 +87,14 @@ impl Order {
     fn record(&self) -> Result<(), String> {
         let (Self::Void { replica, .. }
         | Self::RequestSnapshot { replica, .. }
+        | Self::CommandResult { replica }
         | Self::RequestFiles { replica }
         | Self::RequestPause { replica, .. }
         | Self::ApproveFiles { replica, .. }) = self;
         let config = Config::load_for(&replica.config, replica.replica);
         let data = config.map_err(|error| error.to_string())?.data;
         let written = match *self {
+            Self::CommandResult { .. } => print(&data.join(CommandResult::FILE)),
             Self::Void { request, .. } => VoidApproval::of(&data).give(request),
             Self::RequestSnapshot { covering, .. } => SnapshotRequest::of(&data).make(covering),
             Self::RequestFiles { .. } => FilesRequest::of(&data).make(),
@@ -101,6 +108,11 @@ impl Order {
         };
         written.map_err(|error| format!("{}: {error}", data.display()))
     }
+}
+
+fn print(file: &std::path::Path) -> std::io::Result<()> {
+    let copy = |mut file| std::io::copy(&mut file, &mut std::io::stdout()).map(drop);
+    byzantine_files::ignore_missing(std::fs::File::open(file).and_then(copy))
 }
 
 fn parse_digest(text: &str) -> Result<Digest, &'static str> {

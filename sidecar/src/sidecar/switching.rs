@@ -36,6 +36,7 @@ impl Foundation {
         tasks.spawn(forward_successor(proposal, settings, successor));
         (
             Switching::new(
+                Arc::clone(&self.config),
                 roles,
                 Arc::clone(&self.version),
                 Arc::clone(&self.stores.versions),

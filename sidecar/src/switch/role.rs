@@ -42,6 +42,14 @@ impl Role {
         }
     }
 
+    /// The switch in which the service's version hands over its state.
+    pub(crate) const fn switch(&self) -> Option<&Switch> {
+        match self {
+            Self::Preparing(switch) | Self::Paused(Pause { switch, .. }) => Some(switch),
+            _ => None,
+        }
+    }
+
     pub(crate) const fn pause(&self) -> Option<&Pause> {
         match self {
             Self::Paused(pause) | Self::Loading(pause) => Some(pause),

@@ -11,12 +11,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use socket2::SockRef;
-use tokio::io::Interest;
+use tokio::io::{AsyncReadExt as _, Interest};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::control::{LOG_TARGET, LONGEST_REPLY, REPORT_LOCKS, START_APP, termination};
+use super::control::{
+    COMMAND_ENDED, LOG_TARGET, LONGEST_REPLY, REPORT_LOCKS, RUN_COMMAND, START_APP, termination,
+};
 use super::custody::Custody;
 use super::instance::{Instance, Instances};
 use crate::runtime::unix_socket;
@@ -53,6 +55,17 @@ struct Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.exit.abort();
+    }
+}
+
+impl Stopped {
+    /// Has the supervisor run a command, and returns its exit code. Dropping this future kills it.
+    pub(super) async fn run_command(mut self) -> Option<u8> {
+        send(&self.0, &[RUN_COMMAND]);
+        let mut reply = [0; LONGEST_REPLY];
+        let length = self.0.read(&mut reply).await.ok()?;
+        let code = reply[..length].strip_prefix(&[COMMAND_ENDED])?;
+        String::from_utf8_lossy(code).parse().ok()
     }
 }
 

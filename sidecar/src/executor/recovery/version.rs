@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use byzantine_config::CommandResult;
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 use byzantine_recovery::replay::Event;
@@ -12,6 +13,7 @@ use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
+use crate::executor::snapshots::restart_points::Run;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::storage::snapshots::{Floor, Snapshots};
@@ -83,6 +85,21 @@ impl Recovery {
         };
         self.tracker.state = AppState::Unknown;
         directory.points().hand_over(at, app).await
+    }
+
+    /// Runs a command in place of a `Directory` app that [was stopped](Self::stop_app).
+    pub(in crate::executor) async fn run_command(
+        &mut self,
+        app: &mut Caller,
+        run: &Run<'_>,
+    ) -> Result<CommandResult, String> {
+        let Strategy::Directory(directory) = &mut self.strategy else {
+            return Err(NOT_A_DIRECTORY.to_owned());
+        };
+        directory
+            .points()
+            .run_command(run, app, &self.tracker.health)
+            .await
     }
 
     /// Runs a `Directory` app once on the old version's files, and takes a snapshot of the result.

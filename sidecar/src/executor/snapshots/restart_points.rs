@@ -5,6 +5,7 @@
 //! replay begins at such a point with the same time and key.
 
 mod choosing;
+mod command;
 mod keeping;
 mod migration;
 mod placing;
@@ -24,6 +25,7 @@ use byzantine_recovery::{PointCause, differences};
 use crate::config::{Behavior, ReplayCheck, StateDirectory};
 use crate::error::{LedgerError, SidecarError};
 use crate::executor::app::caller::Caller;
+use crate::executor::app::command::CommandFiles;
 use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
@@ -38,6 +40,7 @@ use crate::storage::snapshots::Snapshots;
 use crate::telemetry::Telemetry;
 use stops::{Occasion, Stops, Verdict};
 
+pub(in crate::executor) use command::Run;
 pub(in crate::executor) use keeping::Checked;
 pub(in crate::executor) use migration::MAX_STARTS;
 pub(crate) use placing::Placing;
@@ -63,6 +66,7 @@ pub(in crate::executor) enum StopFailure {
 /// The restart points of one replica's app.
 pub(crate) struct RestartPoints {
     supervisor: Supervisor,
+    command_files: CommandFiles,
     readers: Option<Readers>,
     stops: Stops,
     store: Arc<DirectorySnapshots>,
@@ -106,8 +110,11 @@ impl RestartPoints {
             it == ReplayCheck::Strict
         });
         *store.board().member() = Member::new(config.crash_safe, is_replay_strict);
+        let command_files = CommandFiles::beside(&config.control);
+        command_files.remove();
         Ok(Self {
             supervisor,
+            command_files,
             readers: None,
             stops: Stops::new(config, behavior),
             store,

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_config::Operation;
 use byzantine_consensus::Sequence;
-use byzantine_proof::{Digest, Handover};
+use byzantine_proof::{Digest, Handover, Switch};
 
+use super::commanding::Ordered;
 use crate::config::StateKind;
 use crate::executor::Executor;
 use crate::executor::app::instance::Instance;
@@ -38,15 +40,18 @@ impl Executor {
             return;
         }
         let given = match &role {
-            Role::Preparing(switch) => self.prepare(switch.handover).await,
-            Role::Paused(pause) => self.hand_over(pause).await,
+            Role::Preparing(switch) => self.prepare(&role, switch).await,
+            Role::Paused(pause) => self.hand_over(&role, pause).await,
             Role::Serving => {
                 self.tidy_versions().await;
                 None
             }
             Role::Trial(_) | Role::Loading(_) | Role::Standby(_) => return,
         };
+        let switch = role.switch().map(|it| Operation::of_label(&it.version));
         let due = match &given {
+            // A command that has failed is not run again.
+            Some(_) if switch == Some(Some(Operation::Exec)) => None,
             None if role != Role::Serving => Some(Instant::now()),
             Some(Err(_)) => Some(Instant::now() + RETRY_PAUSE),
             _ => None,
@@ -68,12 +73,17 @@ impl Executor {
     }
 
     /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
-    async fn prepare(&mut self, handover: Handover) -> Given {
+    async fn prepare(&mut self, role: &Role, switch: &Switch) -> Given {
         let (sequence, time) = (
             self.recovery.executing(),
             self.switching.as_ref()?.ledger.time(),
         );
-        if handover != Handover::Snapshot {
+        let command = match self.switching.as_ref()?.command(switch, true) {
+            Ok(Ordered::Awaited) => return None,
+            Ok(ordered) => ordered,
+            Err(why) => return Some(Err(why)),
+        };
+        if switch.handover != Handover::Snapshot {
             return Some(Ok(Reached {
                 sequence,
                 snapshot: None,
@@ -81,15 +91,27 @@ impl Executor {
         }
         let (instance, ordinal) = self.recovery.up_to_date(&self.app)?;
         let point = self.point(sequence, ordinal, time.0);
-        Some(self.give(&instance, point).await)
+        if let Ordered::Command(command) = command {
+            if !self.recovery.stop_app(&mut self.app, point).await {
+                return None;
+            }
+            if let Err(why) = self.apply(&command, switch, (role, point)).await {
+                return Some(Err(why));
+            }
+        }
+        Some(self.give(&instance, switch, point).await)
     }
 
     /// Rule 46: takes the snapshot of the state at the pause.
-    async fn hand_over(&mut self, pause: &Pause) -> Given {
+    async fn hand_over(&mut self, role: &Role, pause: &Pause) -> Given {
         let switching = self.switching.as_ref()?;
         let reached = |snapshot| Reached {
             sequence: pause.sequence,
             snapshot,
+        };
+        let command = match switching.command(&pause.switch, false) {
+            Ok(ordered) => ordered,
+            Err(why) => return Some(Err(why)),
         };
         if pause.switch.handover != Handover::Snapshot {
             return Some(Ok(reached(None)));
@@ -101,7 +123,9 @@ impl Executor {
         {
             return Some(Ok(reached(Some(taken))));
         }
-        if switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty() {
+        let is_behind =
+            switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty();
+        if is_behind || matches!(command, Ordered::Awaited) {
             return None;
         }
         self.recovery.advance(pause.sequence, pause.ordinal);
@@ -113,7 +137,12 @@ impl Executor {
         if !self.recovery.stop_app(&mut self.app, point).await {
             return None;
         }
-        Some(self.give(&instance, point).await)
+        if let Ordered::Command(command) = command
+            && let Err(why) = self.apply(&command, &pause.switch, (role, point)).await
+        {
+            return Some(Err(why));
+        }
+        Some(self.give(&instance, &pause.switch, point).await)
     }
 
     fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
@@ -124,8 +153,19 @@ impl Executor {
         }
     }
 
-    async fn give(&self, instance: &Instance, point: RestartPoint) -> Result<Reached, String> {
-        let taken = self.snapshot(instance, point).await;
+    async fn give(
+        &self,
+        instance: &Instance,
+        switch: &Switch,
+        point: RestartPoint,
+    ) -> Result<Reached, String> {
+        // Rule 95: in a pod the base is adopted data, which a version that purges does not get.
+        let is_in_pod = self
+            .switching
+            .as_ref()
+            .is_some_and(|it| it.config.enrolment.is_some());
+        let is_whole = is_in_pod && Operation::of_label(&switch.version) == Some(Operation::Purge);
+        let taken = self.snapshot(instance, point, is_whole).await;
         let digest = taken.map_err(|why| format!("The old version gave no snapshot: {why}."))?;
         Ok(Reached {
             sequence: point.sequence,
@@ -133,7 +173,12 @@ impl Executor {
         })
     }
 
-    async fn snapshot(&self, instance: &Instance, point: RestartPoint) -> Result<Digest, String> {
+    async fn snapshot(
+        &self,
+        instance: &Instance,
+        point: RestartPoint,
+        is_whole: bool,
+    ) -> Result<Digest, String> {
         let store = self.handover()?;
         store.clear();
         let Some(directories) = store.directories().cloned() else {
@@ -141,10 +186,11 @@ impl Executor {
             return taken.map(|manifest| manifest.digest());
         };
         let export = move || {
-            let mut attempts = (1..EXPORT_ATTEMPTS).map(|_| directories.export(point));
+            let mut attempts =
+                (1..EXPORT_ATTEMPTS).map(|_| directories.export_with(point, is_whole));
             attempts
                 .find(Result::is_ok)
-                .unwrap_or_else(|| directories.export(point))
+                .unwrap_or_else(|| directories.export_with(point, is_whole))
         };
         let summary = run_blocking(export)
             .await

@@ -25,7 +25,7 @@ use crate::switch::{Pause, Reached, Role};
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many differing files a message names.
-const SHOWN_PATHS: usize = 5;
+pub(super) const SHOWN_PATHS: usize = 5;
 
 const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps only in memory. \
     Make it store that in its directory, or keep the state type Memory.";

@@ -20,6 +20,8 @@ pub(super) struct Base {
     /// The root's own time is at the empty path.
     directory_times: HashMap<Vec<u8>, FileTime>,
     file_times: HashSet<FileTime>,
+    /// Whether its entries count as changes too.
+    lists_unchanged: bool,
 }
 
 impl Base {
@@ -60,6 +62,10 @@ impl Base {
             tree,
             ..Self::default()
         }
+    }
+
+    pub(super) const fn list_unchanged(&mut self) {
+        self.lists_unchanged = true;
     }
 
     pub(super) const fn tree(&self) -> &Tree {
@@ -106,7 +112,8 @@ impl Base {
         // In reverse order, an entry comes before the directory and the file that it needs.
         let mut needed = HashSet::new();
         let changes = found.into_iter().rev().filter(|(path, node)| {
-            let listed = needed.remove(path) || self.tree.get(path) != Some(node);
+            let listed =
+                needed.remove(path) || self.lists_unchanged || self.tree.get(path) != Some(node);
             if listed {
                 needed.extend(parent(path).map(<[u8]>::to_vec));
             }

@@ -221,6 +221,12 @@ impl Catalog {
     }
 }
 
+/// The snapshot with this digest in a directory of records that another process uses.
+pub(super) fn peek(directory: &Path, digest: Digest) -> Option<Summary> {
+    let path = directory.join(digest.to_string());
+    Some(Record::parse(&path, &fs::read(&path).ok()?)?.offer.summary)
+}
+
 impl Record {
     const fn standing(&self) -> DirectoryStanding {
         if !self.complete {

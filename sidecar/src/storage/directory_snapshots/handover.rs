@@ -1,10 +1,15 @@
 //! Passes the files of one app version on to the next, whose bases may differ.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use byzantine_proof::Digest;
 use byzantine_recovery::Floor;
 
-use super::{DirectorySnapshots, RestartPoint, Shutdown, Summary};
+use super::{
+    CHUNKS, DirectorySnapshots, Listing, RECORDS, RestartPoint, STORE, Shutdown, Summary, catalog,
+    intact_chunk,
+};
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
 
@@ -12,11 +17,35 @@ impl DirectorySnapshots {
     /// Takes a snapshot, and leaves the roots as they are. The app may be running, so this fails if
     /// a file changes meanwhile, and no hash is remembered.
     pub(crate) fn export(&self, point: RestartPoint) -> Result<Summary, SnapshotError> {
+        self.export_with(point, false)
+    }
+
+    /// Like `export`. A snapshot that `is_whole` also has the unchanged files of the bases.
+    pub(crate) fn export_with(
+        &self,
+        point: RestartPoint,
+        is_whole: bool,
+    ) -> Result<Summary, SnapshotError> {
         let mut roots = lock(&self.roots);
         roots.prepare(false)?;
+        if is_whole {
+            roots.list_bases();
+        }
         roots.forget();
         self.has_garbage.store(true, Ordering::Relaxed);
         self.capture_roots(&mut roots, point, Shutdown::Clean, false)
+    }
+
+    /// The listing of a snapshot in a store that another process uses.
+    pub(in crate::storage) fn peek(data: &Path, snapshot: Digest) -> Option<Listing> {
+        let (store, chunks) = (data.join(STORE), data.join(STORE).join(CHUNKS));
+        let summary = catalog::peek(&store.join(RECORDS), snapshot)?;
+        let parts = summary
+            .listing
+            .chunks
+            .iter()
+            .map(|it| intact_chunk(&chunks, it));
+        Listing::parse(&parts.collect::<Option<Vec<_>>>()?.concat()).ok()
     }
 
     /// The first `limit` paths at which two local snapshots differ, as printable text.

@@ -111,6 +111,14 @@ impl Roots {
         self.has_bases = false;
     }
 
+    /// Makes the next listing independent of the bases' files.
+    pub(super) fn list_bases(&mut self) {
+        for root in &mut self.all {
+            root.base.list_unchanged();
+        }
+        self.has_bases = false;
+    }
+
     fn record_bases(&self) {
         let trees = self.all.iter();
         let trees = trees.map(|it| (it.name.clone(), it.base.tree().clone()));

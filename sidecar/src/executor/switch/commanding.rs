@@ -1,0 +1,137 @@
+//! Rule 94: the service's version applies an administrator's command to its files before it hands
+//! them over.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_config::{Command, CommandResult, Operation};
+use byzantine_proof::Switch;
+
+use super::Switching;
+use super::taking::SHOWN_PATHS;
+use crate::executor::Executor;
+use crate::executor::snapshots::restart_points::Run;
+use crate::runtime::tasks::run_blocking;
+use crate::storage::configurations::Configurations;
+use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
+use crate::switch::Role;
+
+/// A run may take this part of the longest pause, so that the two of a trial, or one and the start of
+/// the new version, fit into it.
+const SHARE_OF_PAUSE: u64 = 3;
+
+/// The command of a switch, on this replica.
+pub(super) enum Ordered {
+    /// The switch has none.
+    Nothing,
+    /// This replica has not been given it.
+    Awaited,
+    Command(Command),
+}
+
+impl Switching {
+    pub(super) fn command(&self, switch: &Switch, is_trial: bool) -> Result<Ordered, String> {
+        if Operation::of_label(&switch.version) != Some(Operation::Exec) {
+            return Ok(Ordered::Nothing);
+        }
+        if self.config.directory.is_none() || self.config.app.determinism.is_none() {
+            return Err("A command needs a Directory app with provided determinism.".to_owned());
+        }
+        let given = Configurations::new(&self.config.keys).command(&switch.version, is_trial);
+        Ok(given.map_or(Ordered::Awaited, Ordered::Command))
+    }
+
+    /// Keeps the result for the administrator, and says why it is a failure, if it is one.
+    fn judge(&self, result: &CommandResult, limit: Duration) -> Result<(), String> {
+        let (file, text) = (
+            self.config.data.join(CommandResult::FILE),
+            serde_json::json!(result),
+        );
+        if let Err(error) = byzantine_files::write_atomically(&file, text.to_string().as_bytes()) {
+            tracing::warn!(%error, "cannot keep the output of a command");
+        }
+        match result.code {
+            Some(0) => Ok(()),
+            Some(code) => Err(format!("The command exited with code {code}.")),
+            None => Err(format!(
+                "The command was killed, or did not end within {}, a third of rollout.maxPause.",
+                humantime::format_duration(limit)
+            )),
+        }
+    }
+}
+
+impl Executor {
+    /// Leaves the stopped app's directories as the command does, unless the role ends first. The
+    /// trial runs it twice, since results that differ here would also differ between replicas.
+    pub(super) async fn apply(
+        &mut self,
+        command: &Command,
+        switch: &Switch,
+        (role, point): (&Role, RestartPoint),
+    ) -> Result<(), String> {
+        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
+        // Peers fetch from this version's own handover, so that never has the earlier files.
+        let scratch = switching.versions.handover(&switch.version);
+        let scratch = scratch.map_err(|error| error.to_string())?;
+        let scratch = scratch.directories().ok_or("the app has no directory")?;
+        let ended = switching.roles.clone().until(|now| now != role);
+        let is_trial = role.pause().is_none();
+        let applied = tokio::select! {
+            applied = self.run_all(command, switch, scratch, (point, is_trial)) => applied,
+            () = ended => Err("The switch ended before the command did.".to_owned()),
+        };
+        let scratch = Arc::clone(scratch);
+        // What stays goes with the directory of that version.
+        let _ = run_blocking(move || {
+            scratch.clear();
+            scratch.collect_garbage()
+        })
+        .await;
+        applied
+    }
+
+    async fn run_all(
+        &mut self,
+        command: &Command,
+        switch: &Switch,
+        scratch: &Arc<DirectorySnapshots>,
+        (point, is_trial): (RestartPoint, bool),
+    ) -> Result<(), String> {
+        let run = Run {
+            command,
+            label: &switch.version,
+            files: (Arc::clone(scratch), export(scratch, point).await?),
+            limit: Duration::from_millis(switch.max_pause_ms / SHARE_OF_PAUSE),
+        };
+        self.run_once(&run, is_trial).await?;
+        if !is_trial {
+            return Ok(());
+        }
+        let first = export(scratch, point).await?;
+        self.run_once(&run, is_trial).await?;
+        let second = export(scratch, point).await?;
+        if first == second {
+            return Ok(());
+        }
+        let paths = scratch.differing_paths(&first, &second, SHOWN_PATHS);
+        Err(format!(
+            "The command ran twice on the same files, and the results differ in {}. It must depend \
+             on nothing but the files and its input.",
+            paths.map_err(|error| error.to_string())?.join(", ")
+        ))
+    }
+
+    async fn run_once(&mut self, run: &Run<'_>, is_trial: bool) -> Result<(), String> {
+        let mut result = self.recovery.run_command(&mut self.app, run).await?;
+        (result.label, result.is_trial) = (run.label.to_owned(), is_trial);
+        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
+        switching.judge(&result, run.limit)
+    }
+}
+
+async fn export(store: &Arc<DirectorySnapshots>, point: RestartPoint) -> Result<Summary, String> {
+    let store = Arc::clone(store);
+    let exported = run_blocking(move || store.export(point)).await;
+    exported.map_err(|error| format!("The app's files cannot be copied: {error}."))
+}
