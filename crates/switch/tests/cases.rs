@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use byzantine_config::{Command, Operation};
 use byzantine_proof::{
     Change, Configuration, Digest, Handover, HttpSettings, Member, Membership, ReplicaId,
     SecretKey, ServiceName,
@@ -42,7 +43,7 @@ fn the_planner_decides_as_the_table_says() {
 }
 
 fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
-    let terms = read_terms(terms);
+    let (new, terms) = (&label(terms), read_terms(terms));
     let replicas: Vec<&str> = replicas.split_whitespace().collect();
     let (size, service) = match service.split_once(" of ") {
         Some((service, size)) => (size.parse().unwrap(), service),
@@ -51,10 +52,10 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
     let first = first_configuration(size);
     if let Err(hold) = terms.allowing_replay().handover() {
         let planner = Planner::new(terms, &first, &[], SINCE);
-        assert_eq!(planner.begin(NEW), Err(hold));
+        assert_eq!(planner.begin(new), Err(hold));
         return format!("Hold: {hold:?}");
     }
-    let pause = terms.allowing_replay().pause(&first, NEW).unwrap();
+    let pause = terms.allowing_replay().pause(&first, new).unwrap();
     let current = configuration(service, first, &pause);
     let replicas: Vec<_> = replicas.iter().map(|it| replica(it, &pause)).collect();
     let mut words = last.split_whitespace();
@@ -67,22 +68,25 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
     let planner = Planner::new(terms, &current, &replicas, now);
     let before = match step {
         "begin" => {
-            return match planner.begin(NEW) {
+            return match planner.begin(new) {
                 Ok(it) => format!("{:?} on {} by {:?}", it.stage, it.trial, handover(&pause)),
                 Err(hold) => format!("Hold: {hold}"),
             };
         }
         "resume" => {
             let started: Vec<u32> = words.iter().map(|it| it.parse().unwrap()).collect();
-            planner.resume(NEW, &started)
+            planner.resume(new, &started)
         }
-        stage => attempt(stage, words.contains(&"failed")),
+        stage => attempt(stage, new, words.contains(&"failed")),
     };
     if words.contains(&"patient") && planner.awaits_cause(&before) {
         return "Ask again".to_owned();
     }
     let objection = words.contains(&"objection").then_some("withdrawn");
     let after = planner.advance(before.clone(), objection);
+    if words.contains(&"abort") {
+        return format!("Abort: {}", planner.abort(&after).is_some());
+    }
     let since = if after.stage == before.stage {
         before.since
     } else {
@@ -92,6 +96,15 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
     match after.detail.replace("\n  ", " / ").as_str() {
         "" => format!("{:?}", after.stage),
         detail => format!("{:?}: {detail}", after.stage),
+    }
+}
+
+fn label(terms: &str) -> String {
+    let command = Command::new(vec!["true".to_owned()], Vec::new(), String::new());
+    match terms.split_whitespace().last() {
+        Some("exec") => command.unwrap().name("v2"),
+        Some("purge") => Operation::purge_name("v2"),
+        _ => NEW.to_owned(),
     }
 }
 
@@ -124,6 +137,9 @@ fn read_terms(text: &str) -> Terms {
     spec.app.state = state(new, "new");
     let new = Settings::of(&spec.app, &additions);
     let terms = Terms::between(&old, &new, &spec, &additions);
+    let operation = Operation::of_label(&label(text));
+    let terms = operation.map_or(terms, |it| terms.for_operation(it, &spec));
+    let terms = terms.dry_run(words.contains(&"dry"));
     if words.contains(&"asked") {
         return terms.allowing_replay();
     }
@@ -175,7 +191,7 @@ fn handover(pause: &Configuration) -> Handover {
     pause.switch().unwrap().handover
 }
 
-fn attempt(stage: &str, has_failed: bool) -> Attempt {
+fn attempt(stage: &str, new: &str, has_failed: bool) -> Attempt {
     let mut attempt = Attempt::default();
     attempt.stage = match stage {
         "Preparing" => Stage::Preparing,
@@ -186,7 +202,7 @@ fn attempt(stage: &str, has_failed: bool) -> Attempt {
         other => panic!("unknown stage {other}"),
     };
     (attempt.since, attempt.trial) = (SINCE, 3);
-    (attempt.from, attempt.version) = (byzantine_proof::INITIAL_VERSION.into(), NEW.into());
+    (attempt.from, attempt.version) = (byzantine_proof::INITIAL_VERSION.into(), new.into());
     attempt.detail = if has_failed { "earlier" } else { "" }.into();
     attempt
 }
@@ -211,7 +227,9 @@ fn replica(text: &str, pause: &Configuration) -> Replica {
             "stale" => replica.successor = Some("00".to_owned()),
             "trouble" => replica.trouble = Some("no image".to_owned()),
             "crash" => (replica.trouble, replica.has_crashed) = (Some("exit 1".to_owned()), true),
-            "new" | "other" => word.clone_into(&mut app.label),
+            "new" => app.label.clone_from(&pause.switch().unwrap().version),
+            "other" => word.clone_into(&mut app.label),
+            "muted" => replica.purge_obstacle = Some(word.to_owned()),
             "a" | "b" => app.snapshot = Some(word.to_owned()),
             "Prepared" => app.phase = VersionPhase::Prepared,
             "Paused" => app.phase = VersionPhase::Paused,
@@ -224,6 +242,6 @@ fn replica(text: &str, pause: &Configuration) -> Replica {
             other => assert_eq!(other, "mute"),
         }
     }
-    replica.app = (!text.contains("mute")).then_some(app);
+    replica.app = text.split(',').all(|it| it != "mute").then_some(app);
     replica
 }
