@@ -119,7 +119,7 @@ impl Purger {
         Ok(())
     }
 
-    /// What must happen before anything is removed.
+    /// What must happen before anything is removed. It has a corrupt snapshot fetched again.
     fn awaited(&self) -> Option<&'static str> {
         let (snapshots, pause) = (&self.stores.snapshots, &self.purge.pause);
         let store = snapshots.directories();
@@ -138,8 +138,14 @@ impl Purger {
             // Until then, a restore may still displace the old version's files.
             Some("the app to start from the purge's snapshot")
         } else if !has_snapshot() {
-            Some("an intact, certified snapshot; `byz snapshot` takes one")
+            if store.is_some_and(|it| it.newest().is_none()) {
+                snapshots.want(pause.sequence);
+            }
+            Some("an intact, certified snapshot")
         } else {
+            if snapshots.wanted() == Some(pause.sequence) {
+                snapshots.satisfied();
+            }
             None
         }
     }

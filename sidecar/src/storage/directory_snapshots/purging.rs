@@ -6,14 +6,23 @@ use std::sync::atomic::Ordering;
 use byzantine_consensus::Sequence;
 
 use super::DirectorySnapshots;
+use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
 use crate::storage::leftovers::remove_entries;
 
 impl DirectorySnapshots {
-    /// Whether a certified snapshot from this sequence on is intact. It reads all of its content.
+    /// Whether a certified snapshot from this sequence on is intact. It reads all of its content,
+    /// and gives up those that are corrupt.
     pub(crate) fn has_intact_from(&self, first: Sequence) -> bool {
-        let mut certified = self.offers().into_iter().filter(|it| it.certified);
-        certified.any(|it| it.summary.point.sequence >= first && self.verify(&it.summary).is_ok())
+        let certified = self.offers().into_iter().filter(|it| it.certified);
+        let mut later = certified.filter(|it| it.summary.point.sequence >= first);
+        later.any(|it| {
+            let verified = self.verify(&it.summary);
+            if let Err(SnapshotError::Damaged { .. }) = verified {
+                lock(&self.catalog).set_complete(it.summary.digest(), false);
+            }
+            verified.is_ok()
+        })
     }
 
     /// Removes the files that restores and restart points have moved aside.
@@ -52,5 +61,6 @@ mod tests {
         assert!(!replica.store.has_intact_from(at.next()));
         std::fs::write(replica.chunk_path(b"current"), "corrupt").unwrap();
         assert!(!replica.store.has_intact_from(at));
+        assert_eq!(replica.store.newest(), None);
     }
 }
