@@ -58,6 +58,9 @@ enum Step {
         /// The label of the app version that took the snapshot.
         #[arg(long)]
         label: String,
+        /// The version has purged, or follows one that has, so its snapshot has all files.
+        #[arg(long)]
+        without_base: bool,
         #[command(flatten)]
         link: Link,
     },
@@ -133,9 +136,13 @@ impl Step {
                 directory,
                 data,
                 label,
+                without_base,
                 link,
             } => {
-                let base = Seed::new(&directory, link.seed()?).open();
+                let base = match without_base {
+                    true => Some(Source::empty()?),
+                    false => Seed::new(&directory, link.seed()?).open(),
+                };
                 let base = base.ok_or("this replica's copy of the adopted data is damaged")?;
                 let store = versions::directory(&data, &label).join(versions::HANDOVER);
                 let snapshot = link.snapshot.ok_or("--snapshot is required")?;

@@ -60,6 +60,11 @@ impl Source {
         Ok(Self::cached(path, &mut Hashes::load(PathBuf::new()))?)
     }
 
+    /// The base of a snapshot that has none.
+    pub(crate) fn empty() -> Result<Self, CopyError> {
+        Ok(Self::new(Base::default(), &Tree::new(), None)?)
+    }
+
     pub(super) fn cached(path: &Path, hashes: &mut Hashes) -> Result<Self, SnapshotError> {
         Self::new(Base::read(path, hashes)?, &Tree::new(), None)
     }
