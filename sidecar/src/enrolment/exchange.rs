@@ -77,6 +77,17 @@ pub(super) struct Directive {
     pub(super) awaited_keys: Vec<u8>,
     /// Members that are to enrol new keys.
     pub(super) awaited_next_keys: Vec<u8>,
+    /// Present while a switch has a command.
+    pub(super) command: Option<CommandNotice>,
+}
+
+/// Says who is to fetch a command. A directive is public, so it does not have the command itself.
+#[derive(Deserialize)]
+pub(super) struct CommandNotice {
+    /// The label that names it.
+    pub(super) label: String,
+    /// The only replica that gets it, while it is tried.
+    pub(super) trial: Option<u32>,
 }
 
 /// Any other answer (RFC 9457).

@@ -1,11 +1,11 @@
-//! Follows the operator, which administers every member: stores the successor that it approves,
-//! and enrols keys for the next epoch when it asks for them.
+//! Follows the operator, which administers every member: stores the successor that it approves
+//! and the command of a switch, and enrols keys for the next epoch when it asks for them.
 
 use std::time::Duration;
 
 use byzantine_proof::{Configuration, Membership};
 
-use super::exchange::Directive;
+use super::exchange::{CommandNotice, Directive};
 use super::obstacle::Obstacle;
 use super::{Enroller, FIRST_PAUSE};
 use crate::runtime::backoff::Backoff;
@@ -55,10 +55,34 @@ impl Enroller {
         let successor = successor
             .transpose()
             .map_err(|source| Obstacle::Successor { source })?;
-        self.volume
-            .keep_successor(successor.as_ref(), directive.approved)?;
+        let commanded = self.keep_command(directive.command.as_ref()).await;
+        // Requests would wait in a pause whose command cannot be had. Its end needs no command.
+        if commanded.is_ok() || successor.as_ref().is_none_or(|it| it.switch().is_none()) {
+            self.volume
+                .keep_successor(successor.as_ref(), directive.approved)?;
+        }
+        commanded?;
         self.offer_keys(genesis, &directive).await?;
         Ok(Some(directive.tag))
+    }
+
+    /// Rule 94: has the command on the volume exactly while this replica is to run it.
+    async fn keep_command(&self, notice: Option<&CommandNotice>) -> Result<(), Obstacle> {
+        let (volume, own) = (&self.volume, u32::from(self.volume.replica.0));
+        let Some(notice) = notice.filter(|it| it.trial.is_none_or(|trial| trial == own)) else {
+            return volume.keep_command(None, false);
+        };
+        let is_trial = notice.trial.is_some();
+        if volume.has_command(&notice.label, is_trial) {
+            return Ok(());
+        }
+        let command = self
+            .operator
+            .command(&volume.service, volume.replica)
+            .await?;
+        // The command of a later attempt comes with its own directive.
+        let named = Some(&command).filter(|it| it.is_named_by(&notice.label));
+        volume.keep_command(named, is_trial)
     }
 
     async fn offer_keys(

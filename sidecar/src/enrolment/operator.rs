@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_proof::ServiceName;
+use byzantine_config::Command;
+use byzantine_proof::{ReplicaId, ServiceName};
 use http::{Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::client::conn::http1;
@@ -36,8 +37,8 @@ const WAIT_SECONDS: u64 = 25;
 /// How long an answer may take: as long as it was asked to wait, and some time to give it.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(WAIT_SECONDS + 10);
 
-/// The longest answer in bytes.
-const MAX_ANSWER_BYTES: usize = 64 * 1024;
+/// The longest answer in bytes, which is a command with its input, escaped and in base64.
+const MAX_ANSWER_BYTES: usize = 8 * Command::MAX_WORD_BYTES + 2 * Command::MAX_INPUT_BYTES;
 
 /// Where to enrol.
 pub(super) struct Operator {
@@ -101,6 +102,26 @@ impl Operator {
         let target = format!("/v1/directives/{resource}/after/{known}?wait={WAIT_SECONDS}");
         let body = self.poll(target).await?;
         body.map(|it| self.parse(StatusCode::OK, &it)).transpose()
+    }
+
+    /// Fetches the command that this replica is to run.
+    pub(super) async fn command(
+        &self,
+        service: &ServiceName,
+        replica: ReplicaId,
+    ) -> Result<Command, Obstacle> {
+        let token = Token::read(self.token_file())?;
+        let request = Request::builder()
+            .uri(format!(
+                "/v1/commands/{}/{}",
+                self.resource(service),
+                replica.0
+            ))
+            .header(header::AUTHORIZATION, format!("Bearer {}", token.text()));
+        match self.exchange(request, Bytes::new()).await? {
+            (StatusCode::OK, body) => self.parse(StatusCode::OK, &body),
+            (status, body) => Err(refused(status, &body)),
+        }
     }
 
     /// `NAMESPACE/NAME` of the resource, which is in the pod's namespace.

@@ -4,6 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use byzantine_config::Command;
 use byzantine_proof::{Configuration, Digest, Membership, ReplicaId, ServiceName};
 
 use super::obstacle::Obstacle;
@@ -72,6 +73,27 @@ impl Volume {
             Some(successor) if approved => files.approve(successor),
             Some(successor) => files.propose(successor),
             None => files.withdraw(),
+        };
+        kept.map_err(|error| unusable(&self.keys, io::Error::other(error)))
+    }
+
+    /// Whether it has the command that a label names, for the trial or for the pause.
+    pub(super) fn has_command(&self, label: &str, is_trial: bool) -> bool {
+        let files = Configurations::new(&self.keys);
+        files.command(label, is_trial).is_some()
+    }
+
+    /// Stores a command for the trial or for the pause, or withdraws the last one.
+    pub(super) fn keep_command(
+        &self,
+        command: Option<&Command>,
+        is_trial: bool,
+    ) -> Result<(), Obstacle> {
+        let files = Configurations::new(&self.keys);
+        let kept = match command {
+            Some(command) if is_trial => files.propose_command(command),
+            Some(command) => files.approve_command(command),
+            None => files.withdraw_command(),
         };
         kept.map_err(|error| unusable(&self.keys, io::Error::other(error)))
     }
