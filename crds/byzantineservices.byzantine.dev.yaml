@@ -642,6 +642,33 @@ spec:
                 x-kubernetes-validations:
                 - message: consensus.checkpointInterval is immutable because all replicas must take snapshots at the same sequences; create a new service
                   rule: self.checkpointInterval == oldSelf.checkpointInterval
+              exec:
+                description: |-
+                  A command that changes the files of a `Directory` app once, on all replicas. If the same edit
+                  changes the app, the command runs first, with the old version. `byz exec` sets and removes
+                  this field, and `byz run` ignores it.
+                properties:
+                  command:
+                    description: The program and its arguments, of up to 64 KiB in all. No shell is involved.
+                    items:
+                      type: string
+                    maxItems: 1024
+                    minItems: 1
+                    type: array
+                  dryRun:
+                    description: Whether to stop after the trial, so that nothing changes.
+                    type: boolean
+                  input:
+                    description: The command's standard input, of up to 512 KiB.
+                    maxLength: 524288
+                    type: string
+                  ticket:
+                    description: The message of the condition `Ticket`. Each ticket is good for one attempt.
+                    type: string
+                required:
+                - command
+                - ticket
+                type: object
               faultTolerance:
                 default: 1
                 description: |-
@@ -1105,6 +1132,17 @@ spec:
                   rule: self.domain == oldSelf.domain
                 - message: proofs.namespace is immutable because it is signed in every proof; create a new service
                   rule: has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)
+              purge:
+                description: |-
+                  Removes every earlier copy of a `Directory` app's data from the replicas, once. It cannot be
+                  undone. `byz purge` sets and removes this field, and `byz run` ignores it.
+                properties:
+                  ticket:
+                    description: The message of the condition `Ticket`. Each ticket is good for one attempt.
+                    type: string
+                required:
+                - ticket
+                type: object
               replicas:
                 description: Number of replicas (n). Must be at least 3f+1, which is the default. With f = 0 it must be 1.
                 maximum: 22.0
@@ -2066,6 +2104,10 @@ spec:
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
             - message: 'outbound.replays: a blocked replay that is only reported can lose acknowledged writes; remove `app.state.replay: Report`, or choose Allow'
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || !has(self.app.state.replay) || self.app.state.replay == ''Strict'''
+            - message: 'purge: a ticket is good for one operation; remove it, or remove exec'
+              rule: '!has(self.exec) || !has(self.purge)'
+            - message: 'exec, purge: only the data of a Directory app can be changed by a command, or purged; remove the field'
+              rule: (!has(self.exec) && !has(self.purge)) || self.app.state.type == 'Directory'
           status:
             default:
               observedGeneration: -1
@@ -2179,7 +2221,8 @@ spec:
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
                   `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
-                  `BehaviorCurrent` only while they are false.
+                  `BehaviorCurrent` only while they are false. Between the switches of a `Directory` app, the
+                  message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

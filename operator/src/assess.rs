@@ -19,6 +19,7 @@ mod last_copies;
 mod losses;
 mod members;
 mod notes;
+mod operation;
 mod outbound;
 mod progress;
 mod pruning;
@@ -33,7 +34,7 @@ mod upgrade;
 mod verdict;
 mod wording;
 
-use byzantine_resource::{ByzantineService as Manifest, Problem, StateType};
+use byzantine_resource::{ByzantineService as Manifest, Problem, StateType, TICKET_CONDITION};
 use kube::ResourceExt as _;
 
 use crate::crd::status::{AppVersionStatus, Member, MemberState, Phase};
@@ -48,7 +49,7 @@ use convergence::Convergence;
 use verdict::Verdict;
 
 pub use crate::crd::reason::{
-    BehaviorReason, IsolationReason, OutboundReason, PruningReason, Reason,
+    BehaviorReason, IsolationReason, OutboundReason, PruningReason, Reason, TicketReason,
 };
 pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
@@ -186,6 +187,9 @@ pub fn status(
     let change = &situation.desired.settings;
     if [change.old.state.kind, change.new.state.kind].contains(&StateType::Directory) {
         conditions.set("DirectoriesAgree", &directories::agree(&assessment));
+        if let Some(verdict) = operation::ticket(&assessment) {
+            conditions.set(TICKET_CONDITION, &verdict);
+        }
     }
     if let Some(verdict) = last_copies::restartable(situation) {
         conditions.set(RESTARTABLE, &verdict);

@@ -9,6 +9,7 @@
 mod admission;
 mod application;
 mod authority;
+mod command;
 mod directive;
 mod identity;
 mod limits;

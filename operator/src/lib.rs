@@ -28,6 +28,7 @@ pub mod metrics;
 pub mod names;
 pub mod object;
 pub mod observed;
+mod operation;
 pub mod plan;
 pub mod pod;
 pub mod program;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
-use byzantine_status::{Cause, Causes, Remedy};
+use byzantine_status::{Cause, Causes, HeldData, Remedy};
 use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +26,9 @@ const ARCHITECTURES: &str = "byzantine.dev/architectures";
 
 /// Likewise holds the [`Causes`] of each report, for which [`Report`] has no field.
 const CAUSES: &str = "byzantine.dev/causes";
+
+/// Likewise holds what each report says about purges.
+const HELD_DATA: &str = "byzantine.dev/held-data";
 
 /// What the nodes' labels say about their architectures.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -88,6 +91,19 @@ impl Observed {
         self.service
             .annotations_mut()
             .insert(CAUSES.to_owned(), text);
+    }
+
+    /// What a replica says about purges. The sidecars of earlier releases say nothing.
+    pub(crate) fn held_data(&self, ordinal: u32) -> Option<HeldData> {
+        let stored = self.service.annotations().get(HELD_DATA)?;
+        let mut all: BTreeMap<u32, HeldData> = serde_json::from_str(stored).ok()?;
+        all.remove(&ordinal)
+    }
+
+    pub(crate) fn set_held_data(&mut self, held: &BTreeMap<u32, HeldData>) {
+        let text = serde_json::json!(held).to_string();
+        let annotations = self.service.annotations_mut();
+        annotations.insert(HELD_DATA.to_owned(), text);
     }
 
     /// Whether no pod may run: the resource is annotated, or one of its claims.

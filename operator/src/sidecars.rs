@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::{Causes, LedgerStatus, OutboundStatus};
+use byzantine_status::{Causes, HeldData, LedgerStatus, OutboundStatus};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -42,13 +42,16 @@ pub(crate) struct Answer {
     pub(crate) causes: Causes,
     pub(crate) ledger: Option<LedgerStatus>,
     pub(crate) outbound: Option<OutboundStatus>,
+    pub(crate) held_data: Option<HeldData>,
 }
 
 /// The members of `/status` that the released [`Report`] lacks.
 #[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Later {
     ledger: Option<LedgerStatus>,
     outbound: Option<OutboundStatus>,
+    held_data: Option<HeldData>,
 }
 
 impl Default for Sidecars {
@@ -110,12 +113,13 @@ impl Sidecars {
             let text = text.and_then(|it| String::from_utf8(it.into()).ok());
             configuration.text = text.unwrap_or_default();
         }
-        let Later { ledger, outbound } = serde_json::from_slice(&status).unwrap_or_default();
+        let later: Later = serde_json::from_slice(&status).unwrap_or_default();
         Some(Answer {
             report,
             causes: serde_json::from_slice(&status).unwrap_or_default(),
-            ledger,
-            outbound,
+            ledger: later.ledger,
+            outbound: later.outbound,
+            held_data: later.held_data,
         })
     }
 

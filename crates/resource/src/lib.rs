@@ -19,6 +19,7 @@ mod http;
 mod legacy;
 mod local;
 mod members;
+mod operation;
 mod outbound;
 mod problem;
 mod proofs;
@@ -59,6 +60,7 @@ pub use legacy::annotations::{
 };
 pub use local::LocalApp;
 pub use members::{MemberKeys, PeerService, RemoteMember};
+pub use operation::{Exec, Purge, TICKET_CONDITION};
 pub use outbound::{Outbound, OutboundReplays};
 pub use problem::Problem;
 pub use proofs::{Proofs, Transport};

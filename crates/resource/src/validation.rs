@@ -5,6 +5,7 @@ mod durations;
 mod fields;
 mod http;
 mod members;
+mod operations;
 mod pods;
 mod readers;
 mod schedules;
@@ -38,6 +39,7 @@ impl ByzantineService {
         application::check_outbound(&mut findings, spec, &additions.outbound);
         volumes::check_history(&mut findings, spec, additions);
         schedules::check(&mut findings, &additions.schedules, &spec.app.state);
+        operations::check(&mut findings, spec, additions);
         fields::check(&mut findings, self);
         findings.problems
     }

@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 use crate::application::{Application, State};
 use crate::http::Http;
 use crate::local::LocalApp;
+use crate::operation::{Exec, Purge};
 use crate::outbound::Outbound;
 use crate::rollout::Rollout;
 use crate::schedule::Schedule;
@@ -132,6 +133,15 @@ pub struct Additions {
     /// The app's connections to other services.
     #[serde(skip_serializing_if = "is_default")]
     pub outbound: Outbound,
+    /// A command that changes the files of a `Directory` app once, on all replicas. If the same edit
+    /// changes the app, the command runs first, with the old version. `byz exec` sets and removes
+    /// this field, and `byz run` ignores it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub exec: Option<Exec>,
+    /// Removes every earlier copy of a `Directory` app's data from the replicas, once. It cannot be
+    /// undone. `byz purge` sets and removes this field, and `byz run` ignores it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub purge: Option<Purge>,
 }
 
 /// Declares the view of each section: its released type, the sections below it that have a view,
@@ -173,7 +183,9 @@ views! {
         app: AppView, http: HttpView, rollout: RolloutView, storage: StorageView,
         template: TemplateView
     ] {
+        exec: Option<Exec> = exec,
         outbound: Outbound = outbound,
+        purge: Option<Purge> = purge,
         schedules: Vec<Schedule> = schedules,
     }
     AppView of Application, [state: StateView] {
@@ -340,6 +352,8 @@ mod tests {
                 "image": "a", "readers": 3, "secretGeneration": 2, "state": state,
                 "agreedTiming": false, "local": {"ownPids": true}, "writablePaths": ["/run"],
             },
+            "exec": {"ticket": "t1", "command": ["true"]},
+            "purge": {"ticket": "t2"},
             "http": {"readPaths": ["/graphql"]},
             "rollout": {"comparePaths": ["/rows"]},
             "outbound": {"replays": "Block", "databasePorts": [5433]},
@@ -373,6 +387,8 @@ mod tests {
                 replays: OutboundReplays::Block,
                 database_ports: vec![5433],
             },
+            exec: Some(Exec::new("t1", vec!["true".to_owned()])),
+            purge: Some(Purge::new("t2")),
         };
         assert_eq!(whole.additions, expected);
         assert_eq!(whole.spec.storage.ledger.size.as_str(), "1Gi");

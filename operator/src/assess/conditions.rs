@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use byzantine_resource::TICKET_CONDITION;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
@@ -80,6 +81,7 @@ impl<'a> Conditions<'a> {
                 RESTARTABLE,
                 REPLAYS_ISOLATED,
                 BEHAVIOR_CURRENT,
+                TICKET_CONDITION,
             ]
             .contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {

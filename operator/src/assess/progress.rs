@@ -1,6 +1,6 @@
 //! Condition Progressing: whether the replicas run what the spec asks for.
 
-use super::{Assessment, Reason, Verdict, losses, reconfiguration, switch};
+use super::{Assessment, Reason, Verdict, losses, operation, reconfiguration, switch};
 use crate::names;
 use crate::object::Kind;
 use crate::render::Volume;
@@ -42,6 +42,7 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Verdict {
                 None => unretained_secret(assessment)
                     .or_else(|| super::upgrade::waiting(assessment))
                     .or_else(|| switch::unconfirmed(assessment))
+                    .or_else(|| operation::spent(assessment))
                     .unwrap_or_else(|| {
                         Verdict::no(Reason::UpToDate, "all replicas are up to date")
                     }),

@@ -2,7 +2,7 @@
 
 use byzantine_resource::CONFIRM_CONVERSION_ANNOTATION;
 
-use super::{Assessment, Reason, Verdict, reconfiguration};
+use super::{Assessment, Reason, Verdict, operation, reconfiguration};
 use crate::crd::status::SuccessorStatus;
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::facts::count;
@@ -68,8 +68,10 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
         (Stage::Preparing | Stage::Testing, _) => Some(format!("Testing on r{}", attempt.trial)),
         (Stage::Pausing | Stage::Loading, Some(sequence)) => Some(format!("Paused at {sequence}")),
         (Stage::Pausing | Stage::Loading, None) => Some("Pausing".to_owned()),
-        (Stage::Switched, _) => {
-            (current.number() == attempt.configuration + 2).then(|| "Switched".to_owned())
+        (Stage::Switched, _) => (current.number() == attempt.configuration + 2)
+            .then(|| operation::outcome(attempt).to_owned()),
+        (Stage::Refused, _) if operation::is_passed_dry_run(attempt) => {
+            hold.map(|_| "Dry run passed".to_owned())
         }
         (Stage::Refused, _) => hold.map(|_| {
             let cause: String = attempt.detail.chars().take(MAX_SHOWN_CHARS).collect();
@@ -89,6 +91,9 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
             "replica {} is trying the new version; the others continue to serve requests",
             attempt.trial
         ),
+        (Stage::Pausing, Some(next)) if next.switch().is_none() => {
+            "no quorum can hand over the same snapshot, so the pause is being ended".to_owned()
+        }
         (Stage::Pausing, Some(next)) if attempt.trial >= assessment.situation.sizes.replicas => {
             reconfiguration::ordering(assessment, next)
         }
@@ -102,7 +107,11 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
         (Stage::Loading, _) => "requests wait while all replicas load the new version".to_owned(),
         (Stage::Switched | Stage::Refused, _) => return None,
     };
-    Some(Verdict::yes(Reason::Switching, message))
+    let subject = operation::subject(attempt);
+    Some(Verdict::yes(
+        Reason::Switching,
+        format!("{subject}{message}"),
+    ))
 }
 
 /// Condition Progressing if the spec has another version and no attempt is under way.
@@ -124,14 +133,15 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
             "the app will be switched once all replicas are ready and caught up. Next: if this \
              persists, see status.members",
         ),
-        Hold::Refused => {
+        Hold::Operation(obstacle) => operation::held(assessment, obstacle)?,
+        Hold::Refused => operation::refused(assessment).or_else(|| {
             let detail = &assessment.switching.attempt.as_ref()?.detail;
             let message = format!(
                 "the new app version was refused, and the old one serves: {detail}. Next: correct \
                  or revert the app; any change of the spec starts another attempt"
             );
-            Verdict::no(Reason::SwitchRefused, message)
-        }
+            Some(Verdict::no(Reason::SwitchRefused, message))
+        })?,
     })
 }
 

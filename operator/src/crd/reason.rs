@@ -197,3 +197,11 @@ reasons! {
     /// The service names a sidecar image and no behavior version, and has an early one.
     FallbackBehavior,
 }
+
+reasons! {
+    /// The reasons of the Condition `Ticket`.
+    #[non_exhaustive]
+    TicketReason:
+    /// The message is the ticket for the next `spec.exec` or `spec.purge`.
+    Issued,
+}

@@ -80,7 +80,8 @@ pub struct Status {
     /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
     /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
     /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
-    /// `BehaviorCurrent` only while they are false.
+    /// `BehaviorCurrent` only while they are false. Between the switches of a `Directory` app, the
+    /// message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,

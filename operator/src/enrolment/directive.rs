@@ -12,6 +12,7 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
+use super::command::Notice;
 use super::refusal::{Reason, Refusal};
 use crate::crd::ByzantineService;
 use crate::digest;
@@ -77,7 +78,7 @@ async fn changed(
 
 fn news(service: &ByzantineService, known: &str) -> Option<Value> {
     let status = service.status.clone().unwrap_or_default();
-    let membership = status.current_configuration();
+    let (membership, command) = (status.current_configuration(), Notice::of(&status));
     let asked = status.configuration.unwrap_or_default();
     let mut directive = json!({
         "membership": membership.map(|it| it.membership().to_text()),
@@ -86,6 +87,9 @@ fn news(service: &ByzantineService, known: &str) -> Option<Value> {
         "awaitedKeys": asked.awaited_keys,
         "awaitedNextKeys": asked.awaited_next_keys,
     });
+    if let Some(command) = command {
+        directive["command"] = json!(command);
+    }
     let tag = digest::short(&directive);
     (tag != known).then(|| {
         directive["tag"] = json!(tag);

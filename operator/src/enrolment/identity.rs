@@ -1,5 +1,6 @@
 //! Who asks: from a token to the pod, from the pod to the replica, each step by the API server.
 
+use byzantine_proof::ServiceName;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
@@ -7,7 +8,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt as _};
 
-use super::application::Application;
 use super::refusal::{Reason, Refusal};
 use crate::claim_names::mounted_ledger;
 use crate::crd::ByzantineService;
@@ -39,18 +39,17 @@ struct TokenHolder {
     uid: String,
 }
 
-/// Finds out who asks.
+/// Checks that the token is that of the pod which runs this replica of the resource.
 pub(super) async fn identify(
     client: &Client,
-    token: &str,
-    application: &Application,
+    token: Option<&str>,
+    resource: &ServiceName,
+    replica: u32,
 ) -> Result<Identity, Refusal> {
+    let missing = "send the pod's projected token as Authorization: Bearer";
+    let token = token.ok_or_else(|| Refusal::new(Reason::TokenRefused, missing))?;
     let holder = review(client, token).await?;
-    let replica = u32::from(application.member.id.0);
-    let (name, namespace) = (
-        application.resource.name(),
-        application.resource.namespace(),
-    );
+    let (name, namespace) = (resource.name(), resource.namespace());
     if holder.namespace != namespace || holder.pod != names::pod(name, replica) {
         let (namespace, pod) = (&holder.namespace, &holder.pod);
         return Err(foreign(format!(

@@ -86,14 +86,13 @@ impl Register {
         token: Option<&str>,
         application: &Application,
     ) -> Result<Receipt, Refusal> {
-        let missing = "send the pod's projected token as Authorization: Bearer";
-        let token = token.ok_or_else(|| Refusal::new(Reason::TokenRefused, missing))?;
+        let (resource, replica) = (&application.resource, application.member.id.0.into());
         let Identity {
             service,
             pod,
             is_outdated,
             incarnation,
-        } = identify(&self.context.client, token, application).await?;
+        } = identify(&self.context.client, token, resource, replica).await?;
         let name = membership::service_name(&service)?;
         if name != application.service {
             let asked = &application.service;

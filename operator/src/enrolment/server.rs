@@ -12,6 +12,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use kube::Client;
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -23,7 +24,7 @@ use super::directive::Directives;
 use super::limits::{Clients, Permit};
 use super::refusal::{Reason, Refusal};
 use super::register::{Receipt, Register};
-use super::{EnrolmentContext, GENESIS};
+use super::{EnrolmentContext, GENESIS, command};
 
 /// Connections at one time.
 const CONNECTIONS: usize = 1024;
@@ -54,7 +55,8 @@ type Answer = Response<Full<Bytes>>;
 /// Serves on this listener until it is dropped.
 pub async fn serve(context: EnrolmentContext, listener: TcpListener) {
     let authority = context.authority.clone();
-    let directives = Arc::new(Directives::new(context.client.clone()));
+    let api = context.client.clone();
+    let directives = Arc::new(Directives::new(api.clone()));
     let register = Arc::new(Register::new(context));
     let serving = async {
         let clients = Arc::new(Clients::default());
@@ -65,6 +67,7 @@ pub async fn serve(context: EnrolmentContext, listener: TcpListener) {
                 let connection = Connection {
                     register: Arc::clone(&register),
                     directives: Arc::clone(&directives),
+                    api: api.clone(),
                     client,
                     _permit: permit,
                 };
@@ -98,6 +101,7 @@ async fn accept(listener: &TcpListener, clients: &Arc<Clients>) -> Option<(TcpSt
 struct Connection {
     register: Arc<Register>,
     directives: Arc<Directives>,
+    api: Client,
     client: Permit,
     _permit: OwnedSemaphorePermit,
 }
@@ -143,6 +147,9 @@ impl Connection {
             let wait = wait_of(request.uri().query().unwrap_or_default())?;
             return self.directive(rest, wait).await;
         }
+        if let (&Method::GET, Some(rest)) = (request.method(), path.strip_prefix("/v1/commands/")) {
+            return self.command(rest, bearer(&request)).await;
+        }
         match (request.method(), path.strip_prefix("/v1/memberships/")) {
             (&Method::POST, None) if path == "/v1/enrolments" => self.enrol(request).await,
             (&Method::GET, Some(service)) => {
@@ -152,8 +159,9 @@ impl Connection {
             }
             _ => Err(Refusal::new(
                 Reason::NotFound,
-                "the endpoints are POST /v1/enrolments, GET /v1/memberships/NAMESPACE/NAME and \
-                 GET /v1/directives/NAMESPACE/NAME/after/TAG",
+                "the endpoints are POST /v1/enrolments, GET /v1/memberships/NAMESPACE/NAME, \
+                 GET /v1/directives/NAMESPACE/NAME/after/TAG and \
+                 GET /v1/commands/NAMESPACE/NAME/REPLICA",
             )),
         }
     }
@@ -202,6 +210,19 @@ impl Connection {
             Some(directive) => answer(StatusCode::OK, "application/json", directive.to_string()),
             None => answer(StatusCode::NO_CONTENT, "text/plain", ""),
         })
+    }
+
+    /// `path` is `NAMESPACE/NAME/REPLICA`.
+    async fn command(&self, path: &str, token: Option<&str>) -> Result<Answer, Refusal> {
+        let wrong = || Refusal::new(Reason::NotFound, "the path must end in a replica's number");
+        let (service, replica) = path.rsplit_once('/').ok_or_else(wrong)?;
+        let (service, replica) = (service_of(service)?, replica.parse().map_err(|_| wrong())?);
+        let command = command::for_replica(&self.api, token, &service, replica).await?;
+        Ok(answer(
+            StatusCode::OK,
+            "application/json",
+            json!(command).to_string(),
+        ))
     }
 
     async fn membership(&self, service: &ServiceName, wait: Duration) -> Result<Answer, Refusal> {

@@ -16,6 +16,8 @@ use crate::crd::adoption::AdoptionStage as Stage;
 use crate::names;
 use crate::object::Kind;
 use crate::observed::Observed;
+use crate::operation::is_purged;
+use crate::record::serving_label;
 use crate::render::{seed, seed_pods};
 use crate::resolve::{Resolved, resolve};
 
@@ -328,9 +330,10 @@ impl Adoption<'_> {
         plan
     }
 
-    /// The volume is read again only when no replica has the seed to offer.
+    /// The volume is read again only when no replica has the seed to offer, and never after a purge.
     fn serve(&self) -> Plan {
-        let is_needed = self.observed.pods().values().all(|pod| !pod.ready);
+        let is_needed = self.observed.pods().values().all(|pod| !pod.ready)
+            && !is_purged(&serving_label(&self.observed.status()));
         let mut actions = self.reader(is_needed);
         actions.extend(self.workload.hold());
         serve(self.observed, self.record, actions)

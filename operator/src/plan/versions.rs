@@ -1,6 +1,6 @@
 //! Pods and volumes of app versions that their replica is not to run.
 
-use byzantine_proof::INITIAL_VERSION;
+use byzantine_proof::{Configuration, INITIAL_VERSION};
 
 use super::objects::delete;
 use crate::action::Action;
@@ -19,17 +19,24 @@ pub(super) fn stale_pods(situation: &Situation<'_>) -> Vec<Action> {
     pods.map(|it| delete(Kind::Pod, it)).collect()
 }
 
-/// Deletes the app volumes of refused versions, and of those before the previous one.
+/// Deletes the app volumes of refused versions, and of those before the previous one. A replica that
+/// has purged loses that of the previous one too.
 pub(super) fn stale_claims(situation: &Situation<'_>) -> Vec<Action> {
     let app = situation.observed.status().app;
-    let Some((attempt, current)) = app.switch.zip(situation.pinned.configuration.as_ref()) else {
+    let Some(current) = &situation.pinned.configuration else {
         return Vec::new();
     };
-    let mut kept = vec![current.app(), &attempt.from];
-    kept.extend(app.previous_version.as_deref());
-    kept.extend(attempt.is_active().then_some(attempt.version.as_str()));
     let mut actions = Vec::new();
     for ordinal in 0..situation.replicas() {
+        let mut kept = vec![current.app()];
+        kept.extend(current.switch().map(|it| &*it.version));
+        let active = app.switch.as_ref().filter(|it| it.is_active());
+        kept.extend(active.map(|it| &*it.version));
+        if !has_purged(situation, current, ordinal) {
+            let Some(attempt) = &app.switch else { continue };
+            kept.push(&attempt.from);
+            kept.extend(app.previous_version.as_deref());
+        }
         let names = situation.claim_names(ordinal);
         let first = names.app(INITIAL_VERSION);
         let needed = |claim: &str| {
@@ -47,4 +54,14 @@ pub(super) fn stale_claims(situation: &Situation<'_>) -> Vec<Action> {
         actions.extend(stale.map(|claim| delete(Kind::PersistentVolumeClaim, claim)));
     }
     actions
+}
+
+/// Rule 95: whether the serving version began with a purge, which this replica has carried out.
+fn has_purged(situation: &Situation<'_>, current: &Configuration, ordinal: u32) -> bool {
+    let observed = situation.observed;
+    let own = observed.reports.get(&ordinal);
+    let number = own.and_then(|it| Some(it.configuration.as_ref()?.number));
+    let purge = observed.held_data(ordinal).and_then(|it| it.purge);
+    number == Some(current.number())
+        && purge.is_some_and(|it| it.is_done && it.label == current.app())
 }

@@ -9,9 +9,7 @@ use byzantine_resource::{Determinism, Http};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
-use super::{
-    Origins, Parts, Subject, archive, launcher, pod, readers, secret, seed, state_directory,
-};
+use super::{Origins, Subject, archive, launcher, pod, readers, secret, seed, state_directory};
 use crate::names;
 use crate::object::Object;
 
@@ -52,7 +50,7 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
     config.app.version = origins.later_version().map(str::to_owned);
     config.launcher = spec.app.uses_launcher().then(|| launcher::PROGRAM.into());
     if let Some(directory) = &mut config.directory {
-        let base = Parts::of(spec).seed.map(|_| seed::base());
+        let base = origins.seed(subject).map(|_| seed::base());
         state_directory::configure(directory, base, subject.has_readers());
     }
     if let Some(section) = &mut config.readers {

@@ -4,7 +4,8 @@ use byzantine_config::SecretName;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::Http;
 
-use super::Subject;
+use super::{Parts, Subject};
+use crate::operation;
 
 /// What a sidecar's file says about configuration 0 and its app. Changes of members and HTTP
 /// settings leave it unchanged, so they restart no pod.
@@ -31,6 +32,12 @@ impl<'a> Origins<'a> {
     /// The version's secret, unless it is the first.
     pub(super) fn secret(&self) -> Option<SecretName> {
         SecretName::of_label(self.version)
+    }
+
+    /// The digest of the adopted data that the version starts from. A purge has removed that.
+    pub(super) fn seed(&self, subject: Subject<'_>) -> Option<String> {
+        let seed = Parts::of(&subject.service.spec).seed;
+        seed.filter(|_| !operation::is_purged(self.version))
     }
 
     /// The settings of a new service.

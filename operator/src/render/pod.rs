@@ -50,6 +50,8 @@ pub(super) struct Sources {
     pub(super) ledger_claim: String,
     pub(super) app_claim: String,
     pub(super) secrets: Volume,
+    /// The digest of the adopted data that it fetches.
+    pub(super) seed: Option<String>,
 }
 
 /// The pod template of a replica.
@@ -69,7 +71,7 @@ pub(super) fn template(
     let mut template = compact(template);
     let count = subject.service.view().app.readers;
     readers::add(&mut template["spec"], &spec.app, count);
-    if let Some(seed) = &parts.seed {
+    if let Some(seed) = &sources.seed {
         seed::add(&mut template, subject, seed);
     }
     template

@@ -63,6 +63,7 @@ impl Revision {
             ledger_claim: claims.ledger(),
             app_claim: claims.app(origins.version),
             secrets: secret::volume_of(&subject.name(), origins.secret(), origins.next_secret),
+            seed: origins.seed(subject),
         };
         let template = pod::template(subject, ordinal, &app.mounted(), &sources);
         Self {

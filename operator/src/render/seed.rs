@@ -2,6 +2,7 @@
 //!
 //! Every replica keeps the seed on its ledger volume, as the base of its snapshots, and serves it to
 //! replicas that join later. One more pod mounts the Deployment's claim, to read it or to replace it.
+//! From a purge on, the snapshots have all files, and the replicas have no seed.
 
 use k8s_openapi::api::core::v1::{
     Container, Probe, ResourceRequirements, TCPSocketAction, VolumeMount,

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::seed::{HOME, LABEL, LEDGER, PORT, container, ledger_mount, linked, name};
 use super::{AppVersion, Revision, Subject, policy, secret, service, specs, workload};
 use crate::object::{Object, compact};
-use crate::{digest, names};
+use crate::{digest, names, operation};
 
 /// The digest of the template from which a copying pod was made.
 pub(crate) const TEMPLATE_ANNOTATION: &str = "byzantine.dev/copy";
@@ -111,6 +111,9 @@ pub(crate) fn exporter(
     let data = format!("{LEDGER}/data");
     words.extend(["--snapshot", export.snapshot, "--data", &data].map(str::to_owned));
     words.extend(["--label", export.label].map(str::to_owned));
+    if operation::is_purged(export.label) {
+        words.push("--without-base".to_owned());
+    }
     let mut pod = replica_pod(subject, ordinal);
     pod["containers"] = json!([container(&pod, EXPORTER, &words, ledger_mount())]);
     pod["initContainers"] = Value::Null;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_config::SecretName;
+use byzantine_config::{Operation, SecretName};
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{AppRollout, Http};
 use kube::ResourceExt as _;
@@ -14,9 +14,11 @@ use super::incarnations::Incarnations;
 use super::legacy;
 use super::version_settings::{SettingsChange, as_version};
 use crate::claim_names::ClaimNames;
+use crate::crd::switch::SwitchStatus;
 use crate::membership::Pinned;
 use crate::names;
 use crate::observed::Observed;
+use crate::operation::Request;
 use crate::render::{self, AppVersion, Origins, Revision, Subject};
 use crate::revisions::Revisions;
 use crate::sizes::Sizes;
@@ -76,19 +78,19 @@ impl Desired {
         let settings =
             SettingsChange::of(observed, revisions, pinned, history.serving(pinned, any));
         let incarnations = Incarnations::of(observed, revisions, pinned, replicas);
+        // A version that accompanies an operation must not start before it.
+        let switches =
+            spec.rollout.app == AppRollout::Switch || Request::of(&observed.service).is_some();
         let wanted = spec.local(replicas).map(|ordinal| {
             let serving = history.serving(pinned, ordinal);
             let app = AppVersion::wanted(spec, ordinal);
             let kept = history.app(ordinal, serving);
             let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
-            let kept = kept.filter(|it| spec.rollout.app == AppRollout::Switch && *it != app);
+            let kept = kept.filter(|it| switches && *it != app);
             held_back.app |= kept.is_some();
             // The others get what the trial has passed, whatever the spec says by then.
             let (version, kept) = match attempt.as_ref().filter(|it| it.includes(ordinal)) {
-                Some(attempt) => (
-                    &*attempt.version,
-                    history.app(ordinal, &attempt.version).cloned(),
-                ),
+                Some(it) => (&*it.version, history.app(ordinal, model(it)).cloned()),
                 None => (serving, kept),
             };
             let origins = Origins {
@@ -140,6 +142,15 @@ impl Desired {
     pub fn revision(&self, ordinal: u32) -> Option<(&str, &Revision)> {
         let (digest, revision) = self.revisions.get(&ordinal)?;
         Some((digest, revision))
+    }
+}
+
+/// The label whose app and settings the version of an attempt has. A purge has no trial, and keeps
+/// those that serve.
+fn model(attempt: &SwitchStatus) -> &str {
+    match Operation::of_label(&attempt.version) {
+        Some(Operation::Purge) => &attempt.from,
+        _ => &attempt.version,
     }
 }
 
@@ -198,7 +209,11 @@ impl<'a> History<'a> {
         origins: Origins<'_>,
         incarnations: &Incarnations,
     ) -> Revision {
-        let service = as_version(self.subject.service, self.revisions, origins.version);
+        let status = self.subject.service.status.as_ref();
+        let attempt = status.and_then(|it| it.app.switch.as_ref());
+        let attempt = attempt.filter(|it| it.is_active() && it.version == origins.version);
+        let label = attempt.map_or(origins.version, model);
+        let service = as_version(self.subject.service, self.revisions, label);
         let subject = Subject {
             service: &service,
             ..self.subject

@@ -3,7 +3,7 @@
 //! The operator cannot read Secrets. The pods mount the next one first, and their sidecars report
 //! its fingerprint. That also shows that it exists, so no pod lacks it during the pause.
 
-use byzantine_config::SecretName;
+use byzantine_config::{Operation, Seal, SecretName};
 use byzantine_proof::Configuration;
 
 use super::Situation;
@@ -39,6 +39,11 @@ impl Situation<'_> {
         let change = &self.desired.settings;
         if !change.new.need_seal(&change.old, current.app()) {
             return Ok(name.to_owned());
+        }
+        // A purge keeps all settings, and does not wait for the report of a replica that is down.
+        let is_purge = Operation::of_label(name) == Some(Operation::Purge);
+        if let Some(seal) = Seal::of_label(current.app()).filter(|_| is_purge) {
+            return Ok(seal.label(name, SecretName::of_label(current.app())));
         }
         if let Some(ordinal) = self.sidecar_without_seals() {
             return Err(Unsealed::OldSidecar(ordinal));

@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use byzantine_proof::Configuration;
+use byzantine_config::Operation;
+use byzantine_proof::{Configuration, is_version_label};
 use byzantine_resource::StateType;
 use byzantine_status::AppVersionStatus;
 use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
 
 use super::succession::reconfigurable;
-use super::{Blocker, Course, Situation, Step, Succession, Unsealed};
+use super::{Blocker, Course, Obstacle, Situation, Step, Succession, Unsealed};
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::digest;
+use crate::operation::{self, Request};
 use crate::pod::Trouble;
 use crate::render::{AppVersion, USER};
 use crate::report::{VersionPhase, VersionReport, quoted};
@@ -38,6 +40,8 @@ pub(crate) enum Hold {
     Blocker(Blocker),
     /// A replica is unhealthy, or another change is under way.
     Busy,
+    /// The operation in the spec cannot begin, and nothing begins without it.
+    Operation(Obstacle),
     /// It was refused, and the spec has not changed since.
     Refused,
 }
@@ -47,9 +51,9 @@ pub(crate) enum Hold {
 pub(crate) struct Switching {
     /// The latest attempt, as it is to be written to the status.
     pub(crate) attempt: Option<SwitchStatus>,
-    /// The paused configuration, until the members have ordered it.
+    /// The paused configuration until the members have ordered it, or the end of a hopeless pause.
     pub(crate) successor: Option<Configuration>,
-    /// Why no attempt begins although the spec has another version.
+    /// Why no attempt begins although the spec has another version or an operation.
     pub(crate) hold: Option<Hold>,
 }
 
@@ -58,41 +62,66 @@ impl Switching {
     pub(crate) fn new(situation: &Situation<'_>, course: &Course, succession: &Succession) -> Self {
         let last = situation.observed.status().app.switch;
         let current = situation.pinned.configuration.as_ref();
+        let request = Request::of(&situation.observed.service);
+        let request = request.as_ref();
         let (attempt, hold) = match (last, current) {
             (Some(last), _) if last.is_release() => (Some(last), None),
             (Some(last), Some(current)) if last.is_active() => {
-                let attempt = advance(situation, current, last);
+                let attempt = advance(situation, current, last, request);
                 let refused = attempt.stage == Stage::Refused;
                 (Some(attempt), refused.then_some(Hold::Refused))
             }
-            (last, _) if !situation.desired.held_back.app => (last, None),
-            (last, _) => match begin(situation, course, succession, last.as_ref()) {
+            (Some(last), _) if stays_refused(situation, &last, request) => {
+                (Some(last), Some(Hold::Refused))
+            }
+            (last, _) if !is_asked(situation, request) => (last, None),
+            (last, _) => match begin(situation, course, succession, request) {
                 Ok(attempt) => (Some(attempt), None),
                 Err(hold) => (last, Some(hold)),
             },
         };
         let active = attempt.as_ref().filter(|it| it.is_active()).zip(current);
         Self {
-            successor: active.and_then(|(attempt, current)| paused(situation, current, attempt)),
+            successor: active.and_then(|(attempt, current)| {
+                paused(situation, current, attempt).or_else(|| abort(situation, current, attempt))
+            }),
             attempt,
             hold,
         }
     }
 }
 
+/// Whether the spec has another version, or an operation with the current ticket.
+fn is_asked(situation: &Situation<'_>, request: Option<&Request>) -> bool {
+    situation.desired.held_back.app || request.is_some_and(|it| situation.is_due(it))
+}
+
+/// Whether the spec still asks for what was refused. Only a new ticket tries an operation again.
+fn stays_refused(
+    situation: &Situation<'_>,
+    last: &SwitchStatus,
+    request: Option<&Request>,
+) -> bool {
+    let generation = situation.observed.service.metadata.generation;
+    let is_unedited =
+        situation.desired.held_back.app && last.generation == generation.unwrap_or_default();
+    // An edit of a ConfigMap or a Deployment changes the version, and not the generation.
+    last.stage == Stage::Refused
+        && (request.is_some() || is_unedited)
+        && last.wanted == wanted(situation, request)
+}
+
 fn begin(
     situation: &Situation<'_>,
     course: &Course,
     succession: &Succession,
-    last: Option<&SwitchStatus>,
+    request: Option<&Request>,
 ) -> Result<SwitchStatus, Hold> {
     let observed = situation.observed;
     let spec = &observed.service.spec;
     let generation = observed.service.metadata.generation.unwrap_or_default();
-    // An edit of a ConfigMap or a Deployment changes the version, and not the generation.
-    let refused = last.filter(|it| it.stage == Stage::Refused && it.generation == generation);
-    if refused.is_some_and(|it| it.wanted == wanted(situation)) {
-        return Err(Hold::Refused);
+    if let Some(obstacle) = request.and_then(|it| situation.obstacle(it)) {
+        return Err(Hold::Operation(obstacle));
     }
     check(situation)?;
     let current = reconfigurable(situation).map_err(Hold::Blocker)?;
@@ -100,33 +129,60 @@ fn begin(
         return Err(Hold::Blocker(Blocker::Paused));
     }
     let replicas = replicas(situation, None);
-    // The operator begins no change of any kind while a member is unwell or another is under way.
+    // The operator begins no change while another is under way, and only a purge while a member is
+    // unwell.
     let idle = course.step == Step::UpToDate && succession.next.is_none();
-    if !idle || situation.is_changing_versions() || !replicas.iter().all(|it| it.serves) {
+    let are_well = !situation.is_changing_versions() && replicas.iter().all(|it| it.serves);
+    let is_purge = request.is_some_and(|it| it.operation() == Operation::Purge);
+    if !idle || !(are_well || is_purge) {
         return Err(Hold::Busy);
     }
-    // The operators of several clusters must all arrive at the same text.
-    let name = if spec.is_distributed() {
-        format!("v{}", current.number() + 2)
-    } else {
-        format!("v{}.{generation}", observed.now)
-    };
-    let label = situation.new_label(&name, current);
-    let terms = situation.desired.settings.terms;
+    let label = label(situation, current, request)?;
+    let terms = situation.terms(request);
     let planner = Planner::new(terms, current, &replicas, time(observed.now));
-    let attempt = planner.begin(&label.map_err(Hold::Unsealed)?);
-    let attempt = attempt.map_err(|_| Hold::Busy)?;
+    let attempt = planner.begin(&label).map_err(|hold| match hold {
+        byzantine_switch::Hold::PurgeObstacle { replica } => {
+            let why = replicas[replica as usize].purge_obstacle.clone();
+            Hold::Operation(Obstacle::Replica(replica, why.unwrap_or_default()))
+        }
+        _ => Hold::Busy,
+    })?;
     Ok(SwitchStatus {
         stage: attempt.stage,
         since: observed.now,
         version: attempt.version,
         from: attempt.from,
-        wanted: wanted(situation),
+        wanted: wanted(situation, request),
         generation,
         configuration: attempt.configuration,
         trial: attempt.trial,
         detail: attempt.detail,
     })
+}
+
+/// The label of the version that is to follow the serving one.
+fn label(
+    situation: &Situation<'_>,
+    current: &Configuration,
+    request: Option<&Request>,
+) -> Result<String, Hold> {
+    let (observed, prefix) = (situation.observed, operation::prefix_after(current.app()));
+    let generation = observed.service.metadata.generation.unwrap_or_default();
+    let name = match request {
+        Some(request) => request.name(current),
+        // The operators of several clusters must all arrive at the same text.
+        None if observed.service.spec.is_distributed() => {
+            format!("{prefix}{}", current.number() + 2)
+        }
+        None => format!("{prefix}{}.{generation}", observed.now),
+    };
+    let label = situation
+        .new_label(&name, current)
+        .map_err(Hold::Unsealed)?;
+    if request.is_some() && !is_version_label(&label) {
+        return Err(Hold::Operation(Obstacle::LongLabel));
+    }
+    Ok(label)
 }
 
 /// Whether the spec asks for a switch that is possible, and allowed.
@@ -165,19 +221,16 @@ fn advance(
     situation: &Situation<'_>,
     current: &Configuration,
     mut status: SwitchStatus,
+    request: Option<&Request>,
 ) -> SwitchStatus {
     let observed = situation.observed;
-    let mut attempt = Attempt::default();
-    (attempt.stage, attempt.since) = (status.stage, time(status.since));
-    (attempt.configuration, attempt.trial) = (status.configuration, status.trial);
-    attempt.version.clone_from(&status.version);
-    attempt.from.clone_from(&status.from);
-    attempt.detail.clone_from(&status.detail);
-
     let replicas = replicas(situation, Some(&status.version));
-    let terms = situation.desired.settings.terms;
+    // An edit of the field ends a trial, so it still says whether that is a dry run.
+    let is_dry_run = request.is_some_and(|it| it.is_dry_run);
+    let terms = situation.desired.settings.terms.dry_run(is_dry_run);
     let planner = Planner::new(terms, current, &replicas, time(observed.now));
-    let attempt = planner.advance(attempt, objection(situation, &status).as_deref());
+    let objection = objection(situation, &status, request);
+    let attempt = planner.advance(attempt_of(&status), objection.as_deref());
     if attempt.stage != status.stage {
         (status.stage, status.since) = (attempt.stage, observed.now);
     }
@@ -185,10 +238,37 @@ fn advance(
     status
 }
 
+fn attempt_of(status: &SwitchStatus) -> Attempt {
+    let mut attempt = Attempt::default();
+    (attempt.stage, attempt.since) = (status.stage, time(status.since));
+    (attempt.configuration, attempt.trial) = (status.configuration, status.trial);
+    attempt.version.clone_from(&status.version);
+    attempt.from.clone_from(&status.from);
+    attempt.detail.clone_from(&status.detail);
+    attempt
+}
+
+/// The configuration that ends a pause which could only time out. That of a release must not end.
+fn abort(
+    situation: &Situation<'_>,
+    current: &Configuration,
+    attempt: &SwitchStatus,
+) -> Option<Configuration> {
+    let replicas = replicas(situation, Some(&attempt.version));
+    let (terms, now) = (situation.desired.settings.terms, situation.observed.now);
+    let planner = Planner::new(terms, current, &replicas, time(now));
+    let abort = planner.abort(&attempt_of(attempt));
+    abort.filter(|_| !attempt.is_release())
+}
+
 /// Why the operator cannot go on with an attempt.
-fn objection(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String> {
-    let unchanged = attempt.wanted == wanted(situation)
-        && situation.desired.held_back.app
+fn objection(
+    situation: &Situation<'_>,
+    attempt: &SwitchStatus,
+    request: Option<&Request>,
+) -> Option<String> {
+    let unchanged = attempt.wanted == wanted(situation, request)
+        && (situation.desired.held_back.app || request.is_some())
         && !converts_on_writable_root(situation);
     // Once it is approved, the pause may be ordered whatever the spec says.
     // Where it waits for other operators, the owner must still be able to withdraw.
@@ -224,6 +304,8 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
         replica.app = report
             .and_then(|it| it.app_version.as_ref())
             .map(app_status);
+        let obstacle = observed.held_data(ordinal).and_then(|it| it.purge_obstacle);
+        replica.purge_obstacle = obstacle.as_deref().map(quoted);
         replica.trouble = trouble.map(ToString::to_string);
         // Until its sidecar reports the new label, the pod may be that of the old version.
         let is_new = replica
@@ -281,8 +363,11 @@ fn time(seconds: i64) -> Duration {
     Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 
-/// Names the versions that the spec asks all members to run.
-fn wanted(situation: &Situation<'_>) -> String {
+/// Names the versions that the spec asks all members to run, and its operation.
+fn wanted(situation: &Situation<'_>, request: Option<&Request>) -> String {
+    if let Some(request) = request {
+        return digest::short(&json!([wanted(situation, None), request.digest()]));
+    }
     let spec = &situation.observed.service.spec;
     let all = (0..situation.sizes.replicas).map(|it| AppVersion::wanted(spec, it));
     let (all, change) = (json!(all.collect::<Vec<_>>()), &situation.desired.settings);

@@ -7,6 +7,7 @@
 )]
 
 mod api_server;
+mod commands;
 mod epochs;
 mod refusals;
 mod remote;

@@ -24,6 +24,7 @@ const CONDITIONS: &[&str] = &[
     "SelfContained",
     "ReplaysIsolated",
     "BehaviorCurrent",
+    "Ticket",
 ];
 
 fn runbook() -> String {
@@ -54,6 +55,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = reasons.chain(isolation.map(|reason| format!("{reason:?}")));
     let behavior = byzantine_operator::assess::BehaviorReason::ALL.iter();
     let reasons = reasons.chain(behavior.map(|reason| format!("{reason:?}")));
+    let ticket = byzantine_operator::assess::TicketReason::ALL.iter();
+    let reasons = reasons.chain(ticket.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());
 }

@@ -11,6 +11,7 @@ mod cluster;
 mod consortium;
 mod convergence;
 mod convictions;
+mod exec_and_purge;
 mod fields;
 mod gateways;
 mod incarnations;

@@ -422,6 +422,17 @@ const RULES: &[(&str, &str, &str)] = &[
         "outbound.replays: a blocked replay that is only reported can lose acknowledged writes; \
          remove `app.state.replay: Report`, or choose Allow",
     ),
+    (
+        "spec",
+        "!has(self.exec) || !has(self.purge)",
+        "purge: a ticket is good for one operation; remove it, or remove exec",
+    ),
+    (
+        "spec",
+        "(!has(self.exec) && !has(self.purge)) || self.app.state.type == 'Directory'",
+        "exec, purge: only the data of a Directory app can be changed by a command, or purged; \
+         remove the field",
+    ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
 ];

@@ -29,14 +29,16 @@ const RECONFIGURED: [&str; 15] = [
     "schedules",
 ];
 
-/// The settings of an app version that are no fields of its `AppVersion`.
-const SEALED: [&str; 6] = [
+/// The settings of an app version that are no fields of its `AppVersion`, and the operations.
+const SEALED: [&str; 8] = [
     "app.agreedTiming",
     "app.readers",
     "app.secretGeneration",
     "app.state.restartAtMost",
     "app.state.restartEvery",
     "app.state.type",
+    "exec",
+    "purge",
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -245,7 +245,7 @@ impl World {
         busy
     }
 
-    fn put(&mut self, kind: Kind, name: &str, mut body: Value) {
+    pub(crate) fn put(&mut self, kind: Kind, name: &str, mut body: Value) {
         self.made += 1;
         let old = self
             .observed
@@ -371,7 +371,7 @@ impl World {
         let name = names::enrolment_config_map(NAME);
         let owners = json!([{
             "apiVersion": "v1", "kind": "ByzantineService", "name": NAME,
-            "controller": true, "uid": "the-service",
+            "controller": true, "uid": self.observed.service.metadata.uid,
         }]);
         let map = self.observed.object(Kind::ConfigMap, &name);
         let mut body = map.map_or(json!({}), |it| it.body.clone());
