@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_config::{Seal, StateDirectory};
+use byzantine_config::{Operation, Seal, StateDirectory};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
 use byzantine_proof::{Chain, Digest, Handover, INITIAL_VERSION, ResponseLeaf};
@@ -125,7 +125,10 @@ impl<'a> Replays<'a> {
     fn doubt(&self, finding: &Finding, counts: &Counts) -> Option<Stop> {
         let lost = counts.lost_write;
         let lost = lost.filter(|_| self.settings.state.kind != StateKind::None);
-        let doubt = self.apps.doubt(finding);
+        let doubt = self
+            .apps
+            .doubt(finding)
+            .or_else(|| purged(self.copy.chain()));
         doubt.or(counts.withdrawn.map(withdrawn)).or_else(|| {
             let why = format!(
                 "call {} has a certified 502, so the log does not say what it did to the state",
@@ -319,6 +322,14 @@ impl<'a> Replays<'a> {
             _ if self.settings.state.kind == StateKind::None => Ok(false),
             None if label == INITIAL_VERSION => Ok(false),
             Some(Handover::Replay) => Ok(true),
+            _ if Operation::of_label(label) == Some(Operation::Exec) => {
+                let why = format!(
+                    "before sequence {sequence} the administrators applied a command to the app's \
+                     files, of which the log has only the digest in the label {label}"
+                );
+                let next = "ask them why, and compare the replicas' ledgers with `byz audit`, without --replay";
+                Err(Stop::undecided(Cause::SnapshotSwitch, why, next))
+            }
             _ => {
                 let why = format!(
                     "from sequence {sequence} on, version {label} of the app ran on a snapshot of \
@@ -455,14 +466,14 @@ impl Running {
 }
 
 /// The pause at which a version with a seal took over a snapshot. It lies before `sequence` and
-/// before the `later` pause, even if administrators have used a label twice.
+/// before the `later` pause, even if administrators have used a label twice. No operation is repeated.
 fn repeated_handover(
     chain: &Chain,
     label: &str,
     sequence: Sequence,
     later: Option<&Pause>,
 ) -> Option<Pause> {
-    Seal::of_label(label)?;
+    Seal::of_label(label).filter(|_| Operation::of_label(label).is_none())?;
     let (pause, _) = Pause::before(chain, label)?;
     let is_earlier = pause.sequence < later.map_or(sequence, |it| it.sequence);
     (is_earlier && pause.switch.handover == Handover::Snapshot).then_some(pause)
@@ -493,6 +504,17 @@ fn withdrawn(request: Position) -> Stop {
     );
     let next = "ask them why, and compare any difference with what that request had changed";
     Stop::undecided(Cause::VoidRequest, why, next)
+}
+
+/// Rule 95: neither the service nor its auditor may still have the files that the app started from.
+fn purged(chain: &Chain) -> Option<Stop> {
+    let mut labels = chain
+        .configurations()
+        .map(byzantine_proof::Configuration::app);
+    let label = labels.find(|it| Operation::of_label(it) == Some(Operation::Purge))?;
+    let why = format!("the purge of version {label} has removed files that the app started from");
+    let next = "audit a backup from before that purge";
+    Some(Stop::undecided(Cause::NoBase, why, next))
 }
 
 /// Rule 85: nothing in the log says what the adopted files contain.
