@@ -23,6 +23,7 @@ use crate::commands::check::CheckArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::doctor::DoctorArguments;
 use crate::commands::evidence::EvidenceArguments;
+use crate::commands::exec::ExecArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::export::ExportArguments;
 use crate::commands::keygen::KeygenArguments;
@@ -31,6 +32,7 @@ use crate::commands::migrate::MigrateArguments;
 use crate::commands::online_backup::OnlineBackupArguments;
 use crate::commands::policy::PolicyArguments;
 use crate::commands::proxy::ProxyArguments;
+use crate::commands::purge::PurgeArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::reconfigure::ReconfigureArguments;
 use crate::commands::recover::RecoverArguments;
@@ -148,6 +150,10 @@ pub(crate) enum Command {
     Reconfigure(Box<ReconfigureArguments>),
     /// Take a certified snapshot of a Directory app now
     Snapshot(SnapshotArguments),
+    /// Apply a command to the app's files, once and on all replicas
+    Exec(ExecArguments),
+    /// Remove every copy of the data that the app has deleted
+    Purge(PurgeArguments),
     /// Give up a write that crashes or hangs the app in every replay
     Void(VoidArguments),
     /// Give a replica on Kubernetes new volumes on another node

@@ -10,6 +10,7 @@ pub(crate) mod check;
 #[cfg(target_os = "linux")]
 pub(crate) mod doctor;
 pub(crate) mod evidence;
+pub(crate) mod exec;
 #[cfg(target_os = "linux")]
 pub(crate) mod export;
 pub(crate) mod keygen;
@@ -18,6 +19,7 @@ pub(crate) mod migrate;
 pub(crate) mod online_backup;
 pub(crate) mod policy;
 pub(crate) mod proxy;
+pub(crate) mod purge;
 #[cfg(target_os = "linux")]
 pub(crate) mod reconfigure;
 pub(crate) mod recover;

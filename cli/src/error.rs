@@ -156,6 +156,8 @@ pub(crate) enum CliError {
          this again"
     )]
     NoReplica { attempts: String },
+    #[error("{why}\n  next: {next}")]
+    Undecided { why: String, next: String },
     #[error("no replica has made a backup\n{attempts}")]
     NoBackup { attempts: String },
     #[cfg(target_os = "linux")]
@@ -316,6 +318,7 @@ impl CliError {
             | Self::NoStatus { .. }
             | Self::NoVoidStatus { .. }
             | Self::NoReplica { .. }
+            | Self::Undecided { .. }
             | Self::Kubectl { .. }
             | Self::Unreachable { .. }
             | Self::NoConfiguration { .. }

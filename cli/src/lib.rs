@@ -32,8 +32,8 @@ use crate::arguments::{Arguments, Command};
 #[cfg(target_os = "linux")]
 use crate::commands::{audit, bench, doctor, export, migrate, reconfigure, run, verify_backup};
 use crate::commands::{
-    backup, call, check, evidence, keygen, online_backup, policy, proxy, recover, replace,
-    snapshot, status, verify, void,
+    backup, call, check, evidence, exec, keygen, online_backup, policy, proxy, purge, recover,
+    replace, snapshot, status, verify, void,
 };
 use crate::error::CliError;
 use crate::kubernetes::kubectl;
@@ -86,6 +86,8 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
         Command::Recover(arguments) => block_on(recover::execute(&arguments)),
         Command::Snapshot(arguments) => block_on(snapshot::execute(arguments)),
+        Command::Exec(arguments) => block_on(exec::execute(arguments)),
+        Command::Purge(arguments) => block_on(purge::execute(arguments)),
         Command::Void(arguments) => block_on(void::execute(arguments)),
         Command::Replace(arguments) => block_on(replace::execute(arguments)),
         Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),

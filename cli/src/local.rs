@@ -5,6 +5,7 @@ pub(crate) mod configurations;
 pub(crate) mod exchange;
 pub(crate) mod legacy;
 pub(crate) mod manifest;
+pub(crate) mod operation;
 pub(crate) mod reconfiguration;
 pub(crate) mod replica_keys;
 pub(crate) mod settings;

@@ -4,7 +4,7 @@
 pub(super) const GROUPS: [(&str, &str); 5] = [
     ("Start", "run call status doctor check"),
     ("Verify", "policy proxy verify evidence audit"),
-    ("Operate", "reconfigure replace snapshot void"),
+    ("Operate", "reconfigure replace snapshot exec purge void"),
     (
         "Back up",
         "online-backup verify-backup recover backup restore export",

@@ -8,6 +8,7 @@
 mod archive;
 mod backoff;
 mod changes;
+mod command;
 mod configuration;
 mod creation;
 mod directory;
@@ -21,6 +22,7 @@ mod options;
 mod outbound;
 mod plan;
 mod ports;
+mod purging;
 mod quarantine;
 mod readers;
 mod readiness;

@@ -35,6 +35,9 @@ pub(crate) const RECOVERY_REPORTS: &str = "recovery/reports";
 /// In a replica's directory: the label of the version that its app's files belong to.
 pub(crate) const LABEL_FILE: &str = "version";
 
+/// In the data directory and in a replica's: the label of the last purge that is complete there.
+pub(crate) const PURGED_FILE: &str = "purged";
+
 /// `DIR/replica-I`.
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);

@@ -3,6 +3,7 @@
 mod replicas;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 #[cfg(target_os = "linux")]
 use byzantine_config::Config;
@@ -10,7 +11,6 @@ use byzantine_config::Config;
 use byzantine_sidecar::SidecarError;
 use clap::Args;
 
-#[cfg(target_os = "linux")]
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::resource_name_or;
@@ -26,6 +26,47 @@ pub(crate) struct ServiceArguments {
     pub(crate) kubectl: Kubectl,
     #[command(flatten)]
     pub(crate) local: TargetArguments,
+}
+
+/// A service whose orchestrator speaks for all replicas: the operator, or `byz run`.
+#[derive(Debug, Args)]
+pub(crate) struct WholeService {
+    /// The name of a service on Kubernetes
+    #[arg(value_parser = resource_name_or("--data DIR"), conflicts_with = "data")]
+    pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) kubectl: Kubectl,
+    /// The data directory of `byz run` [default: the only one in .byzantine]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Under `byz run`: the longest pause [default: that of the run]
+    #[arg(long, value_name = "TIME", conflicts_with = "name", value_parser = pause)]
+    pub(crate) max_pause: Option<Duration>,
+}
+
+fn pause(text: &str) -> Result<Duration, &'static str> {
+    let range = Duration::from_secs(1)..=Duration::from_hours(24);
+    let time = humantime::parse_duration(text)
+        .ok()
+        .filter(|it| range.contains(it));
+    time.ok_or("write a time from 1s to 24h, such as 10m")
+}
+
+impl WholeService {
+    pub(crate) async fn replicas(&self) -> Result<Replicas, CliError> {
+        let local = TargetArguments {
+            config: None,
+            replica: None,
+            data: self.data.clone(),
+        };
+        let (name, kubectl) = (self.name.clone(), self.kubectl.clone());
+        Replicas::find(&ServiceArguments {
+            name,
+            kubectl,
+            local,
+        })
+        .await
+    }
 }
 
 /// Which replicas a command is for.

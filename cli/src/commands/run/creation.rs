@@ -78,13 +78,22 @@ pub(super) fn record(
     if never_served(directory) {
         Base::forget(directory)?;
     }
+    scan(service, project, directory).map(Some)
+}
+
+/// Reads the project, without the edits of a `Directory` app's data.
+pub(super) fn scan(
+    service: &ByzantineService,
+    project: &ProjectArguments,
+    directory: &Path,
+) -> Result<Scan, CliError> {
     let mut scan = Scan::new(project, directory)?;
     let state = &service.spec.app.state;
     if state.kind == StateType::Directory {
         let exclude = Exclude::new(&state.exclude).map_err(SidecarError::from)?;
         scan.keep_data(replicas(directory), &exclude);
     }
-    Ok(Some(scan))
+    Ok(scan)
 }
 
 /// Copies a lost record from a replica's pin, so that a later member gets the same rule.

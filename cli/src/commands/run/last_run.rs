@@ -83,6 +83,9 @@ impl LastRun {
         archive: Option<&Path>,
         no_schedules: bool,
     ) -> Result<(), CliError> {
+        // They are for the operator, and a command may hold personal data.
+        let mut additions = additions.clone();
+        (additions.exec, additions.purge) = (None, None);
         let before = Self::read(directory, false)?;
         let schedules_pending = no_schedules
             || before.schedules_pending
@@ -92,7 +95,7 @@ impl LastRun {
             return Ok(());
         }
         let last = Self {
-            additions: additions.clone(),
+            additions,
             archive: archive.map(Path::to_owned),
             schedules_pending,
         };

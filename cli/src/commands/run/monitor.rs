@@ -18,6 +18,7 @@ use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::backoff::Backoff;
+use super::command::Place;
 use super::launch;
 use super::quarantine::{prune, quarantine};
 use super::readiness::{RestartRequest, is_working, sidecar_responds, wants_restart};
@@ -81,6 +82,7 @@ struct AppState {
     state: StateType,
     /// Present if the sidecar decides when the app starts and stops.
     control: Option<Control>,
+    place: Place,
     /// How long a `Directory` app has to save after SIGTERM.
     stop_grace: Duration,
     /// Its sidecar's data directory, and the label of its version.
@@ -130,6 +132,11 @@ impl ProcessMonitor {
                     .then(|| Control::of(&run.replica(replica))),
                 ledger: run.replica(replica).ledger(),
                 label: version.label.clone(),
+                place: Place {
+                    version: version.clone(),
+                    replica,
+                    port,
+                },
                 stop_grace: launch::stop_grace(plan),
             }),
         })
@@ -317,12 +324,22 @@ impl ProcessMonitor {
         self.app.as_ref()?.control.as_ref()
     }
 
-    /// Returns at once, unless a sidecar decides when the process starts.
+    /// Returns at once, unless a sidecar decides when the process starts. Runs its commands meanwhile.
     async fn wait_for_start(&self) -> Option<Session> {
         if self.app.as_ref().is_some_and(|app| app.follows_sidecar) {
             sidecar_responds(&self.status).await;
         }
-        Some(self.control()?.wait_for_start().await)
+        let (control, app) = (self.control()?, self.app.as_ref()?);
+        loop {
+            let session = control.wait_for_start().await;
+            if !session.is_command() {
+                return Some(session);
+            }
+            match self.prepare().await {
+                Ok(()) => Box::pin(app.place.run(control, session)).await,
+                Err(error) => self.shared.console.warn(error.to_string()).await,
+            }
+        }
     }
 
     async fn stop_diverged(&self, wanted: RestartRequest, process: Process) {

@@ -1,6 +1,7 @@
 //! Decides which replicas run: follows the service's configuration, and carries out the changes
 //! that the options or `byz reconfigure` ask for.
 
+mod operation;
 mod switch;
 
 use std::time::{Duration, Instant};
@@ -8,19 +9,21 @@ use std::time::{Duration, Instant};
 use byzantine_proof::{Change, Configuration, Digest, Member, Membership};
 use byzantine_resource::Http;
 use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::telemetry::status::Status;
+use byzantine_status::WholeStatus;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use super::changes::{self, Changes};
 use super::last_run::LastRun;
-use super::readiness;
 use super::supervisor::Supervisor;
 use super::version::Version;
+use super::{purging, readiness};
 use crate::client::http_client::HttpClient;
 use crate::error::CliError;
+use crate::files::paths::PURGED_FILE;
 use crate::host::console::Console;
+use crate::local::operation::Request;
 use crate::local::reconfiguration::{self, Local};
 use crate::service::data::{ServiceRecord, Size};
 
@@ -39,6 +42,10 @@ pub(super) struct Reconciler {
     serving: Version,
     /// The version to switch to.
     next: Option<Version>,
+    /// What an administrator waits for that switch to do.
+    request: Option<Request>,
+    /// The label of the last purge, until this run has seen it complete.
+    purge: Option<String>,
     current: Configuration,
     members: watch::Sender<Membership>,
     /// The configuration and the approved successor for which the replicas are arranged.
@@ -64,6 +71,8 @@ impl Reconciler {
             local: Local::new(serving.run.path()),
             serving,
             next,
+            request: None,
+            purge: None,
             current,
             members,
             arranged: None,
@@ -77,10 +86,16 @@ impl Reconciler {
         let next = self.pending()?;
         // A replica that cannot join must not keep the members from starting.
         self.arrange_replicas(next.as_ref(), self.size()).await?;
+        self.purge = self.local.chain()?.as_ref().and_then(purging::latest);
+        if !self.is_switch_approved() {
+            self.withdraw_command()?;
+        }
+        let resumed = self.next.as_ref().map(|it| it.label.as_str());
+        self.desk().end_interrupted(resumed)?;
         self.distribute(next.as_ref())
     }
 
-    /// Makes the changes that the options ask for, and then those of `byz reconfigure`.
+    /// Makes the changes that the options ask for, and then those of other commands.
     pub(super) async fn run(&mut self, changes: Option<Changes>) {
         if self.is_switch_approved() {
             self.switch().await;
@@ -97,6 +112,9 @@ impl Reconciler {
         }
         loop {
             self.tick().await;
+            let purged = self.continue_purge().await;
+            let operated = Box::pin(self.operate()).await;
+            self.complain_once(purged.and(operated)).await;
         }
     }
 
@@ -179,14 +197,46 @@ impl Reconciler {
 
     /// Follows the data directory once. An error is reported, and the next call tries again.
     async fn tick(&mut self) {
-        if let Err(error) = self.follow().await {
-            let text = error.to_string();
-            if self.reported != text {
-                self.console.complain(&text).await;
-                self.reported = text;
+        let followed = self.follow().await;
+        self.complain_once(followed).await;
+        sleep(PERIOD).await;
+    }
+
+    async fn complain_once(&mut self, result: Result<(), CliError>) {
+        if let Err(text) = result.map_err(|it| it.to_string())
+            && self.reported != text
+        {
+            self.console.complain(&text).await;
+            self.reported = text;
+        }
+    }
+
+    /// Rule 95: removes the copies of the last purge that have become needless.
+    async fn continue_purge(&mut self) -> Result<(), CliError> {
+        let is_settled = self.current.switch().is_none() && self.local.successor()?.is_none();
+        let Some(label) = self.purge.clone().filter(|_| is_settled) else {
+            return Ok(());
+        };
+        let is_due = |it: &std::path::Path| {
+            !std::fs::read(it.join(PURGED_FILE)).is_ok_and(|it| it == label.as_bytes())
+        };
+        let (mut is_complete, statuses) = (true, self.statuses::<WholeStatus>().await);
+        for (number, status) in statuses.into_iter().enumerate() {
+            let (replica, purge) = (
+                self.serving.run.replica(number),
+                status.and_then(|it| it.held?.purge),
+            );
+            match purge.filter(|it| it.is_done && it.label == label) {
+                _ if !is_due(&replica.0) => {}
+                Some(_) => block_in_place(|| purging::of_replica(&replica, &label))?,
+                None => is_complete = false,
             }
         }
-        sleep(PERIOD).await;
+        if is_due(self.local.path()) {
+            block_in_place(|| purging::of_service(self.local.path(), &label))?;
+        }
+        self.purge.take_if(|_| is_complete);
+        Ok(())
     }
 
     async fn follow(&mut self) -> Result<(), CliError> {
@@ -257,6 +307,7 @@ impl Reconciler {
             );
             self.console.complain(text).await;
         }
+        self.purge = purging::latest(&chain);
         self.members.send_replace(members.clone());
         self.current = current.clone();
         Ok(())
@@ -324,7 +375,7 @@ impl Reconciler {
         self.current.membership().n()
     }
 
-    async fn statuses(&self) -> Vec<Option<Status>> {
+    async fn statuses<T: serde::de::DeserializeOwned + Send + 'static>(&self) -> Vec<Option<T>> {
         readiness::statuses(&self.client, self.serving.plan.port, self.size()).await
     }
 

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_config::SecretName;
+use byzantine_config::{Command, Operation, SecretName};
 use byzantine_determinism::Secret;
 use byzantine_proof::Configuration;
 use byzantine_sidecar::SidecarError;
@@ -59,13 +59,14 @@ pub(super) fn check_confirmation(label: Option<&str>, serving: &str) -> Result<(
     }
 }
 
-/// The label for a new attempt. A rotation gets a secret that no earlier attempt has shown to anybody.
+/// The label for a new attempt with this name. A rotation gets a secret that no earlier attempt has shown to anybody.
 pub(super) fn new_label(
+    name: String,
     plan: &Plan,
     old: &Settings,
     current: &Configuration,
 ) -> Result<String, CliError> {
-    let (name, new) = (new_name(current), plan.settings());
+    let new = plan.settings();
     if !new.need_seal(old, current.app()) {
         return Ok(name);
     }
@@ -85,11 +86,24 @@ pub(super) fn new_label(
 }
 
 /// The version's number, and a random part, since each attempt needs a label of its own.
-fn new_name(current: &Configuration) -> String {
+pub(super) fn new_name(current: &Configuration) -> String {
+    let random = getrandom::u32().expect("every supported system has random bytes");
+    format!("{}-{random:08x}", stem(current))
+}
+
+/// The name of an attempt with this command, or else of one that purges. A purge leaves nothing behind
+/// before its pause, which takes a configuration's number.
+pub(super) fn operation_name(command: Option<&Command>, current: &Configuration) -> String {
+    match command {
+        Some(command) => command.name(&stem(current)),
+        None => Operation::purge_name(&format!("{}-{}", stem(current), current.number())),
+    }
+}
+
+fn stem(current: &Configuration) -> String {
     let number = current.app().trim_start_matches('v').split('-').next();
     let number: u32 = number.and_then(|it| it.parse().ok()).unwrap_or(1);
-    let random = getrandom::u32().expect("every supported system has random bytes");
-    format!("v{}-{random:08x}", number.saturating_add(1))
+    format!("v{}", number.saturating_add(1))
 }
 
 fn named_file(directory: &Path, name: Option<SecretName>) -> PathBuf {

@@ -3,19 +3,22 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use byzantine_proof::INITIAL_VERSION;
+use byzantine_config::Operation;
+use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{Additions, StateType};
+use byzantine_sidecar::storage::directory_snapshots::Listing;
 use byzantine_switch::Terms;
 
 use super::changes::{self, Changes};
 use super::directory::RunDirectory;
 use super::plan::Plan;
-use super::{ChangeArguments, sealing};
+use super::{ChangeArguments, creation, sealing, variables};
 use crate::error::CliError;
 use crate::files::paths::{LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
 use crate::host::app::command::Template;
 use crate::host::executable;
 use crate::host::project::{self, Base, Scan, Stage};
+use crate::local::operation::Request;
 use crate::local::reconfiguration::Local;
 use crate::local::versions::{Description, discard_next};
 use crate::output::summary;
@@ -108,7 +111,8 @@ impl Version {
             next
         } else {
             scan.map(Scan::stage).transpose()?;
-            let label = sealing::new_label(plan, &serving.settings(), &changes.current)?;
+            let name = sealing::new_name(&changes.current);
+            let label = sealing::new_label(name, plan, &serving.settings(), &changes.current)?;
             Description::of(plan, &label)
         };
         serving.write(&serving_file)?;
@@ -121,6 +125,50 @@ impl Version {
         ))
     }
 
+    /// Records the version that an administrator's request leads to from this one, so that an
+    /// interrupted switch can continue.
+    pub(super) fn stage_operation(
+        &self,
+        request: &Request,
+        current: &Configuration,
+    ) -> Result<Self, CliError> {
+        let (plan, directory) = (&self.plan, self.run.path());
+        let name = sealing::operation_name(request.command.as_ref(), current);
+        let label = sealing::new_label(name, plan, &plan.settings(), current)?;
+        let mut next = Self {
+            label,
+            ..self.clone()
+        };
+        if let Err(hold) = next.terms(self).allowing_replay().handover() {
+            let (problem, next) = (hold.to_string(), hold.next_step());
+            return Err(CliError::Usage { problem, next });
+        }
+        if request.takes_project {
+            let mut scan = creation::scan(&plan.service, &plan.project, directory)?;
+            variables::compare(plan, directory, &mut scan);
+            scan.stage()?;
+            files::write_atomically(&directory.join(UNPROVEN_FILE), b"")?;
+            next = next.with_next_base()?;
+        } else {
+            Base::stage_unchanged(directory)?;
+        }
+        Description::of(plan, &next.label).write(&directory.join(NEXT_VERSION_FILE))?;
+        Ok(next)
+    }
+
+    /// Rule 95: this next version, without the files of its base that a snapshot replaces or deletes.
+    pub(super) fn without(&self, listing: &Listing) -> Result<Self, CliError> {
+        Base::trim_next(self.run.path(), self.plan.command.layout(), listing)?;
+        self.clone().with_next_base()
+    }
+
+    fn with_next_base(self) -> Result<Self, CliError> {
+        let (plan, directory) = (&self.plan, self.run.path());
+        let base = Base::open(Stage::Next, &plan.project, directory, plan.command.layout())?;
+        let run = self.run.with(Some(base));
+        Ok(Self { run, ..self })
+    }
+
     /// The terms that the manifest sets for a switch from `old` to this version.
     pub(super) fn terms(&self, old: &Self) -> Terms {
         let (old, new, service) = (
@@ -128,7 +176,8 @@ impl Version {
             self.plan.settings(),
             &self.plan.service,
         );
-        Terms::between(&old, &new, &service.spec, service.additions())
+        let terms = Terms::between(&old, &new, &service.spec, service.additions());
+        Operation::of_label(&self.label).map_or(terms, |it| terms.for_operation(it, &service.spec))
     }
 
     /// Whether a replica last ran this version.

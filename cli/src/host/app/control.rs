@@ -16,7 +16,8 @@ use std::sync::Once;
 use std::time::Duration;
 
 use byzantine_sidecar::executor::{
-    APP_FAILED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, START_APP, TERMINATE_APP,
+    APP_FAILED, COMMAND_ENDED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, RUN_COMMAND, START_APP,
+    TERMINATE_APP,
 };
 use byzantine_sidecar::runtime::unix_socket;
 use nix::sys::signal::{Signal, kill};
@@ -49,6 +50,7 @@ pub(crate) struct Session {
     stream: UnixStream,
     /// The grace period in milliseconds, as far as its digits have arrived.
     grace: u32,
+    is_command: bool,
 }
 
 /// How the sidecar wants the app to end.
@@ -81,14 +83,26 @@ impl Control {
         self.end_app().await;
         // The files of a crash-safe app count however it has ended.
         self.settle_files();
+        // A command's input is left if its run was killed. A failure here keeps no app from starting.
+        let _ = self.set_input(b"");
         loop {
             if let Ok(mut stream) = unix_socket::connect(&self.socket).await
-                && stream.read_u8().await.is_ok_and(|byte| byte == START_APP)
+                && let Ok(byte @ (START_APP | RUN_COMMAND)) = stream.read_u8().await
             {
-                return Session { stream, grace: 0 };
+                let is_command = byte == RUN_COMMAND;
+                return Session {
+                    stream,
+                    grace: 0,
+                    is_command,
+                };
             }
             sleep(CONNECT_PAUSE).await;
         }
+    }
+
+    /// Sets the standard input of the next process, which is the content of its lock.
+    pub(crate) fn set_input(&self, input: &[u8]) -> io::Result<()> {
+        fs::write(&self.lock, input)
     }
 
     /// Kills what is left of the app, and waits until it is gone.
@@ -175,6 +189,17 @@ fn is_locked(path: &Path) -> io::Result<bool> {
 }
 
 impl Session {
+    /// Whether the sidecar asks for an administrator's command in place of the app.
+    pub(crate) const fn is_command(&self) -> bool {
+        self.is_command
+    }
+
+    /// Tells the sidecar the exit code of that command.
+    pub(crate) async fn reply_exit(mut self, code: u8) {
+        let reply = format!("{}{code}", char::from(COMMAND_ENDED));
+        let _ = self.stream.write_all(reply.as_bytes()).await;
+    }
+
     /// Waits until the sidecar wants the app to end. Dropping this future changes nothing.
     pub(crate) async fn stop_wanted(&mut self) -> Stop {
         loop {
@@ -221,7 +246,7 @@ impl Session {
     }
 }
 
-/// Opens the empty file that becomes the app's standard input, and locks it.
+/// Opens the file that becomes the app's standard input, and locks it.
 pub(crate) fn locked_input(lock: &Path) -> io::Result<File> {
     if !lock.exists() {
         File::create(lock)?;

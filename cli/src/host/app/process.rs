@@ -48,6 +48,19 @@ pub(crate) struct Launch {
 }
 
 impl Launch {
+    /// Starts it in a process group of its own.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        command
+            .args(&self.arguments)
+            .envs(self.environment.iter().cloned());
+        command
+            .current_dir(&self.directory)
+            .process_group(0)
+            .kill_on_drop(true);
+        command
+    }
+
     /// The start with the shared port, unless that has failed.
     pub(crate) fn with_shared_port(&self) -> Option<(Arc<Self>, SharedPort)> {
         self.shared_port
@@ -90,14 +103,7 @@ impl Process {
             // A full disk must not keep the app from starting.
             let _ = OutputPipe::request_marks(&mut pipes, &file);
         }
-        let mut command = Command::new(&launch.program);
-        command
-            .args(&launch.arguments)
-            .envs(launch.environment.iter().cloned());
-        command
-            .current_dir(&launch.directory)
-            .process_group(0)
-            .kill_on_drop(true);
+        let mut command = launch.command();
         command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
         let mut child = command.spawn().map_err(failed)?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());

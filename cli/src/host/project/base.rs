@@ -7,6 +7,7 @@ mod audited;
 mod data;
 mod databases;
 mod exported;
+mod purged;
 mod restored;
 mod written;
 
@@ -30,6 +31,8 @@ use crate::files::{read_error, read_record, write_error};
 use crate::host::project::ProjectError;
 use crate::output::summary;
 use crate::{files, output};
+
+use purged::Purged;
 
 pub(crate) use audited::{AuditBase, RecordedBase};
 
@@ -107,6 +110,8 @@ struct Record {
     /// A keyed digest of each environment variable at the first run of this version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     variables: Option<BTreeMap<String, String>>,
+    #[serde(default, skip_serializing_if = "Purged::is_empty")]
+    purged: Purged,
 }
 
 /// The project of a run: the part of a [`Record`] that the next run inherits.
@@ -300,7 +305,7 @@ impl Scan {
             output::warn(format_args!(
                 "the replicas do not get the edits of these files, which belong to data that the \
                  app may have written: {}\n  The service keeps its own data. To change that, send \
-                 requests, or switch to a version that migrates it when it starts.",
+                 requests, or use `byz exec -- COMMAND`.",
                 output::abridged(&paths, MAX_NAMED)
             ));
         }
@@ -444,17 +449,18 @@ impl Recorder<'_> {
         project: Option<&Path>,
         earlier: Option<&Record>,
     ) -> Result<Record, ProjectError> {
+        let purged = earlier.map(|it| it.purged.clone()).unwrap_or_default();
         let mut version = Tree::default();
         if let Some(root) = project {
             let linked = self.arguments.linked(root)?;
-            version = self.tree(root, &Source::Project { linked: &linked })?;
+            version = self.tree(root, &Source::Project { linked: &linked }, &purged.project)?;
         }
         let seed = if let Some(earlier) = earlier {
             version.keep_times_of(&earlier.version);
-            self.compare_seed(&earlier.seed);
+            self.compare_seed(&earlier.seed, &purged.seed);
             earlier.seed.clone()
         } else {
-            let seed = self.seed()?;
+            let seed = self.seed(&[])?;
             self.store.sync(&seed)?;
             seed
         };
@@ -465,12 +471,13 @@ impl Recorder<'_> {
             seed,
             left_out: Vec::new(),
             variables: None,
+            purged,
         })
     }
 
-    fn seed(&self) -> Result<Tree, ProjectError> {
+    fn seed(&self, purged: &[StoredPath]) -> Result<Tree, ProjectError> {
         if let Some(given) = &self.arguments.seed_dir {
-            return self.tree(&existing("--seed-dir", given)?, &Source::Seed);
+            return self.tree(&existing("--seed-dir", given)?, &Source::Seed, purged);
         }
         let empty = Entry {
             content: Content::Directory,
@@ -484,11 +491,11 @@ impl Recorder<'_> {
     }
 
     /// Reading the seed again also repairs its stored files.
-    fn compare_seed(&self, recorded: &Tree) {
+    fn compare_seed(&self, recorded: &Tree, purged: &[StoredPath]) {
         if self.arguments.seed_dir.is_none() {
             return;
         }
-        let difference = match self.seed().map(|seed| seed.edits_since(recorded)) {
+        let difference = match self.seed(purged).map(|seed| seed.edits_since(recorded)) {
             Ok(edits) if edits.is_empty() => return,
             Ok(edits) => summary(&edits),
             Err(_) => "it cannot be read".to_owned(),
@@ -499,8 +506,17 @@ impl Recorder<'_> {
         ));
     }
 
-    fn tree(&self, root: &Path, source: &Source<'_>) -> Result<Tree, ProjectError> {
-        let listing = scan::list(root, self.directory, source)?;
+    fn tree(
+        &self,
+        root: &Path,
+        source: &Source<'_>,
+        purged: &[StoredPath],
+    ) -> Result<Tree, ProjectError> {
+        let (mut listing, is_purged) = (
+            scan::list(root, self.directory, source)?,
+            purged::covering(purged),
+        );
+        listing.found.retain(|it| !is_purged(&it.path));
         if !listing.skipped.is_empty() {
             let paths: Vec<_> = listing.skipped.iter().map(|path| path.display()).collect();
             output::warn(format_args!(

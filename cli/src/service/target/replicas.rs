@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_config::CommandResult;
 use byzantine_proof::Digest;
 use byzantine_recovery::Position;
 use futures_util::future::join_all;
@@ -122,6 +123,15 @@ impl Replicas {
         Err(attempts.join("\n"))
     }
 
+    /// How the last command has ended on each replica that tells, with its number.
+    pub(crate) async fn command_results(&self) -> Vec<(usize, CommandResult)> {
+        let results = join_all(self.all.iter().map(Replica::command_result)).await;
+        let numbered = self.numbers().zip(results);
+        numbered
+            .filter_map(|(number, it)| Some((number, it?)))
+            .collect()
+    }
+
     /// Gives an order to the replicas with the chosen numbers, and returns the numbers of those that
     /// have it. It fails only if none takes it.
     pub(crate) async fn give(
@@ -146,6 +156,22 @@ impl Replicas {
 }
 
 impl Replica {
+    async fn command_result(&self) -> Option<CommandResult> {
+        let text = match &self.place {
+            Place::Local { data, .. } => std::fs::read(data.join(CommandResult::FILE)).ok()?,
+            Place::Pod { cluster, pod } => {
+                let line = format!("command-result {POD_CONFIG} --replica={}", self.number);
+                let words: Vec<&str> = line.split(' ').collect();
+                cluster
+                    .run_sidecar(pod, &words, REQUEST_TIMEOUT)
+                    .await
+                    .ok()?
+                    .stdout
+            }
+        };
+        serde_json::from_slice(&text).ok()
+    }
+
     async fn give(&self, order: Order) -> Result<usize, CliError> {
         let what = match order {
             Order::Snapshot(_) | Order::Stop | Order::Pause(_) => "request",

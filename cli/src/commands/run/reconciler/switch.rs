@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_config::Operation;
 use byzantine_proof::{Configuration, Handover, Switch};
-use byzantine_sidecar::telemetry::status::Status;
-use byzantine_switch::{Attempt, Planner, Replica, Stage, Terms};
+use byzantine_status::WholeStatus;
+use byzantine_switch::{Attempt, Hold, Planner, Replica, Stage, Terms};
 
 use super::Reconciler;
 use crate::commands::run::readiness::serves;
@@ -17,6 +18,8 @@ const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How long to wait for a silent replica that may know why the pause was aborted.
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(15);
+
+const CANCELLED: &str = "the command that asked for it has ended";
 
 /// Whoever starts a switch here runs both versions, so asking for it is consent to a replay.
 const REPLAY_WARNING: &str = "warning: this switch replays every request into the new version, \
@@ -60,16 +63,27 @@ impl Reconciler {
             return;
         };
         let outcome = self.attempt(&next).await;
-        if outcome.is_ok() {
-            self.serving = next.clone();
+        // A purge has changed its base meanwhile.
+        if let Some(loaded) = self.next.take().filter(|_| outcome.is_ok()) {
+            self.serving = loaded;
         }
-        self.next = None;
         if let Err(error) = self.conclude().await {
             self.console.complain(error).await;
         }
         self.supervisor.expect_crashes(false);
         let (label, old) = (&next.label, &self.serving.label);
+        let noted = match &outcome {
+            Ok(()) => self.desk().note(label, Stage::Switched, ""),
+            Err(Refusal(why)) => self.desk().note(label, Stage::Refused, why),
+        };
+        if let Err(error) = noted {
+            self.console.complain(error).await;
+        }
         match outcome {
+            Err(Refusal(why)) if Operation::of_label(label).is_some() => {
+                let text = format!("version {old} keeps serving in place of {label}: {why}");
+                self.console.announce(text).await;
+            }
             Ok(()) => {
                 let text = format!("switched: version {label} is serving");
                 self.console.announce(text).await;
@@ -86,7 +100,11 @@ impl Reconciler {
 
     async fn attempt(&mut self, next: &Version) -> Result<(), Refusal> {
         let approved = self.approved_switch();
-        let terms = next.terms(&self.serving).allowing_replay();
+        let mut terms = next.terms(&self.serving).allowing_replay();
+        if let Some(request) = &self.request {
+            terms = request.max_pause.map_or(terms, |it| terms.lasting(it));
+            terms = terms.dry_run(request.is_dry_run);
+        }
         let (terms, first) = match &approved {
             Some(it) => (
                 terms.lasting(Duration::from_millis(it.max_pause_ms)),
@@ -110,12 +128,16 @@ impl Reconciler {
                 attempt.since = switching.started.elapsed();
             }
             let replicas = self.observe(&switching, &attempt).await;
-            let is_withdrawn = attempt.stage == Stage::Pausing && !self.is_switch_approved();
-            let objection = is_withdrawn.then_some("the switch was withdrawn");
-            let before = attempt.stage;
-            attempt = self
-                .planner(&switching, &replicas)
-                .advance(attempt, objection);
+            let (before, objection) = (attempt.stage, self.objection(&attempt));
+            let planner = self.planner(&switching, &replicas);
+            attempt = planner.advance(attempt, objection);
+            if let Some(abort) = planner.abort(&attempt) {
+                self.distribute(Some(&abort))?;
+            }
+            if attempt.stage.is_active() {
+                // Only the display of the progress depends on it.
+                let _ = self.desk().note(&next.label, attempt.stage, "");
+            }
             match attempt.stage {
                 Stage::Switched => return Ok(()),
                 Stage::Refused
@@ -127,12 +149,20 @@ impl Reconciler {
                     return Err(Refusal(format!("{}\n  {hint}", attempt.detail)));
                 }
                 Stage::Refused => return Err(Refusal(attempt.detail)),
-                Stage::Loading => self.load(next).await?,
+                Stage::Loading => self.load(next, &replicas).await?,
                 stage if stage != before => self.enter(&switching, &mut attempt).await?,
                 Stage::Pausing => self.report("switching: pausing the service".into()).await,
                 Stage::Preparing | Stage::Testing => {}
             }
             self.tick().await;
+        }
+    }
+
+    /// An approved pause may be ordered at any moment, so the administrator can cancel only before it.
+    fn objection(&self, attempt: &Attempt) -> Option<&'static str> {
+        match attempt.stage {
+            Stage::Pausing => (!self.is_switch_approved()).then_some("the switch was withdrawn"),
+            _ => self.is_cancelled().then_some(CANCELLED),
         }
     }
 
@@ -158,7 +188,11 @@ impl Reconciler {
             let replicas = self.replicas().await;
             let planner = self.planner(switching, &replicas);
             match planner.begin(&next.label) {
+                _ if self.is_cancelled() => return Err(Refusal(CANCELLED.to_owned())),
                 Ok(attempt) => break attempt,
+                Err(hold @ Hold::PurgeObstacle { .. }) => {
+                    return Err(Refusal(format!("{hold}\n  next: {}", hold.next_step())));
+                }
                 Err(hold) if switching.started.elapsed() > SPARE_TIMEOUT => {
                     let why = format!("{hold}; repair or replace the others first");
                     return Err(Refusal(why));
@@ -195,6 +229,7 @@ impl Reconciler {
         let (next, trial) = (switching.next, attempt.trial as usize);
         let paused = switching.terms.pause(&switching.first, &next.label);
         let paused = paused.map_err(Refusal)?;
+        self.give_command(attempt)?;
         match attempt.stage {
             Stage::Preparing => {
                 let members = self.member_files();
@@ -227,13 +262,15 @@ impl Reconciler {
         Ok(())
     }
 
-    async fn load(&mut self, next: &Version) -> Result<(), CliError> {
+    async fn load(&mut self, next: &Version, replicas: &[Replica]) -> Result<(), CliError> {
         if (0..self.size()).all(|replica| next.is_active(replica)) {
             return Ok(());
         }
         let text = format!("switching: paused; starting {} on all replicas", next.label);
         self.console.announce(text).await;
-        self.run_everywhere(next).await
+        let next = self.without_earlier_data(self.next.as_ref().unwrap_or(next), replicas)?;
+        self.next = Some(next.clone());
+        self.run_everywhere(&next).await
     }
 
     fn planner<'a>(&'a self, switching: &'a Switching<'_>, replicas: &'a [Replica]) -> Planner<'a> {
@@ -253,13 +290,13 @@ impl Reconciler {
     }
 
     async fn replicas(&self) -> Vec<Replica> {
-        let statuses = self.statuses().await.into_iter().enumerate();
+        let statuses = self.statuses::<WholeStatus>().await.into_iter().enumerate();
         statuses
             .map(|(number, status)| self.replica(number, status))
             .collect()
     }
 
-    fn replica(&self, number: usize, status: Option<Status>) -> Replica {
+    fn replica(&self, number: usize, status: Option<WholeStatus>) -> Replica {
         let mut replica = Replica::default();
         if let Some(crash) = self.supervisor.last_crash(number) {
             (replica.trouble, replica.has_crashed) = (Some(crash.text), crash.is_final);
@@ -269,6 +306,8 @@ impl Reconciler {
             replica.trouble.get_or_insert_with(|| silence.to_owned());
             return replica;
         };
+        replica.purge_obstacle = status.held.and_then(|it| it.purge_obstacle);
+        let status = status.status;
         replica.serves = serves(&status);
         replica.is_primary = status.primary == status.replica;
         let successor = status.configuration.and_then(|it| it.successor);
@@ -301,6 +340,7 @@ impl Reconciler {
         self.run_everywhere(&self.serving.clone()).await?;
         // A failure in the middle of the pause leaves the outcome to the next run.
         if self.current.switch().is_none() {
+            self.withdraw_command()?;
             versions::discard_next(self.local.path())?;
         }
         withdrawn

@@ -179,7 +179,7 @@ impl RestartPoints {
         if let Some(edits) = replaced.edits.filter(|_| is_uncopied) {
             let warning = format!(
                 "the app was started from its last snapshot, which has replaced files that had \
-                 changed without a request: {edits}. Change the app's data only through requests"
+                 changed without a request: {edits}. Change the app's data only through requests, or with `byz exec`"
             );
             self.store.warn(Topic::ReplacedFiles, warning);
         }

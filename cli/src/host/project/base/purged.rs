@@ -1,0 +1,101 @@
+//! Rule 95: takes the app's earlier data out of the base, and keeps it out.
+//!
+//! The project still has those files, so the record names the paths that no later scan may take.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
+use serde::{Deserialize, Serialize};
+
+use super::super::store::Store;
+use super::super::tree::{Content, StoredPath, Tree};
+use super::super::{DATA, PROJECT};
+use super::{
+    Base, Layout, NEXT_FILE, RECORD_FILE, REPLACED_DIRECTORY, Record, SERVED_FILE, STORE_DIRECTORY,
+};
+use crate::files::{self, FileError, read_record};
+use crate::host::project::ProjectError;
+
+/// The paths that purges have taken out of a record, each with all that is below it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Purged {
+    pub(super) project: Vec<StoredPath>,
+    pub(super) seed: Vec<StoredPath>,
+}
+
+impl Purged {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.project.is_empty() && self.seed.is_empty()
+    }
+}
+
+/// Tells whether a path is one of these, or below one.
+pub(super) fn covering(paths: &[StoredPath]) -> impl Fn(&Path) -> bool + use<> {
+    let paths: BTreeSet<PathBuf> = paths.iter().map(StoredPath::to_path).collect();
+    move |path| path.ancestors().any(|it| paths.contains(it))
+}
+
+impl Base {
+    /// Records the files of the serving version as those of the next one.
+    pub(crate) fn stage_unchanged(directory: &Path) -> Result<(), ProjectError> {
+        let record = required(&directory.join(RECORD_FILE))?;
+        Store::open(directory.join(STORE_DIRECTORY))?.sync(&record.version)?;
+        Ok(files::write_record(&directory.join(NEXT_FILE), &record)?)
+    }
+
+    /// Leaves out of the next version what the snapshot with this listing replaces or deletes. No
+    /// content is removed yet. Can be repeated.
+    pub(crate) fn trim_next(
+        directory: &Path,
+        layout: Layout,
+        listing: &Listing,
+    ) -> Result<(), ProjectError> {
+        let file = directory.join(NEXT_FILE);
+        let mut record = required(&file)?;
+        let is_separate = record.project.is_some() && layout == Layout::SeparateData;
+        let working = if is_separate { PROJECT } else { DATA };
+        trim(
+            &mut record.version,
+            &mut record.purged.project,
+            listing,
+            working,
+        );
+        trim(&mut record.seed, &mut record.purged.seed, listing, DATA);
+        Ok(files::write_record(&file, &record)?)
+    }
+
+    /// Removes all content that the serving version does not start from.
+    pub(crate) fn remove_earlier(directory: &Path) -> Result<(), ProjectError> {
+        let record = required(&directory.join(RECORD_FILE))?;
+        for name in [NEXT_FILE, SERVED_FILE, REPLACED_DIRECTORY] {
+            files::remove_all(&directory.join(name))?;
+        }
+        let store = Store::open(directory.join(STORE_DIRECTORY))?;
+        Ok(store.retain([&record.version, &record.seed].into_iter())?)
+    }
+}
+
+fn trim(tree: &mut Tree, purged: &mut Vec<StoredPath>, listing: &Listing, root: &str) {
+    for (path, node) in listing.0.get(root).into_iter().flatten() {
+        let path = Path::new(OsStr::from_bytes(path));
+        let is_hidden = tree.entry(path).is_some_and(|entry| match entry.content {
+            Content::Linked => false,
+            Content::Directory => !matches!(node, Node::Directory { .. }),
+            Content::File(_) | Content::Symlink(_) => true,
+        });
+        if is_hidden {
+            tree.revert(path, &Tree::default());
+            purged.push(path.to_owned().into());
+        }
+    }
+}
+
+fn required(path: &Path) -> Result<Record, FileError> {
+    read_record(path)?.ok_or_else(|| FileError::DamagedData {
+        path: path.to_owned(),
+        why: "it is missing".to_owned(),
+    })
+}
