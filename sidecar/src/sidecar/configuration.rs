@@ -154,7 +154,7 @@ impl Opened<'_> {
         let links: Option<Arc<BodyLinks>> = peers.bodies().cloned();
         let releases = seat.releases(&peers);
         let (horizon, horizon_commands) = transfer.horizon_commands();
-        let purger = seat.purger(&shared.health, horizon);
+        let purger = seat.foundation.purger(&seat.chain, &shared.health, horizon);
         // In this order, a switch that has begun never looks withdrawn.
         shared.chain.send_replace(seat.chain.clone());
         shared.proposal.send_replace(Proposal::None);

@@ -10,12 +10,11 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use byzantine_config::Config;
-use byzantine_proof::Digest;
+use byzantine_proof::{Chain, Digest};
 use byzantine_status::PurgeStatus;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::Stores;
-use super::configuration::Seat;
+use super::{Foundation, Stores};
 use crate::runtime::tasks::run_blocking;
 use crate::storage::disk_space::Space;
 use crate::storage::leftovers;
@@ -56,14 +55,15 @@ pub(super) struct Purger {
     status: watch::Sender<PurgeStatus>,
 }
 
-impl Seat<'_> {
+impl Foundation {
     pub(super) fn purger(
         &self,
+        chain: &Chain,
         health: &watch::Receiver<AppHealth>,
         driver: mpsc::Sender<HorizonCommand>,
     ) -> Option<Purger> {
-        let (config, stores) = (&self.foundation.config, &self.foundation.stores);
-        let purge = Purge::latest(&self.chain).filter(|_| !config.http.public_ledger)?;
+        let (config, stores) = (&self.config, &self.stores);
+        let purge = Purge::latest(chain).filter(|_| !config.http.public_ledger)?;
         let mut status = PurgeStatus::default();
         (status.label, status.unix_ms) = (purge.label().to_owned(), purge.pause.time);
         status.is_done = (stores.ledger.purged()).is_ok_and(|it| it >= purge.pause.sequence);
@@ -71,7 +71,7 @@ impl Seat<'_> {
             purge,
             config: Arc::clone(config),
             stores: stores.clone(),
-            is_current: config.app.label() == self.configuration().app(),
+            is_current: config.app.label() == chain.current().app(),
             health: health.clone(),
             driver,
             status: watch::Sender::new(status),
