@@ -116,6 +116,8 @@ const STEPS: &[Step] = &[
         --jobs 8 --keep {target}/logs/nightly/chaos-impolite"),
     step("chaos-readers", 120, "cargo xtask chaos --readers --seeds 100 --from {seed} \
         --jobs 2 --keep {target}/logs/nightly/chaos-readers"),
+    step("chaos-operations", 90, "cargo xtask chaos --operations --seeds 60 --from {seed} \
+        --jobs 2 --keep {target}/logs/nightly/chaos-operations"),
     step("soak", 90, "cargo xtask bench soak"),
 ];
 

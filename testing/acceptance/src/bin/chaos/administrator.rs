@@ -222,20 +222,25 @@ impl World {
     }
 
     /// Adds all that it prints to the file `commands`, beside the service's data.
-    async fn byz(&self, arguments: &[&str]) -> Checked<Ran> {
+    pub(crate) fn byz(&self, arguments: &[&str]) -> impl Future<Output = Checked<Ran>> + use<> {
         let line = format!("byz {}", arguments.join(" "));
         let mut command = tokio::process::Command::new(program("byz"));
         command.args(arguments).env("NO_COLOR", "1");
-        let output = tokio::time::timeout(self.patience, command.kill_on_drop(true).output()).await;
-        let output = harness(output.map_err(|_| format!("{line} does not end"))?)?;
-        let ran = Ran {
-            code: output.status.code(),
-            output: String::from_utf8_lossy(&output.stdout).into_owned(),
-            errors: String::from_utf8_lossy(&output.stderr).into_owned(),
-        };
-        let path = self.service.data().with_file_name("commands");
-        let mut file = harness(File::options().create(true).append(true).open(path))?;
-        harness(writeln!(file, "$ {line}\n{}{}", ran.output, ran.errors))?;
-        Ok(ran)
+        let (patience, path) = (
+            self.patience,
+            self.service.data().with_file_name("commands"),
+        );
+        async move {
+            let output = tokio::time::timeout(patience, command.kill_on_drop(true).output()).await;
+            let output = harness(output.map_err(|_| format!("{line} does not end"))?)?;
+            let ran = Ran {
+                code: output.status.code(),
+                output: String::from_utf8_lossy(&output.stdout).into_owned(),
+                errors: String::from_utf8_lossy(&output.stderr).into_owned(),
+            };
+            let mut file = harness(File::options().create(true).append(true).open(path))?;
+            harness(writeln!(file, "$ {line}\n{}{}", ran.output, ran.errors))?;
+            Ok(ran)
+        }
     }
 }

@@ -27,6 +27,9 @@ pub(crate) const JOURNAL: &str = "state.db-wal";
 /// A file of the project that the app only reads.
 pub(crate) const CODE: &str = "code";
 
+/// A request below this path stores its body in a file, and an empty one deletes that.
+pub(crate) const SECRET: &str = "/secret";
+
 const BLOATED_BYTES: usize = 1_000_000;
 
 /// Long enough for a sidecar to send its next call on the same connection.
@@ -94,6 +97,15 @@ pub(crate) fn forged_database() -> Vec<u8> {
         ..Data::default()
     };
     serde_json::to_vec(&data).expect("the state is JSON")
+}
+
+/// Executes a write on the files of a stopped app, and prints its response.
+pub(crate) fn append(directory: &Path, id: Id) -> io::Result<()> {
+    let mut data = Data::load(directory)?;
+    data.writes.push(id);
+    data.save(directory)?;
+    println!("{:?}", data.writes);
+    Ok(())
 }
 
 pub(crate) fn serve(options: Options) -> io::Result<()> {
@@ -295,6 +307,9 @@ impl App {
         if self.is_reader {
             self.data = Data::load(&self.options.data).expect("a reader sees the files");
         }
+        if request.word(1).starts_with(SECRET) {
+            self.keep_secret(&request.body);
+        }
         self.has_timer |= self.strikes(Defect::StartTimer, id);
         let is_intact = request.body == body_of(id, length as usize);
         let written = (request.word(0) == "POST").then_some(if is_intact { id } else { FORGED });
@@ -307,6 +322,16 @@ impl App {
             self.commit();
         }
         (reply, self.strikes(Defect::CrashAfter, id))
+    }
+
+    fn keep_secret(&self, secret: &[u8]) {
+        let file = self.options.data.join("secret");
+        let written = fs::write(&file, secret);
+        let kept = written.and_then(|()| match secret {
+            [] => fs::remove_file(file),
+            _ => Ok(()),
+        });
+        kept.expect("the app's directory is writable");
     }
 
     fn misbehave(&self, id: Id) {

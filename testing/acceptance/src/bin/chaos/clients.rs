@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use crate::Checked;
-use crate::app::body_of;
+use crate::app::{SECRET, body_of};
 use crate::habits::Habit;
 use crate::history::{History, Outcome};
 use crate::pages::DIFFERING;
@@ -26,6 +26,9 @@ pub(crate) const BRIEFLY: Duration = Duration::from_secs(6);
 
 /// Long enough to be stored in a file of its own.
 pub(crate) const LARGE_BYTES: usize = 40_000;
+
+/// What the body of a secret repeats. Nothing else has these bytes.
+pub(crate) const SECRET_TEXT: &str = "erase-this-password;";
 
 const ATTEMPT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -49,6 +52,8 @@ enum Form {
     Excluded,
     /// A read or a write whose response differs between replicas.
     Differing,
+    /// Replaces the app's secret with one of this length. For the list it is a read.
+    Secret(usize),
 }
 
 pub(crate) struct Clients {
@@ -83,6 +88,10 @@ impl Request {
             Form::Head => read.method = "HEAD",
             Form::Raising => read.target = format!("/raise/{id}"),
             Form::Excluded => read.target = format!("{EXCLUDED}/{id}"),
+            Form::Secret(length) => {
+                (read.method, read.target) = ("PUT", format!("{SECRET}/{id}"));
+                read.body = SECRET_TEXT.repeat(length / SECRET_TEXT.len()).into();
+            }
         }
         let Some(length) = body else { return read };
         Call {
@@ -152,6 +161,29 @@ impl Clients {
             body: self.random.borrow_mut().bool().then_some(8),
             ..self.read_as(Form::Differing)
         }
+    }
+
+    /// With the length 0, it deletes the secret.
+    pub(crate) fn secret(&self, length: usize) -> Request {
+        self.read_as(Form::Secret(length))
+    }
+
+    /// Records a write that `byz exec` makes.
+    pub(crate) fn begin_command(&self) -> Id {
+        let id = self.write().id;
+        self.history.borrow_mut().begin(id, true);
+        id
+    }
+
+    pub(crate) fn end_command(&self, id: Id, outcome: Outcome) {
+        self.history.borrow_mut().end(id, outcome);
+    }
+
+    /// Whether every gateway answers a retry with 410. If a write runs again, the history shows it.
+    pub(crate) async fn is_gone(&self, request: Request) -> bool {
+        let call = request.call();
+        let retries = join_all(REPLICAS.map(|it| self.client.once(&call, it.into()))).await;
+        (retries.iter()).all(|it| matches!(it, Err(Refusal::Problem(410))))
     }
 
     /// Whether a client requests those pages also while the service recovers.
@@ -306,6 +338,7 @@ impl Clients {
                         &format!("{error} at the gateway of replica {gateway}"),
                     );
                 }
+                // Such as the 410 after a purge, which does not say whether a write has run.
                 Err(_) => {}
             }
             if started.elapsed() > patience {

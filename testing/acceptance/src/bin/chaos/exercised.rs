@@ -50,9 +50,17 @@ pub(crate) enum Event {
     BadRead,
     /// The check of the history has found a read that the run had made stale.
     StaleRead,
+    /// The command of `byz exec` has taken effect.
+    Command,
+    /// A purge has removed a secret, and an earlier write's retry has got a 410.
+    Purge,
+    /// Processes were killed in the middle of either.
+    OperationKill,
+    /// Either has ended without effect.
+    UndoneOperation,
 }
 
-const EVENTS: [(Event, &str); 23] = [
+const EVENTS: [(Event, &str); 27] = [
     (Event::HorizonMove, "horizon moves"),
     (Event::Anchor, "joins at an anchor"),
     (Event::IdlePoint, "idle restart points"),
@@ -76,6 +84,10 @@ const EVENTS: [(Event, &str); 23] = [
     (Event::ReaderKill, "kills of readers"),
     (Event::BadRead, "harmless bad reads"),
     (Event::StaleRead, "planted stale reads detected"),
+    (Event::Command, "commands that took effect"),
+    (Event::Purge, "purges"),
+    (Event::OperationKill, "kills in a command or a purge"),
+    (Event::UndoneOperation, "of those, kills that undid it"),
 ];
 
 /// The events of one run. They are in a file, because the run has a process of its own.

@@ -5,6 +5,7 @@ mod backup;
 mod changes;
 mod disk;
 mod impolite;
+mod operations;
 mod quorum;
 mod readers;
 mod replica;
@@ -151,11 +152,25 @@ pub(crate) const READER_KINDS: &[Kind] = &[
         variants: &["off-and-on", "off-and-on", "paths", "count"], weight: 2),
 ];
 
+/// Only `--operations` has these. The variant is the stage at which the targets are killed.
+#[rustfmt::skip]
+pub(crate) const OPERATION_KINDS: &[Kind] = &[
+    kind!("exec", operations::exec, reach: &[0, 1, 2, 4, 4, 4], variants: operations::STAGES),
+    kind!("purge", operations::purge, reach: &[0, 1, 2, 4, 4, 4],
+        variants: operations::STAGES.split_at(2).1),
+];
+
 impl Kind {
     pub(crate) fn all() -> impl Iterator<Item = &'static Self> {
-        [KINDS, LIFECYCLE_KINDS, IMPOLITE_KINDS, READER_KINDS]
-            .into_iter()
-            .flatten()
+        [
+            KINDS,
+            LIFECYCLE_KINDS,
+            IMPOLITE_KINDS,
+            READER_KINDS,
+            OPERATION_KINDS,
+        ]
+        .into_iter()
+        .flatten()
     }
 
     pub(crate) fn named(name: &str) -> &'static Self {

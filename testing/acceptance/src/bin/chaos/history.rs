@@ -15,11 +15,11 @@ pub(crate) const STALE: &str = "a stale state";
 pub(crate) enum Outcome {
     /// A certified 200.
     Listed(Vec<Id>),
-    /// A certified 200 for HEAD.
+    /// A certified 200 for HEAD, or a command that took effect and has no confirmed output.
     Unlisted,
-    /// The app's certified 500: a write must never take effect.
+    /// The app's certified 500, or a refused command: a write must never take effect.
     Failed,
-    /// A 502, a 504 or no response: a write may take effect at any later time.
+    /// A 410, a 502, a 504 or no response: a write may take effect once, at any later time.
     Unknown,
 }
 
@@ -216,6 +216,7 @@ mod tests {
         for (events, expected) in [
             ("w1 1=1 w2 2=2", "lost or reordered"),
             ("w1 w2 1=1,2,1", "twice"),
+            ("w1 1=? r2 2=1,1", "twice"),
             ("w1 1=1 r2 2=", "stale"),
             ("w1 r2 2=1 r3 3=", "stale"),
             ("w1 1=? r2 2=1 r3 3=", "stale"),

@@ -72,6 +72,10 @@ struct Options {
     /// In every seed, give a Directory app readers, and inject their faults besides another one
     #[arg(long, conflicts_with_all = ["lifecycle", "impolite"])]
     readers: bool,
+    /// In every seed, run `byz exec` and `byz purge` on a Directory app, mostly with a kill in the
+    /// middle, and inject one other fault
+    #[arg(long, conflicts_with_all = ["lifecycle", "impolite", "readers"])]
+    operations: bool,
     /// Print the schedules, and run nothing
     #[arg(long)]
     print: bool,
@@ -97,6 +101,9 @@ enum Mode {
     /// Be one replica's app
     #[command(hide = true)]
     App(app::Options),
+    /// Be the command of `byz exec`
+    #[command(hide = true)]
+    Append { data: PathBuf, id: script::Id },
     /// Run the one seed in this process
     #[command(hide = true)]
     Run { directory: PathBuf },
@@ -106,6 +113,7 @@ fn main() -> ExitCode {
     let Arguments { options, mode } = Arguments::parse();
     let done = match mode {
         Some(Mode::App(app)) => app::serve(app).map_err(|error| error.to_string()),
+        Some(Mode::Append { data, id }) => app::append(&data, id).map_err(|it| it.to_string()),
         Some(Mode::Run { directory }) => run::run(&options.schedules()[0], &directory, &options),
         None if options.print => {
             for schedule in options.schedules() {
@@ -128,6 +136,7 @@ impl Options {
             (self.lifecycle, "--lifecycle"),
             (self.impolite, "--impolite"),
             (self.readers, "--readers"),
+            (self.operations, "--operations"),
         ];
         kinds.into_iter().find(|it| it.0).map(|it| it.1)
     }
@@ -143,6 +152,8 @@ impl Options {
             Schedule::of_impolite
         } else if self.readers {
             Schedule::of_readers
+        } else if self.operations {
+            Schedule::of_operations
         } else {
             Schedule::of
         };

@@ -7,7 +7,7 @@ use clap::ValueEnum as _;
 use crate::exercised::Event;
 use crate::faults::{
     BESIDE_SILENT, EDIT_PROJECT, EQUAL_REPLAY, FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind,
-    Needs, READER_KINDS, REFUSED_SWITCH,
+    Needs, OPERATION_KINDS, READER_KINDS, REFUSED_SWITCH,
 };
 use crate::habits;
 use crate::pages::DIFFERING_PAGES;
@@ -103,11 +103,7 @@ impl Schedule {
     /// survive. Damage before the recovery could leave too few intact survivors.
     pub(crate) fn of_lifecycle(seed: u64) -> Self {
         let (mut random, state) = (fastrand::Rng::with_seed(seed), state_of(seed));
-        // A hung app takes minutes, and small volumes need a privilege.
-        let fits = |kind: &&Kind| {
-            let is_simple = matches!(kind.needs, Needs::Nothing | Needs::UndoLog);
-            is_simple && kind.states.contains(&state) && !RECOVERIES.contains(&kind.name)
-        };
+        let fits = |kind: &&Kind| is_simple(kind, state) && !RECOVERIES.contains(&kind.name);
         let kinds: Vec<&Kind> = KINDS.iter().filter(fits).collect();
         let (setup, fault) = loop {
             let kind = kinds[random.usize(..kinds.len())];
@@ -133,11 +129,9 @@ impl Schedule {
     /// survive.
     pub(crate) fn of_readers(seed: u64) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
-        // A hung write takes minutes, and an app that saves at exit cannot have readers.
+        // An app that saves at exit cannot have readers.
         let fits = |kind: &&Kind| {
-            let is_simple = matches!(kind.needs, Needs::Nothing | Needs::UndoLog);
-            let writes_through = !kind.features.contains(&Feature::SavesAtExit);
-            is_simple && writes_through && kind.states.contains(&State::Directory)
+            is_simple(kind, State::Directory) && !kind.features.contains(&Feature::SavesAtExit)
         };
         let setup = Setup::draw_with_readers(&mut random);
         let others: Vec<&Kind> = KINDS.iter().filter(fits).collect();
@@ -156,6 +150,29 @@ impl Schedule {
         let faults = kinds.into_iter().map(|it| Fault::draw(it, &mut random));
         let mut faults: Vec<_> = faults.collect();
         faults.insert(random.usize(..=faults.len()), other);
+        Self {
+            seed,
+            setup,
+            faults,
+            rebuilt: Some(REPLICAS[random.usize(..REPLICAS.len())]),
+            is_lifecycle: false,
+        }
+    }
+
+    /// A `Directory` app with a command, a purge and one fault that it must survive, in any order.
+    pub(crate) fn of_operations(seed: u64) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let (setup, other) = loop {
+            let kind = &KINDS[random.usize(..KINDS.len())];
+            let setup = Setup::draw_operated(kind.features, &mut random);
+            let fault = Fault::draw(kind, &mut random);
+            if is_simple(kind, State::Directory) && fault.is_survivable(&setup) {
+                break (setup, fault);
+            }
+        };
+        let faults = (OPERATION_KINDS.iter()).map(|it| Fault::draw(it, &mut random));
+        let mut faults: Vec<_> = faults.chain([other]).collect();
+        random.shuffle(&mut faults);
         Self {
             seed,
             setup,
@@ -213,6 +230,12 @@ impl Schedule {
     fn needs(&self, needs: Needs) -> bool {
         self.faults.iter().any(|fault| fault.kind.needs == needs)
     }
+}
+
+/// Whether any run with this state type can afford the fault. A hung app takes minutes, and small
+/// volumes need a privilege.
+fn is_simple(kind: &Kind, state: State) -> bool {
+    matches!(kind.needs, Needs::Nothing | Needs::UndoLog) && kind.states.contains(&state)
 }
 
 fn state_of(seed: u64) -> State {
@@ -333,6 +356,30 @@ mod tests {
         }
         for Schedule { setup, faults, .. } in schedules {
             assert!(setup.is_crash_safe && !setup.has(Feature::SavesAtExit));
+            assert!(faults.iter().all(|it| it.is_survivable(&setup)));
+        }
+    }
+
+    #[test]
+    fn sixty_seeds_with_operations_kill_everything_at_each_stage_and_are_never_excused() {
+        let schedules: Vec<_> = (0..60).map(Schedule::of_operations).collect();
+        let text: String = schedules.iter().map(Schedule::to_string).collect();
+        for stage in [
+            "exec Preparing",
+            "exec Testing",
+            "exec Pausing",
+            "exec Loading",
+            "exec Switched",
+            "purge Pausing",
+            "purge Loading",
+            "purge Switched",
+        ] {
+            assert!(
+                text.contains(&format!("{stage} on {REPLICAS:?}")),
+                "{stage}"
+            );
+        }
+        for Schedule { setup, faults, .. } in schedules {
             assert!(faults.iter().all(|it| it.is_survivable(&setup)));
         }
     }

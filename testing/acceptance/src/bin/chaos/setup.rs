@@ -63,6 +63,8 @@ pub(crate) struct Setup {
     pub(crate) has_project: bool,
     /// Present in a run with `--readers`, also while they are turned off.
     pub(crate) readers: Option<Readers>,
+    /// Whether the run has `byz exec` and `byz purge`.
+    is_operated: bool,
     /// Of the app's command.
     pub(crate) version: u8,
 }
@@ -101,6 +103,7 @@ impl Setup {
             is_crash_safe: false,
             has_project: false,
             readers: None,
+            is_operated: false,
             version: 1,
         };
         // Without a digest, no replica could use another's snapshot.
@@ -138,6 +141,7 @@ impl Setup {
             is_crash_safe: saving == 2,
             has_project: false,
             readers: None,
+            is_operated: false,
             version: 1,
         }
     }
@@ -151,6 +155,16 @@ impl Setup {
             0 => Readers::OFF,
             _ => Readers::draw(random),
         });
+        setup
+    }
+
+    /// Half of the apps that write through declare it.
+    pub(crate) fn draw_operated(needed: &[Feature], random: &mut fastrand::Rng) -> Self {
+        let mut setup = Self::draw(State::Directory, needed, random);
+        // A command needs provided determinism.
+        setup.remove(Feature::UnorderedReads);
+        setup.is_crash_safe = random.bool() && !setup.has(Feature::SavesAtExit);
+        setup.is_operated = true;
         setup
     }
 
@@ -196,9 +210,9 @@ impl Setup {
         self.features.remove(&feature);
     }
 
-    /// The shortest `keyRetention` allowed. Bodies are kept for that long.
+    /// The shortest `keyRetention` allowed, or one that outlasts a purge. Bodies are kept for that long.
     pub(crate) fn retention_seconds(&self) -> i64 {
-        if self.has(Feature::Signatures) {
+        if self.has(Feature::Signatures) || self.is_operated {
             600
         } else {
             60
