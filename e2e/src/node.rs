@@ -76,6 +76,13 @@ impl Node {
         counts.expect("the tool prints numbers")
     }
 
+    /// Whether a file on the two volumes of a pod with a `Directory` app has this text.
+    pub fn is_on_volumes(&self, pod: &str, text: &str) -> bool {
+        let count = |volume| self.at_sidecar("count", pod, &[volume, text]);
+        let counts = ["/var/lib/byzantine", "/var/lib/byzantine-app"].map(count);
+        counts.iter().any(|it| it.trim() != "0")
+    }
+
     fn run(&self, words: &[&str]) -> Ran {
         let mut arguments = vec!["exec", "--namespace", NAMESPACE, "node", "--"];
         arguments.push("/byzantine-e2e-tool");

@@ -1,5 +1,6 @@
 //! A running Deployment of pypiserver goes behind Byzantine, and back.
 
+mod exec_and_purge;
 mod in_mesh;
 
 use std::time::Instant;

@@ -1,8 +1,8 @@
 //! What the end-to-end tests cannot do from outside a cluster, run in a pod of its own.
 //!
-//! `pause` waits for the end, and `kubectl exec` does the rest: `kill`, `write`, `remove`, `read`
-//! and `search` need the node's process namespace and privileges; `probe` is an intruder's and
-//! needs none. `inject` is an admission webhook.
+//! `pause` waits for the end, and `kubectl exec` does the rest: `kill`, `write`, `remove`, `read`,
+//! `count` and `search` need the node's process namespace and privileges; `probe` is an intruder's
+//! and needs none. `inject` is an admission webhook.
 
 mod injector;
 mod probe;
@@ -34,6 +34,7 @@ usage: byzantine-e2e-tool pause
        byzantine-e2e-tool write POD_UID PROGRAM FILE TEXT   a file as that process sees it
        byzantine-e2e-tool read POD_UID PROGRAM FILE
        byzantine-e2e-tool remove POD_UID PROGRAM FILE
+       byzantine-e2e-tool count POD_UID PROGRAM PATH TEXT   in all files below that path
        byzantine-e2e-tool search PROGRAM HEX...             bytes in the files that it has open
        byzantine-e2e-tool inject HOST IMAGE                 a mesh's webhook, on port 8443
        byzantine-e2e-tool probe HOST:PORT                   TLS with a key that nobody pinned";
@@ -45,6 +46,10 @@ fn run(words: &[&str]) -> Result<String, String> {
         ["write", pod, program, file, text] => processes::find(pod, program)?.write(file, text),
         ["remove", pod, program, file] => processes::find(pod, program)?.remove(file),
         ["read", pod, program, file] => processes::find(pod, program)?.read(file),
+        ["count", pod, program, path, text] => {
+            let counted = search::count(&processes::find(pod, program)?.path(path), text);
+            Ok(counted.map_err(|it| format!("{path}: {it}"))?.to_string())
+        }
         ["search", program, needles @ ..] => search::search(program, needles),
         ["inject", host, image] => {
             let Err(error) = injector::serve(host, image);

@@ -66,7 +66,8 @@ impl Process {
         Ok(format!("removed {file}"))
     }
 
-    fn path(&self, file: &str) -> PathBuf {
+    /// Where a file of its file system is for this process.
+    pub(crate) fn path(&self, file: &str) -> PathBuf {
         let root = format!("/proc/{}/root", self.id);
         Path::new(&root).join(file.trim_start_matches('/'))
     }

@@ -1,6 +1,8 @@
-//! Looking for bytes in the files that a process has open, such as the database of etcd.
+//! Looking for bytes in the files that a process has open, such as the database of etcd, or in
+//! a directory.
 
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::processes;
@@ -22,6 +24,28 @@ pub(crate) fn search(program: &str, needles: &[&str]) -> Result<String, String> 
     }
     let counts: Vec<String> = counts.iter().map(usize::to_string).collect();
     Ok(counts.join(" "))
+}
+
+/// How often a text is in the regular files at or below `path`, while a process changes them.
+pub(crate) fn count(path: &Path, text: &str) -> io::Result<usize> {
+    let kind = fs::symlink_metadata(path)?.file_type();
+    if kind.is_file() {
+        return Ok(occurrences(&fs::read(path)?, text.as_bytes()));
+    }
+    let mut sum = 0;
+    for entry in kind
+        .is_dir()
+        .then(|| fs::read_dir(path))
+        .transpose()?
+        .into_iter()
+        .flatten()
+    {
+        match count(&entry?.path(), text) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            counted => sum += counted?,
+        }
+    }
+    Ok(sum)
 }
 
 fn open_files(id: i32) -> Vec<PathBuf> {
