@@ -38,6 +38,7 @@ mod large_bodies;
 mod memory_apps;
 mod nondeterminism;
 mod online_backups;
+mod operations;
 mod orderly_stops;
 mod outbound;
 mod packs;

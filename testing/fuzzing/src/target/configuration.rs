@@ -1,11 +1,16 @@
 //! A configuration has one form, and so have its successor and the seal in a label.
 
-use byzantine_config::{Seal, SecretName};
+use byzantine_config::{Operation, Seal, SecretName};
 use byzantine_proof::{Change, Configuration};
 
 pub(super) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     for label in text.split_whitespace() {
+        if Operation::of_label(label) == Some(Operation::Purge) {
+            let name = label.split('.').next().unwrap_or_default();
+            let stem = name.rsplit_once("-purge-").unwrap_or_default().0;
+            assert_eq!(name, Operation::purge_name(stem));
+        }
         if let Some(seal) = Seal::of_label(label) {
             assert!(label.ends_with(&seal.label("", SecretName::of_label(label))));
         }
