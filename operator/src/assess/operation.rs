@@ -53,9 +53,10 @@ pub(super) fn refused(assessment: &Assessment<'_>) -> Option<Verdict> {
         return Some(Verdict::no(Reason::SwitchRefused, message));
     }
     // The owner has asked for this halt.
-    let reason = match assessment.situation.desired.held_back.app {
-        true => Reason::Paused,
-        false => Reason::UpToDate,
+    let reason = if assessment.situation.desired.held_back.app {
+        Reason::Paused
+    } else {
+        Reason::UpToDate
     };
     let message = format!(
         "the dry run of {field} passed, and nothing has changed. Next: {removal}, or {RENEW} \
@@ -104,10 +105,13 @@ pub(super) fn held(assessment: &Assessment<'_>, obstacle: &Obstacle) -> Option<V
 /// Condition Progressing if the spec has a field that does nothing.
 pub(super) fn spent(assessment: &Assessment<'_>) -> Option<Verdict> {
     let field = request(assessment)?.field();
-    let message = format!(
-        "all replicas are up to date; {field} does nothing, because its ticket is used up or wrong. \
-         Next: remove it, or {RENEW}"
-    );
+    let what = if assessment.switching.is_applied {
+        "has taken effect, and does nothing more"
+    } else {
+        "does nothing, because its ticket is used up or wrong"
+    };
+    let message =
+        format!("all replicas are up to date; {field} {what}. Next: remove it, or {RENEW}");
     Some(Verdict::no(Reason::UpToDate, message))
 }
 
@@ -117,8 +121,9 @@ fn request(assessment: &Assessment<'_>) -> Option<Request> {
 
 /// Removing only the field would start the version that it was meant to accompany.
 fn removal(assessment: &Assessment<'_>) -> &'static str {
-    match assessment.situation.desired.held_back.app {
-        true => "remove the field and revert the app in one edit",
-        false => "remove the field",
+    if assessment.situation.desired.held_back.app {
+        "remove the field and revert the app in one edit"
+    } else {
+        "remove the field"
     }
 }

@@ -55,6 +55,8 @@ pub(crate) struct Switching {
     pub(crate) successor: Option<Configuration>,
     /// Why no attempt begins although the spec has another version or an operation.
     pub(crate) hold: Option<Hold>,
+    /// Whether the operation in the spec is the one that has led to the serving version.
+    pub(crate) is_applied: bool,
 }
 
 impl Switching {
@@ -81,7 +83,10 @@ impl Switching {
             },
         };
         let active = attempt.as_ref().filter(|it| it.is_active()).zip(current);
+        let switched = attempt.as_ref().filter(|it| it.stage == Stage::Switched);
         Self {
+            is_applied: request.is_some()
+                && switched.is_some_and(|it| it.wanted == wanted(situation, request)),
             successor: active.and_then(|(attempt, current)| {
                 paused(situation, current, attempt).or_else(|| abort(situation, current, attempt))
             }),

@@ -139,9 +139,10 @@ impl Step {
                 without_base,
                 link,
             } => {
-                let base = match without_base {
-                    true => Some(Source::empty()?),
-                    false => Seed::new(&directory, link.seed()?).open(),
+                let base = if without_base {
+                    Some(Source::empty()?)
+                } else {
+                    Seed::new(&directory, link.seed()?).open()
                 };
                 let base = base.ok_or("this replica's copy of the adopted data is damaged")?;
                 let store = versions::directory(&data, &label).join(versions::HANDOVER);

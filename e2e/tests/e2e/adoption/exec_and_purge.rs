@@ -81,7 +81,7 @@ async fn pypiserver_runs_a_command_once_and_keeps_no_deleted_package() {
     service.patch(&json!({"spec": {"exec": {"ticket": ticket, "command": COMMAND}}}));
     service.changes_until("Command applied");
     let message = service.comes_to("Progressing", "UpToDate").message;
-    assert!(message.contains("spec.exec does nothing"), "{message}");
+    assert!(message.contains("does nothing more"), "{message}");
     service.full_strength();
     assert_eq!(counted(&service).await, "counted+");
     assert_eq!(copies(&service, &node), [[true; 2]; 2]);

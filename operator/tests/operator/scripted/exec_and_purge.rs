@@ -84,6 +84,7 @@ fn a_ticket_runs_its_command_once() {
     assert_eq!(world.status().condition("Ticket"), None);
     world.settle();
     assert_eq!(world.status().change, "Command applied");
+    assert!(world.progress().1.contains("spec.exec has taken effect"));
     let label = world.current().app();
     assert_eq!(Operation::of_label(label), Some(Operation::Exec));
 
@@ -115,7 +116,8 @@ fn a_backup_from_before_the_command_does_not_run_it() {
     set(&mut world, Some(&field));
     world.settle();
     assert_eq!(world.status().app.switch, None);
-    assert_eq!(world.progress().0, "UpToDate");
+    let (reason, message) = world.progress();
+    assert!(reason == "UpToDate" && message.contains("used up or wrong"));
 }
 
 #[test]
