@@ -11,7 +11,9 @@ use byzantine_switch::{Attempt, Hold, Stage};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 
-use super::kubectl::{Kubectl, KubectlError, RESOURCE, SERVICE_LABEL, failure, name_of, resource};
+use super::kubectl::{
+    Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, failure, name_of, resource,
+};
 use crate::error::CliError;
 use crate::output;
 use view::{Edit, Progress, View};
@@ -39,7 +41,11 @@ pub(crate) async fn exec(
         next: "encode it with base64, and let the command decode it",
     })?;
     let service = Service { kubectl, name };
-    service.run(Edit::new("exec", json!(exec), image)).await
+    let attempt = service.run(Edit::new("exec", json!(exec), image)).await?;
+    if attempt.stage == Stage::Refused {
+        service.await_sidecars().await;
+    }
+    Ok(attempt)
 }
 
 /// Refuses what the spec rules out, and returns what only the resource knows of a purge's plan.
@@ -218,6 +224,20 @@ impl Service<'_> {
                 Err(error) if is_conflict(&error) && attempts.next().is_some() => {}
                 written => return Ok(written.map(drop)?),
             }
+        }
+    }
+
+    /// Waits a while for the pods that return to the serving version, whose sidecars have the
+    /// command's output. The outcome is known already, so nothing here is an error.
+    async fn await_sidecars(self) {
+        let selector = format!("{SERVICE_LABEL}={},{REPLICA_LABEL}", self.name);
+        let mut steps = Steps::new();
+        while let (Ok(resource), Ok(pods)) =
+            tokio::join!(self.read(), self.kubectl.list("pods", &selector))
+            && !resource.has_sidecars(&pods)
+            && !steps.is_stuck("waiting for the pods to return to the serving version")
+        {
+            tokio::time::sleep(POLL).await;
         }
     }
 

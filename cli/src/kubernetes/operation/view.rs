@@ -100,6 +100,22 @@ impl View {
             && tried.is_none_or(|it| it.version != label)
     }
 
+    /// Whether each member has one of these pods, with the serving version and a running sidecar.
+    pub(super) fn has_sidecars(&self, pods: &[Value]) -> bool {
+        let has_returned = |pod: &&Value| {
+            let mut volumes = items(&pod["spec"]["volumes"]);
+            let mut containers = items(&pod["status"]["initContainerStatuses"]);
+            pod["metadata"]["deletionTimestamp"].is_null()
+                && containers
+                    .any(|it| it["name"] == "sidecar" && it["state"]["running"].is_object())
+                && !volumes.any(|it| {
+                    self.is_earlier_claim(text(&it["persistentVolumeClaim"]["claimName"]))
+                })
+        };
+        let returned = pods.iter().filter(has_returned).count() as u64;
+        Some(returned) >= self.0["status"]["replicas"].as_u64()
+    }
+
     /// An earlier operator would switch the image without the command. It publishes no ticket, and
     /// does not renew one that it finds.
     fn ticket(&self) -> Option<&str> {
@@ -256,6 +272,20 @@ mod tests {
         let mut edited = resource(&json!({"status": "False", "reason": "UpToDate"}), 7);
         edited.0["metadata"]["generation"] = json!(8);
         assert_eq!(edited.progress(), Progress::Working(UNSEEN.to_owned()));
+    }
+
+    #[test]
+    fn the_pod_of_a_refused_trial_is_not_asked_for_the_output() {
+        let mut resource = resource(&json!({}), 7);
+        resource.0["status"]["replicas"] = json!(1);
+        let mut pod = json!({
+            "spec": {"volumes": [{"name": "tmp"}]},
+            "status": {"initContainerStatuses": [{"name": "sidecar", "state": {"running": {}}}]},
+        });
+        assert!(resource.has_sidecars(&[pod.clone()]) && !resource.has_sidecars(&[]));
+        let claim = json!({"claimName": "my-app-0-app.v2-exec"});
+        pod["spec"]["volumes"][0]["persistentVolumeClaim"] = claim;
+        assert!(!resource.has_sidecars(&[pod]));
     }
 
     #[test]
