@@ -89,7 +89,7 @@ mod tests {
         for _ in 0..10_000 {
             let mut label: Vec<char> = name.chars().collect();
             let place = random.usize(..label.len());
-            label[place] = random.choice("ab27-.é".chars()).unwrap();
+            label[place] = random.choice(['a', 'b', '2', '7', '-', '.', 'é']).unwrap();
             let label: String = label.into_iter().collect();
             let purges = Operation::of_label(&label) == Some(Operation::Purge);
             assert_eq!(purges, label == name, "{label}");
