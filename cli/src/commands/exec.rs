@@ -8,6 +8,7 @@ use byzantine_config::{Command, CommandError, CommandResult, Operation};
 use byzantine_switch::{Attempt, Stage};
 use clap::Args;
 
+use super::snapshot;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::kubernetes::operation as cluster;
@@ -22,9 +23,10 @@ const INPUT_PATIENCE: Duration = Duration::from_secs(2);
 /// Arguments of `byz exec`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-One replica tries the command twice, while the others serve. Then the service pauses, the replicas run
-it on their files with the agreed time and randomness, and the app starts on the result. It takes effect
-once, and only if it exits with 0 and leaves equal files on a quorum. Its connections are blocked.
+After a snapshot, one replica tries the command twice, while the others serve. Then the service pauses,
+the replicas run it on their files with the agreed time and randomness, and the app starts on the result.
+It takes effect once, and only if it exits with 0 and leaves equal files on a quorum. Its connections
+are blocked.
 
 The command runs with the code, the variables and the working directory of the serving version. Under
 `byz run`, {data} is replaced. It gets up to 512 KiB of standard input, and none from a terminal. The
@@ -69,6 +71,7 @@ pub(crate) async fn execute(arguments: ExecArguments) -> Result<ExitCode, CliErr
     let (kubectl, image) = (&arguments.service.kubectl, arguments.image.as_deref());
     let attempt = match (&arguments.service.name, command) {
         (Some(name), Some(it)) => {
+            snapshot::take_as_precaution(&replicas).await;
             Some(cluster::exec(kubectl, name, &it, arguments.dry_run, image).await?)
         }
         (Some(name), None) => cluster::last_attempt(kubectl, name).await?,
@@ -103,6 +106,8 @@ async fn locally(
         takes_project: arguments.switch,
         max_pause: arguments.service.max_pause,
     };
+    let _turn = desk.reserve()?;
+    snapshot::take_as_precaution(replicas).await;
     desk.ask(&request).await.map(Some)
 }
 

@@ -99,7 +99,9 @@ async fn locally(arguments: &PurgeArguments, replicas: &Replicas) -> Result<Atte
         ..Request::default()
     };
     let directory = replicas.directory.as_deref().ok_or(CliError::NeedsLinux)?;
-    Desk::of(directory).ask(&request).await
+    let desk = Desk::of(directory);
+    let _turn = desk.reserve()?;
+    desk.ask(&request).await
 }
 
 #[cfg(not(target_os = "linux"))]
@@ -174,7 +176,7 @@ async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, C
         left.extend(
             claims
                 .iter()
-                .map(|it| format!("pvc/{it}: it is being deleted")),
+                .map(|it| format!("pvc/{it}: it is deleted once its replica has purged")),
         );
     }
     Ok(left)

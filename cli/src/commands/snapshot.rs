@@ -18,6 +18,8 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// How long replicas may report differing files while the votes for a snapshot still arrive.
 const VOTING: Duration = Duration::from_secs(3);
 
+const PRECAUTION_TIMEOUT: Duration = Duration::from_mins(2);
+
 /// Arguments of `byz snapshot`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -52,6 +54,29 @@ pub(crate) async fn execute(arguments: SnapshotArguments) -> Result<ExitCode, Cl
         )),
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Takes a snapshot before apps are stopped where the log has no restart point. They are rebuilt by
+/// replay afterwards, which can give other files, and only the later requests then need one.
+pub(crate) async fn take_as_precaution(replicas: &Replicas) {
+    let statuses = replicas.ask("/status").await.unwrap_or_default();
+    // Whatever else is wrong with the service, the caller finds out.
+    let Ok(goal) = Goal::of(&statuses, &replicas.words) else {
+        return;
+    };
+    if matches!(goal.progress(&statuses), Progress::Certified) {
+        return;
+    }
+    output::note("taking a snapshot");
+    let taken = async {
+        replicas.give(Order::Snapshot(goal.call), |_| true).await?;
+        wait(replicas, &goal, PRECAUTION_TIMEOUT).await
+    };
+    if let Err(error) = taken.await {
+        output::warn(format_args!(
+            "going on without a new snapshot, so the app may have to replay: {error}"
+        ));
+    }
 }
 
 /// Returns the last call so far, once a certified snapshot has it. Progress goes to standard error.

@@ -17,6 +17,9 @@ pub(crate) const SERVING_FILE: &str = "versions/serving.json";
 /// Exists from the start of a switch until one succeeds, or the project is started in place.
 pub(crate) const UNPROVEN_FILE: &str = "versions/unproven";
 
+/// Names the last attempt of `byz exec --switch`, until it succeeds or its edits are decided otherwise.
+pub(crate) const ACCOMPANIED_FILE: &str = "versions/accompanied";
+
 /// Describes the version that a switch leads to, until that has ended.
 pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
 

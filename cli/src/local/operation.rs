@@ -1,6 +1,7 @@
 //! The files through which `byz exec` and `byz purge` ask a running `byz run` for a switch.
 //!
-//! The asking process holds a lock. A request whose process has ended is never taken up.
+//! The asking process locks the file of its request. A request whose process has ended is never taken up,
+//! and is cancelled until its pause is approved.
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
@@ -16,14 +17,12 @@ use crate::files::{self, write_error};
 use crate::kubernetes::kubectl::failure;
 use crate::output;
 use crate::service::activity::is_running;
+use crate::signals::StopRequests;
 
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// How long a request waits for a run that is starting, or busy with another change.
 const PATIENCE: Duration = Duration::from_mins(2);
-
-/// `byz run` holds the lock for a moment when it looks at it.
-const LOCK_PATIENCE: Duration = Duration::from_secs(1);
 
 const INTERRUPTED: &str = "`byz run` ended in the middle of it\n  next: run this again";
 
@@ -41,12 +40,27 @@ pub(crate) struct Request {
     pub(crate) max_pause: Option<Duration>,
 }
 
+/// A request that `byz run` has taken.
+pub(crate) struct Taken {
+    pub(crate) request: Request,
+    /// It has no name any more.
+    file: File,
+}
+
+impl Taken {
+    /// Whether the process that asked has ended.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        !matches!(self.file.try_lock_shared(), Err(TryLockError::WouldBlock))
+    }
+}
+
 /// How far the last request is.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Progress {
     /// Empty if it was refused before it had one.
     label: String,
     stage: Stage,
+    /// What happens in an active stage, or else why it was refused.
     detail: String,
 }
 
@@ -64,14 +78,44 @@ impl Desk {
         }
     }
 
-    /// Asks for an operation, and waits for the end of its attempt.
-    pub(crate) async fn ask(&self, request: &Request) -> Result<Attempt, CliError> {
+    /// Fails unless a run can take a request, and keeps other processes from making one.
+    pub(crate) fn reserve(&self) -> Result<File, CliError> {
         if !is_running(&self.service) {
-            return Err(self.not_running("start it, and run this again"));
+            return Err(failure(self.not_running(), "start it, and run this again"));
         }
         files::create_private(&self.directory)?;
-        let _lock = self.lock().await?;
-        files::write_record(&self.request(), request)?;
+        let path = self.directory.join("lock");
+        let lock = File::create(&path).map_err(write_error(&path))?;
+        let is_free = lock.try_lock().is_ok();
+        let last = files::read_record::<Progress>(&self.progress())?;
+        if !is_free || last.is_some_and(|it| it.stage.is_active()) {
+            let why = "an earlier `byz exec` or `byz purge` is still under way";
+            return Err(failure(
+                why,
+                "run `byz exec --last`, which says whether it takes effect",
+            ));
+        }
+        Ok(lock)
+    }
+
+    /// After [`Self::reserve`]: asks for an operation, and waits for the end of its attempt.
+    pub(crate) async fn ask(&self, request: &Request) -> Result<Attempt, CliError> {
+        let mut interruptions = StopRequests::catch()?;
+        let draft = self.request().with_extension("new");
+        files::write_record(&draft, request)?;
+        let file = File::open(&draft).and_then(|it| it.lock().map(|()| it));
+        let _file = file.map_err(write_error(&draft))?;
+        files::move_over(&draft, &self.request())?;
+        tokio::select! {
+            attempt = self.follow() => attempt,
+            _ = interruptions.next() => Err(CliError::Undecided {
+                why: "interrupted; that cancels it, unless the replicas are already pausing".to_owned(),
+                next: "before you run it again, see whether `byz exec --last` names its version".to_owned(),
+            }),
+        }
+    }
+
+    async fn follow(&self) -> Result<Attempt, CliError> {
         let (began, mut has_told) = (Instant::now(), false);
         while self.request().exists() {
             if began.elapsed() > PATIENCE || !is_running(&self.service) {
@@ -90,7 +134,7 @@ impl Desk {
 
     /// Waits for the end of the last attempt, if there was one.
     pub(crate) async fn last(&self) -> Result<Option<Attempt>, CliError> {
-        let mut shown = None;
+        let mut shown = String::new();
         loop {
             // In this order, an attempt that ends meanwhile does not look interrupted.
             let has_run = is_running(&self.service);
@@ -102,7 +146,8 @@ impl Desk {
                 progress.stage = Stage::Switched;
             }
             if progress.stage.is_active() && !has_run {
-                return Err(self.not_running(UNFINISHED));
+                let (why, next) = (self.not_running(), UNFINISHED.to_owned());
+                return Err(CliError::Undecided { why, next });
             }
             if !progress.stage.is_active() {
                 let mut attempt = Attempt::default();
@@ -110,13 +155,9 @@ impl Desk {
                 attempt.detail = progress.detail;
                 return Ok(Some(attempt));
             }
-            if shown.replace(progress.stage) != Some(progress.stage) && !progress.label.is_empty() {
-                output::note(match progress.stage {
-                    Stage::Preparing => "trying the command on one replica",
-                    Stage::Testing => "starting the app on the result",
-                    Stage::Pausing => "pausing the service",
-                    _ => "starting the app on all replicas",
-                });
+            if progress.detail != shown {
+                shown = progress.detail;
+                output::note(&shown);
             }
             tokio::time::sleep(PERIOD).await;
         }
@@ -138,23 +179,25 @@ impl Desk {
     }
 
     /// For `byz run`: the request of a process that still waits. It is gone from the disk then.
-    pub(crate) fn take(&self) -> Result<Option<Request>, CliError> {
-        if !self.request().exists() {
+    pub(crate) fn take(&self) -> Result<Option<Taken>, CliError> {
+        let Ok(file) = File::open(self.request()) else {
             return Ok(None);
-        }
-        let request = files::read_record(&self.request());
-        let is_wanted = !self.is_abandoned();
-        if is_wanted {
+        };
+        let request = serde_json::from_reader(std::io::BufReader::new(&file)).ok();
+        let taken = request.map(|request| Taken { request, file });
+        let taken = taken.filter(|it| !it.is_abandoned());
+        if taken.is_some() {
             self.begin("")?;
         }
-        files::remove(&self.request())?;
-        Ok(request?.filter(|_| is_wanted))
+        // The next process may have put its own request in the place of an abandoned one.
+        if taken.is_some() || self.is_unattended() {
+            files::remove(&self.request())?;
+        }
+        Ok(taken)
     }
 
-    /// Whether no process waits for an operation.
-    pub(crate) fn is_abandoned(&self) -> bool {
-        let lock = File::open(self.directory.join("lock"));
-        !lock.is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    fn is_unattended(&self) -> bool {
+        File::open(self.request()).is_ok_and(|it| it.try_lock_shared().is_ok())
     }
 
     /// Gives the request that was taken the label of its attempt.
@@ -165,7 +208,9 @@ impl Desk {
     /// Records a stage, if the attempt with this label is that of the last request.
     pub(crate) fn note(&self, label: &str, stage: Stage, detail: &str) -> Result<(), CliError> {
         match files::read_record::<Progress>(&self.progress())? {
-            Some(it) if it.label == label && it.stage != stage => self.write(label, stage, detail),
+            Some(it) if it.label == label && (it.stage, it.detail.as_str()) != (stage, detail) => {
+                self.write(label, stage, detail)
+            }
             _ => Ok(()),
         }
     }
@@ -182,23 +227,8 @@ impl Desk {
         )?)
     }
 
-    async fn lock(&self) -> Result<File, CliError> {
-        let (path, began) = (self.directory.join("lock"), Instant::now());
-        let lock = File::create(&path).map_err(write_error(&path))?;
-        while lock.try_lock().is_err() {
-            if began.elapsed() > LOCK_PATIENCE {
-                let why = "another `byz exec` or `byz purge` is under way";
-                return Err(failure(why, "run this again when that has ended"));
-            }
-            tokio::time::sleep(PERIOD).await;
-        }
-        Ok(lock)
-    }
-
-    fn not_running(&self, next: &str) -> CliError {
-        let why = format!("no `byz run` uses {}", self.service.display());
-        let next = next.to_owned();
-        CliError::Undecided { why, next }
+    fn not_running(&self) -> String {
+        format!("no `byz run` uses {}", self.service.display())
     }
 
     fn request(&self) -> PathBuf {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
-use crate::files::paths::{NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
+use crate::files::paths::{ACCOMPANIED_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
 use crate::host::project::Base;
 use crate::service::data::{ServiceRecord, is_zero};
 
@@ -89,6 +89,10 @@ pub(crate) fn promote_if_serving(
     identity.command = next.command;
     record.write(directory)?;
     files::remove(&directory.join(UNPROVEN_FILE))?;
+    let accompanied = directory.join(ACCOMPANIED_FILE);
+    if std::fs::read(&accompanied).is_ok_and(|it| it == next.label.as_bytes()) {
+        files::remove(&accompanied)?;
+    }
     Ok(files::move_over(
         &directory.join(NEXT_VERSION_FILE),
         &directory.join(SERVING_FILE),

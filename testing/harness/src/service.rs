@@ -340,10 +340,14 @@ impl Service {
         }
     }
 
+    /// The process id of `byz run`.
+    pub fn run_process(&self) -> Pid {
+        group::in_file(&self.run_file()).expect("`byz run` runs")
+    }
+
     /// SIGKILL to `byz run` alone: what it started must notice by itself.
     pub fn kill_run(&self) {
-        let run = group::in_file(&self.run_file()).expect("byz run is there to be killed");
-        kill(run, Signal::SIGKILL).expect("a process of ours takes signals");
+        kill(self.run_process(), Signal::SIGKILL).expect("a process of ours takes signals");
     }
 
     /// SIGKILL to one process of a replica.

@@ -12,15 +12,17 @@ This cannot be undone. The service pauses, and restarts from a new certified sna
   the bodies of all earlier requests and responses, and the free space in its ledger and journal
   older snapshots, kept and displaced files, earlier versions, and recorded differences
   the files that the app started from, as far as it has changed or deleted them
+  the app's own log files that state.logs names
 Saved proofs still verify. The retry of an earlier request gets a 410, and does not run.
 No audit can replay the earlier requests from the replicas any more.";
 
 const UNREACHED: &str = "\
 It cannot reach:
   what the app's files still hold, such as the free pages of a database before VACUUM
-  backups, exports and archives, and the logs of the app and the sidecars
-  the hashes in the ledger, and the names of the deleted files that the app started from
+  backups, exports and archives, and what the app and the sidecars have printed to their logs
+  the times, sizes and hashes in the ledger, and the names of the deleted files that the app started from
   the project, an adopted volume, and the manifest
+  the replicas' copies of project files that state.exclude or state.logs names
   the disk's own copies, such as freed blocks and volume snapshots
   whatever a faulty replica has kept";
 

@@ -70,7 +70,7 @@ impl Place {
         let Version { plan, run, .. } = &self.version;
         let mut plan = plan.clone();
         let text = std::fs::read_to_string(&files.words)?;
-        let template = template(&text, plan.project.directory());
+        let template = template(&text, plan.project.directory()).map_err(io::Error::other)?;
         plan.command = template.with(plan.command.opt_outs());
         let own = launch::app(&plan, run, self.port, self.replica, None);
         let own = own.map_err(|error| io::Error::other(error.to_string()))?;
@@ -101,7 +101,7 @@ fn open_output(path: &Path) -> io::Result<OwnedFd> {
 }
 
 /// Only `{data}` is a placeholder, since a command is often a program's text.
-fn template(text: &str, project: Option<&Path>) -> Template {
+fn template(text: &str, project: Option<&Path>) -> Result<Template, String> {
     let escaped = |part: &str| part.replace('{', "{{").replace('}', "}}");
     let word = |word: &str| {
         word.split("{data}")
@@ -110,9 +110,10 @@ fn template(text: &str, project: Option<&Path>) -> Template {
             .join("{data}")
     };
     let words: Vec<String> = text.split_terminator('\0').map(word).collect();
-    // The program may exist only among the files of the serving version.
-    Template::in_project(&words, &executable::directory(), project).unwrap_or_else(|_| {
-        let program = text.split('\0').next().unwrap_or_default();
-        Template::recorded(PathBuf::from(program), words)
-    })
+    let program = text.split('\0').next().unwrap_or_default();
+    match Template::in_project(&words, &executable::directory(), project) {
+        // It may exist only among the files of the serving version.
+        Err(_) if program.contains('/') => Ok(Template::recorded(PathBuf::from(program), words)),
+        found => found.map_err(|error| error.to_string()),
+    }
 }

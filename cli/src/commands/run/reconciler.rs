@@ -23,7 +23,7 @@ use crate::client::http_client::HttpClient;
 use crate::error::CliError;
 use crate::files::paths::PURGED_FILE;
 use crate::host::console::Console;
-use crate::local::operation::Request;
+use crate::local::operation::Taken;
 use crate::local::reconfiguration::{self, Local};
 use crate::service::data::{ServiceRecord, Size};
 
@@ -43,7 +43,7 @@ pub(super) struct Reconciler {
     /// The version to switch to.
     next: Option<Version>,
     /// What an administrator waits for that switch to do.
-    request: Option<Request>,
+    taken: Option<Taken>,
     /// The label of the last purge, until this run has seen it complete.
     purge: Option<String>,
     current: Configuration,
@@ -71,7 +71,7 @@ impl Reconciler {
             local: Local::new(serving.run.path()),
             serving,
             next,
-            request: None,
+            taken: None,
             purge: None,
             current,
             members,

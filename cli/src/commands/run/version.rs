@@ -14,7 +14,9 @@ use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::{ChangeArguments, creation, sealing, variables};
 use crate::error::CliError;
-use crate::files::paths::{LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
+use crate::files::paths::{
+    ACCOMPANIED_FILE, LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE,
+};
 use crate::host::app::command::Template;
 use crate::host::executable;
 use crate::host::project::{self, Base, Scan, Stage};
@@ -91,6 +93,15 @@ impl Version {
         );
         let ours = Description::of(plan, label);
         let serving = Description::read(&serving_file)?;
+        let changes_of_unchanged = changes.filter(|_| matches!(intent, Intent::Unchanged));
+        let scan = match (changes_of_unchanged, scan) {
+            (Some(changes), Some(scan)) if awaits_command(plan, &scan)? => {
+                scan.stage()?;
+                let serving = Description::serving(plan, changes)?;
+                return Ok((serving.open(plan, run, Some(Stage::Serving))?, None));
+            }
+            (_, scan) => scan,
+        };
         let switches = match intent {
             Intent::Unchanged => {
                 changes.is_some() && ours.is_wanted(plan, serving.as_ref(), scan.as_ref())
@@ -146,8 +157,8 @@ impl Version {
         if request.takes_project {
             let mut scan = creation::scan(&plan.service, &plan.project, directory)?;
             variables::compare(plan, directory, &mut scan);
+            files::write_atomically(&directory.join(ACCOMPANIED_FILE), next.label.as_bytes())?;
             scan.stage()?;
-            files::write_atomically(&directory.join(UNPROVEN_FILE), b"")?;
             next = next.with_next_base()?;
         } else {
             Base::stage_unchanged(directory)?;
@@ -204,12 +215,36 @@ impl Version {
         Ok(())
     }
 
+    /// Deletes the data that a replica has kept of this version, which it does not run.
+    pub(super) fn forget(&self, replica: usize) -> Result<(), CliError> {
+        let kept = self.run.replica(replica).0.join(VERSIONS);
+        Ok(files::remove_all(&kept.join(&self.label))?)
+    }
+
     /// Deletes the data that a replica has kept of other versions.
     pub(super) fn forget_others(&self, replica: usize) -> Result<(), CliError> {
         Ok(files::remove_all(
             &self.run.replica(replica).0.join(VERSIONS),
         )?)
     }
+}
+
+/// Whether the project's edits must be left out, because they were meant to come with a command that
+/// has not taken effect. Without it, that code could not even undo what the serving version has done.
+fn awaits_command(plan: &Plan, scan: &Scan) -> Result<bool, CliError> {
+    let file = plan.directory.join(ACCOMPANIED_FILE);
+    if plan.consent.switch.is_some() || scan.edits().is_empty() {
+        files::remove(&file)?;
+    }
+    let awaits = file.exists();
+    if awaits {
+        output::warn(
+            "the project's edits are left out, because the `byz exec --switch` that they came with \
+             has not taken effect\n  next: run that again, or start with --switch to use them \
+             without its command",
+        );
+    }
+    Ok(awaits)
 }
 
 impl Description {

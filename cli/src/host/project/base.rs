@@ -512,11 +512,8 @@ impl Recorder<'_> {
         source: &Source<'_>,
         purged: &[StoredPath],
     ) -> Result<Tree, ProjectError> {
-        let (mut listing, is_purged) = (
-            scan::list(root, self.directory, source)?,
-            purged::covering(purged),
-        );
-        listing.found.retain(|it| !is_purged(&it.path));
+        let mut listing = scan::list(root, self.directory, source)?;
+        purged::leave_out(purged, &mut listing.found);
         if !listing.skipped.is_empty() {
             let paths: Vec<_> = listing.skipped.iter().map(|path| path.display()).collect();
             output::warn(format_args!(

@@ -168,7 +168,7 @@ async fn services_that_cannot_be_changed_or_purged_say_why() {
     service.stop().await;
     says(
         &run(&service, &["exec", "--", "true"]),
-        3,
+        1,
         "no `byz run` uses",
     );
 

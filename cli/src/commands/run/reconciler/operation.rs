@@ -12,7 +12,7 @@ use tokio::task::block_in_place;
 use super::Reconciler;
 use crate::commands::run::version::Version;
 use crate::error::CliError;
-use crate::local::operation::{Desk, Request};
+use crate::local::operation::{Desk, Request, Taken};
 
 impl Reconciler {
     /// Carries out the next request, if there is one and nothing else is under way.
@@ -21,18 +21,18 @@ impl Reconciler {
             && self.current.switch().is_none()
             && self.local.successor()?.is_none();
         let desk = self.desk();
-        let Some(request) = is_settled.then(|| desk.take()).transpose()?.flatten() else {
+        let Some(taken) = is_settled.then(|| desk.take()).transpose()?.flatten() else {
             return Ok(());
         };
-        let staged = block_in_place(|| self.serving.stage_operation(&request, &self.current));
+        let staged = block_in_place(|| self.serving.stage_operation(&taken.request, &self.current));
         let next = match staged {
             Ok(next) => next,
             Err(error) => return desk.note("", Stage::Refused, &error.to_string()),
         };
         desk.begin(&next.label)?;
-        (self.next, self.request) = (Some(next), Some(request));
+        (self.next, self.taken) = (Some(next), Some(taken));
         self.switch().await;
-        self.request = None;
+        self.taken = None;
         Ok(())
     }
 
@@ -42,7 +42,24 @@ impl Reconciler {
 
     /// Whether the administrator who asked for this attempt has given up.
     pub(super) fn is_cancelled(&self) -> bool {
-        self.request.is_some() && self.desk().is_abandoned()
+        self.taken.as_ref().is_some_and(Taken::is_abandoned)
+    }
+
+    pub(super) fn request(&self) -> Option<&Request> {
+        self.taken.as_ref().map(|it| &it.request)
+    }
+
+    /// Tells the waiting administrator what happens. Nothing else depends on that.
+    pub(super) fn show(&self, attempt: &Attempt) {
+        let (label, trial) = (&attempt.version, attempt.trial);
+        let text = match attempt.stage {
+            Stage::Preparing => format!("trying the command of version {label} on replica {trial}"),
+            Stage::Testing => "starting the app on the result".to_owned(),
+            Stage::Pausing => format!("pausing the service for version {label}"),
+            Stage::Loading => "starting the app on all replicas".to_owned(),
+            Stage::Switched | Stage::Refused => return,
+        };
+        let _ = self.desk().note(label, attempt.stage, &text);
     }
 
     /// Rule 94: gives the command to the replicas that run it in the attempt's stage.
@@ -50,7 +67,7 @@ impl Reconciler {
         let Some(Request {
             command: Some(command),
             ..
-        }) = &self.request
+        }) = self.request()
         else {
             return Ok(());
         };

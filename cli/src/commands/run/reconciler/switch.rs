@@ -67,7 +67,11 @@ impl Reconciler {
         if let Some(loaded) = self.next.take().filter(|_| outcome.is_ok()) {
             self.serving = loaded;
         }
-        if let Err(error) = self.conclude().await {
+        let concluded = self.conclude().await.and_then(|()| {
+            let mut tried = (0..self.size()).filter(|_| self.is_dry_run());
+            tried.try_for_each(|replica| next.forget(replica))
+        });
+        if let Err(error) = concluded {
             self.console.complain(error).await;
         }
         self.supervisor.expect_crashes(false);
@@ -101,7 +105,7 @@ impl Reconciler {
     async fn attempt(&mut self, next: &Version) -> Result<(), Refusal> {
         let approved = self.approved_switch();
         let mut terms = next.terms(&self.serving).allowing_replay();
-        if let Some(request) = &self.request {
+        if let Some(request) = self.request() {
             terms = request.max_pause.map_or(terms, |it| terms.lasting(it));
             terms = terms.dry_run(request.is_dry_run);
         }
@@ -134,10 +138,7 @@ impl Reconciler {
             if let Some(abort) = planner.abort(&attempt) {
                 self.distribute(Some(&abort))?;
             }
-            if attempt.stage.is_active() {
-                // Only the display of the progress depends on it.
-                let _ = self.desk().note(&next.label, attempt.stage, "");
-            }
+            self.show(&attempt);
             match attempt.stage {
                 Stage::Switched => return Ok(()),
                 Stage::Refused
@@ -156,6 +157,10 @@ impl Reconciler {
             }
             self.tick().await;
         }
+    }
+
+    fn is_dry_run(&self) -> bool {
+        self.request().is_some_and(|it| it.is_dry_run)
     }
 
     /// An approved pause may be ordered at any moment, so the administrator can cancel only before it.
@@ -197,7 +202,11 @@ impl Reconciler {
                     let why = format!("{hold}; repair or replace the others first");
                     return Err(Refusal(why));
                 }
-                Err(hold) => self.report(format!("switching: {hold}")).await,
+                Err(hold) => {
+                    self.desk()
+                        .note(&next.label, Stage::Preparing, &format!("waiting: {hold}"))?;
+                    self.report(format!("switching: {hold}")).await;
+                }
             }
             self.tick().await;
         };
@@ -205,7 +214,9 @@ impl Reconciler {
             let why = "the service was reconfigured before the trial";
             return Err(Refusal(why.to_owned()));
         }
-        (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
+        if !self.is_dry_run() {
+            (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
+        }
         self.enter(switching, &mut attempt).await?;
         Ok(attempt)
     }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
 use serde::{Deserialize, Serialize};
 
+use super::super::scan::Found;
 use super::super::store::Store;
 use super::super::tree::{Content, StoredPath, Tree};
 use super::super::{DATA, PROJECT};
@@ -19,7 +20,7 @@ use super::{
 use crate::files::{self, FileError, read_record};
 use crate::host::project::ProjectError;
 
-/// The paths that purges have taken out of a record, each with all that is below it.
+/// The paths that purges have taken out of a record.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Purged {
     pub(super) project: Vec<StoredPath>,
@@ -32,10 +33,16 @@ impl Purged {
     }
 }
 
-/// Tells whether a path is one of these, or below one.
-pub(super) fn covering(paths: &[StoredPath]) -> impl Fn(&Path) -> bool + use<> {
-    let paths: BTreeSet<PathBuf> = paths.iter().map(StoredPath::to_path).collect();
-    move |path| path.ancestors().any(|it| paths.contains(it))
+/// Drops these paths from a scan, except for the directories of other files.
+pub(super) fn leave_out(purged: &[StoredPath], found: &mut Vec<Found>) {
+    let mut purged: BTreeSet<PathBuf> = purged.iter().map(StoredPath::to_path).collect();
+    // Entries come before their directories in this order.
+    for it in found.iter().rev() {
+        if let Some(parent) = it.path.parent().filter(|_| !purged.contains(&it.path)) {
+            purged.remove(parent);
+        }
+    }
+    found.retain(|it| !purged.contains(&it.path));
 }
 
 impl Base {
@@ -79,6 +86,7 @@ impl Base {
 }
 
 fn trim(tree: &mut Tree, purged: &mut Vec<StoredPath>, listing: &Listing, root: &str) {
+    let before = tree.clone();
     for (path, node) in listing.0.get(root).into_iter().flatten() {
         let path = Path::new(OsStr::from_bytes(path));
         let is_hidden = tree.entry(path).is_some_and(|entry| match entry.content {
@@ -88,9 +96,12 @@ fn trim(tree: &mut Tree, purged: &mut Vec<StoredPath>, listing: &Listing, root: 
         });
         if is_hidden {
             tree.revert(path, &Tree::default());
-            purged.push(path.to_owned().into());
         }
     }
+    let gone = before
+        .entries()
+        .filter(|(path, _)| tree.entry(path).is_none());
+    purged.extend(gone.map(|(path, _)| path.to_owned().into()));
 }
 
 fn required(path: &Path) -> Result<Record, FileError> {

@@ -1,4 +1,7 @@
-"""Keeps people in SQLite. POST adds the text in its body, and GET lists them all."""
+"""Keeps people in SQLite. POST adds the text in its body, and GET lists them all.
+
+With STAMP set, the text of that file is stored too, which no response to a write shows.
+"""
 
 import json
 import os
@@ -23,7 +26,8 @@ class People(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         name = json.loads(self.rfile.read(int(self.headers["content-length"])))
-        DATABASE.execute("INSERT INTO people VALUES (?)", (name,))
+        stamp = Path(os.environ["STAMP"]).read_text() if "STAMP" in os.environ else ""
+        DATABASE.execute("INSERT INTO people VALUES (?)", (name + stamp,))
         self.respond(name)
 
     def respond(self, value: object) -> None:

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::programs::byz;
+use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 
 use super::{
@@ -96,7 +97,7 @@ async fn a_command_that_fails_hangs_or_differs_changes_nothing() {
     }
     says(
         &run(&service, &["exec", "--", "no-such-program"]),
-        1,
+        126,
         "no-such-program",
     );
 }
@@ -117,6 +118,15 @@ async fn a_command_runs_with_the_old_code_and_an_audit_blames_nobody() {
 old = open('column').read()
 sqlite3.connect('people.db').executescript(f'ALTER TABLE people RENAME {old} TO title')
 print(old)";
+    says(
+        &python(&service, &["--switch", "--dry-run"], rename),
+        0,
+        "changes nothing",
+    );
+    service.stop().await;
+    service.reconfigure(launch(&project));
+    service.start().await;
+    service.printed("the project's edits are left out").await;
     let ran = python(
         &service,
         &["--switch"],
@@ -149,6 +159,50 @@ print(old)";
     assert_eq!(
         report["undecided"]["cause"], "snapshot-switch",
         "{report:#}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_replays_no_write_and_a_retry_revives_no_cancelled_command() {
+    let (project, outside) = (project(), tempfile::tempdir().unwrap());
+    let (stamp, mark) = (outside.path().join("stamp"), outside.path().join("mark"));
+    fs::write(&stamp, " one").unwrap();
+    let single = launch(&project).with_options(&["--faults=0"]);
+    let single = single.with_variable("STAMP", stamp.to_str().unwrap());
+    let mut service = single.prepare().await;
+    service.expect_replicas(1);
+    service.start().await;
+    add(&service, "write").await;
+    fs::write(&stamp, " two").unwrap();
+    says(&python(&service, &["--dry-run"], ""), 0, "changes nothing");
+    assert_eq!(
+        read(&service, "/people").await,
+        json!([ADOPTED, "write one"])
+    );
+
+    let hang = format!(
+        "open({}, 'w').close(); import signal; signal.pause()",
+        json!(mark)
+    );
+    let mut first = spawn_python(&service, &["--dry-run", "--max-pause=1h"], &hang);
+    eventually("the trial", async || mark.exists().then_some(())).await;
+    says(
+        &python(&service, &[], &insert("early")),
+        1,
+        "still under way",
+    );
+    // The next process holds the desk's lock before `byz run` can notice the end of the first.
+    let run_process = service.run_process();
+    kill(run_process, Signal::SIGSTOP).unwrap();
+    first.kill().unwrap();
+    finish(first);
+    let lock = fs::File::open(service.data().join("operation/lock")).unwrap();
+    lock.lock().unwrap();
+    kill(run_process, Signal::SIGCONT).unwrap();
+    says(
+        &run(&service, &["exec", "--last"]),
+        1,
+        "the command that asked for it has ended",
     );
 }
 
