@@ -20,20 +20,23 @@ use crate::service::target::{Replicas, WholeService};
 /// How long standard input may stay open before that is mentioned.
 const INPUT_PATIENCE: Duration = Duration::from_secs(2);
 
+/// The exit code while the outcome is unknown, which no command's own may pass for.
+const UNDECIDED: u8 = 3;
+
 /// Arguments of `byz exec`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-After a snapshot, one replica tries the command twice, while the others serve. Then the service pauses,
-the replicas run it on their files with the agreed time and randomness, and the app starts on the result.
-It takes effect once, and only if it exits with 0 and leaves equal files on a quorum. Its connections
-are blocked.
+After a snapshot, one replica tries the command twice, while the others serve. Then the service
+pauses, the replicas run it on their files with the agreed time and randomness, and the app starts
+on the result. It takes effect once, and only if it exits with 0 and leaves equal files on a quorum.
 
-The command runs with the code, the variables and the working directory of the serving version. Under
-`byz run`, {data} is replaced. It gets up to 512 KiB of standard input, and none from a terminal. The
-first 1 MiB of its output is shown when it has ended. It may take a third of the longest pause.
+The command has the serving version's files, variables and working directory, also with --switch,
+so pass a new script on standard input. That may have up to 512 KiB, and cannot be a terminal. Its
+connections are blocked, and it may take a third of the longest pause. The first 1 MiB of its output
+is shown when it has ended.
 
-Exit codes: 0 it has taken effect, or its dry run has passed; the command's own code if it fails; 1 it
-was refused otherwise; 3 the outcome is not known yet.
+Exit codes: 0 it has taken effect, or its dry run has passed; 3 the outcome is not known yet. With
+any other, nothing has changed: that is the command's own code if it has failed, and otherwise 1.
 
 Examples:
   byz exec -- python manage.py shell < fix.py
@@ -47,10 +50,10 @@ pub(crate) struct ExecArguments {
     /// Stop after the trial, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Under `byz run`: continue with the project as it is now
+    /// Under `byz run`: after the command, start the app from the project as it is now
     #[arg(long, conflicts_with = "name")]
     switch: bool,
-    /// On Kubernetes: continue with this image
+    /// On Kubernetes: after the command, start the app from this image
     #[arg(long, value_name = "IMAGE", requires = "name")]
     image: Option<String>,
     /// Run nothing, and show how the last command or purge has ended
@@ -87,7 +90,7 @@ pub(crate) async fn execute(arguments: ExecArguments) -> Result<ExitCode, CliErr
     })?;
     let result = most_common(replicas.command_results().await, &attempt.version);
     result.iter().for_each(show);
-    conclude(&attempt, result.map(|it| it.0))
+    conclude(&attempt, result.map(|it| it.0), &arguments.command)
 }
 
 #[cfg(target_os = "linux")]
@@ -202,7 +205,11 @@ fn show((result, replicas): &(CommandResult, Vec<usize>)) {
     }
 }
 
-fn conclude(attempt: &Attempt, result: Option<CommandResult>) -> Result<ExitCode, CliError> {
+fn conclude(
+    attempt: &Attempt,
+    result: Option<CommandResult>,
+    words: &[String],
+) -> Result<ExitCode, CliError> {
     let (label, detail) = (&attempt.version, &attempt.detail);
     if attempt.stage == Stage::Switched {
         let is_purge = Operation::of_label(label) == Some(Operation::Purge);
@@ -217,15 +224,39 @@ fn conclude(attempt: &Attempt, result: Option<CommandResult>) -> Result<ExitCode
         output::note(detail);
         return Ok(ExitCode::SUCCESS);
     }
-    let (why, next) =
-        (detail.rsplit_once("\n  next: ")).unwrap_or((detail, "fix that, and run it again"));
+    let advice = advice(result.as_ref(), words);
+    let (why, next) = detail
+        .rsplit_once("\n  next: ")
+        .unwrap_or((detail, &advice));
     let error = failure(format!("nothing has changed: {why}"), next);
-    match result.and_then(|it| it.code).filter(|it| *it != 0) {
+    match result
+        .and_then(|it| it.code)
+        .filter(|it| ![0, UNDECIDED].contains(it))
+    {
         Some(code) => {
             output::complain(&error);
             Ok(ExitCode::from(code))
         }
         None => Err(error),
+    }
+}
+
+fn advice(result: Option<&CommandResult>, words: &[String]) -> String {
+    let printed = result.map(|it| [&it.output[..], &it.errors].concat());
+    let printed = String::from_utf8_lossy(printed.as_deref().unwrap_or_default());
+    let is_missed = |it: &&String| printed.contains(*it) && std::path::Path::new(it).is_file();
+    match (
+        result.map(|it| it.code),
+        words.iter().skip(1).rfind(is_missed),
+    ) {
+        (Some(None), _) => {
+            "if it needs longer, raise --max-pause or spec.rollout.maxPause".to_owned()
+        }
+        (Some(Some(1..)), Some(file)) => format!(
+            "correct the command. If {file} is newer than the serving version, pass it on standard input"
+        ),
+        (Some(Some(1..)), None) => "correct the command, and run it again".to_owned(),
+        _ => "fix that, and run it again".to_owned(),
     }
 }
 

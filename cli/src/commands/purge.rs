@@ -26,14 +26,14 @@ const SILENT: &str = "it does not respond";
 /// Arguments of `byz purge`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The service pauses, and all replicas restart the app from a new certified snapshot. Each then removes
-every earlier copy that it has. It cannot be undone, so the command shows a plan and asks first.
+The service pauses, and all replicas restart the app from a new certified snapshot. Each then
+removes every earlier copy that it has. It cannot be undone, so it shows a plan and asks first.
 
-It needs a Directory app. Whatever the app's files still hold stays, so delete the data first. For SQLite,
-also run VACUUM.
+It needs a Directory app. Whatever the app's files still hold stays, so delete the data first. For
+SQLite, also run VACUUM.
 
-Exit codes: 0 every replica has purged; 1 nothing was purged; 3 the purge is not finished, and the
-remaining replicas finish it by themselves.
+Exit codes: 0 every replica has purged; 1 nothing was purged; 3 no replica responds, or the purge is
+not finished. The remaining replicas then finish it by themselves.
 
 Examples:
   byz purge

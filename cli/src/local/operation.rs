@@ -107,12 +107,12 @@ impl Desk {
         let _file = file.map_err(write_error(&draft))?;
         files::move_over(&draft, &self.request())?;
         tokio::select! {
-            attempt = self.follow() => attempt,
-            _ = interruptions.next() => Err(CliError::Undecided {
-                why: "interrupted; that cancels it, unless the replicas are already pausing".to_owned(),
-                next: "before you run it again, see whether `byz exec --last` names its version".to_owned(),
-            }),
-        }
+                    attempt = self.follow() => attempt,
+                    _ = interruptions.next() => Err(CliError::Undecided {
+                        why: "interrupted: it still takes effect if the pause has been approved".to_owned(),
+        next: "run `byz exec --last`, which says whether it has, before you repeat it".to_owned(),
+                    }),
+                }
     }
 
     async fn follow(&self) -> Result<Attempt, CliError> {

@@ -21,7 +21,8 @@ It cannot reach:
   what the app's files still hold, such as the free pages of a database before VACUUM
   backups, exports and archives, and what the app and the sidecars have printed to their logs
   the times, sizes and hashes in the ledger, and the names of the deleted files that the app started from
-  the project, an adopted volume, and the manifest
+  the data files in your project or on an adopted volume, which the replicas no longer need
+  the manifest
   the replicas' copies of project files that state.exclude or state.logs names
   the disk's own copies, such as freed blocks and volume snapshots
   whatever a faulty replica has kept";

@@ -16,9 +16,10 @@ use super::version::Version;
 use crate::host::app::command::Template;
 use crate::host::app::control::{Control, Session};
 use crate::host::executable;
+use crate::host::project::Layout;
 
-/// As a shell tells of a command that it cannot start.
-const NOT_STARTED: u8 = 126;
+/// As a shell tells of a command that it cannot find.
+const NOT_STARTED: u8 = 127;
 
 /// The app in whose place a command runs.
 pub(super) struct Place {
@@ -70,7 +71,8 @@ impl Place {
         let Version { plan, run, .. } = &self.version;
         let mut plan = plan.clone();
         let text = std::fs::read_to_string(&files.words)?;
-        let template = template(&text, plan.project.directory()).map_err(io::Error::other)?;
+        let template = template(&text, plan.command.layout(), plan.project.directory())
+            .map_err(io::Error::other)?;
         plan.command = template.with(plan.command.opt_outs());
         let own = launch::app(&plan, run, self.port, self.replica, None);
         let own = own.map_err(|error| io::Error::other(error.to_string()))?;
@@ -100,20 +102,51 @@ fn open_output(path: &Path) -> io::Result<OwnedFd> {
         .into_blocking_fd()
 }
 
-/// Only `{data}` is a placeholder, since a command is often a program's text.
-fn template(text: &str, project: Option<&Path>) -> Result<Template, String> {
-    let escaped = |part: &str| part.replace('{', "{{").replace('}', "}}");
-    let word = |word: &str| {
-        word.split("{data}")
-            .map(escaped)
-            .collect::<Vec<_>>()
-            .join("{data}")
-    };
-    let words: Vec<String> = text.split_terminator('\0').map(word).collect();
+fn template(text: &str, layout: Layout, project: Option<&Path>) -> Result<Template, String> {
+    let words: Vec<String> = text
+        .split_terminator('\0')
+        .map(|it| escaped(it, layout))
+        .collect();
     let program = text.split('\0').next().unwrap_or_default();
     match Template::in_project(&words, &executable::directory(), project) {
         // It may exist only among the files of the serving version.
         Err(_) if program.contains('/') => Ok(Template::recorded(PathBuf::from(program), words)),
         found => found.map_err(|error| error.to_string()),
+    }
+}
+
+/// A command is often a program's text or a user's data. So the only placeholder is `{data}` as a path,
+/// for an app whose own command has it.
+fn escaped(word: &str, layout: Layout) -> String {
+    let escape = |part: &str| part.replace('{', "{{").replace('}', "}}");
+    match layout {
+        Layout::Combined => escape(word),
+        Layout::SeparateData if word == "{data}" => word.to_owned(),
+        Layout::SeparateData => word
+            .split("{data}/")
+            .map(escape)
+            .collect::<Vec<_>>()
+            .join("{data}/"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_path_in_a_separate_data_directory_is_replaced() {
+        for (word, layout, template) in [
+            ("{data}/db", Layout::Combined, "{{data}}/db"),
+            ("{data}", Layout::SeparateData, "{data}"),
+            (
+                "{port} {data}/db",
+                Layout::SeparateData,
+                "{{port}} {data}/db",
+            ),
+            ("'Hi {data}'", Layout::SeparateData, "'Hi {{data}}'"),
+        ] {
+            assert_eq!(escaped(word, layout), template);
+        }
     }
 }

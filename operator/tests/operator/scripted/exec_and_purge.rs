@@ -300,7 +300,7 @@ fn no_version_has_the_seed_from_a_purge_on() {
     assert_eq!(seeded(&world), 0);
     let field = exec(&world);
     add(&mut world.observed, |it| {
-        (it.exec, it.purge) = (Some(field), None)
+        (it.exec, it.purge) = (Some(field), None);
     });
     world.settle();
     set(&mut world, None);

@@ -19,7 +19,7 @@ const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
 /// How long to wait for a silent replica that may know why the pause was aborted.
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(15);
 
-const CANCELLED: &str = "the command that asked for it has ended";
+const CANCELLED: &str = "it was cancelled\n  next: run it again, if you still want it";
 
 /// Whoever starts a switch here runs both versions, so asking for it is consent to a replay.
 const REPLAY_WARNING: &str = "warning: this switch replays every request into the new version, \

@@ -97,7 +97,7 @@ async fn a_command_that_fails_hangs_or_differs_changes_nothing() {
     }
     says(
         &run(&service, &["exec", "--", "no-such-program"]),
-        126,
+        127,
         "no-such-program",
     );
 }
@@ -199,11 +199,7 @@ async fn a_dry_run_replays_no_write_and_a_retry_revives_no_cancelled_command() {
     let lock = fs::File::open(service.data().join("operation/lock")).unwrap();
     lock.lock().unwrap();
     kill(run_process, Signal::SIGCONT).unwrap();
-    says(
-        &run(&service, &["exec", "--last"]),
-        1,
-        "the command that asked for it has ended",
-    );
+    says(&run(&service, &["exec", "--last"]), 1, "it was cancelled");
 }
 
 #[tokio::test(flavor = "multi_thread")]

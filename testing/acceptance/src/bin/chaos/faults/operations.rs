@@ -50,8 +50,8 @@ pub(super) async fn exec(world: &mut World, fault: &Fault) -> Checked {
         world.recover().await?;
         if has_effect {
             world.exercised.note(Event::Command);
-            let lost = || format!("command {id} is lost, after: {}", ran.errors);
-            return world.clients.has_seen(id).then_some(()).ok_or_else(lost);
+            let missing = || format!("command {id} is lost, after: {}", ran.errors);
+            return world.clients.has_seen(id).then_some(()).ok_or_else(missing);
         } else if !has_struck {
             return Err(format!("byz exec failed: {}", ran.errors));
         }
