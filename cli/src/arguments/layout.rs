@@ -1,15 +1,17 @@
 //! Where each subcommand and option stands in the help and in the reference.
 
 /// Titles, and the names of their subcommands.
-pub(super) const GROUPS: [(&str, &str); 5] = [
-    ("Start", "run call status doctor check"),
+pub(super) const GROUPS: [(&str, &str); 4] = [
+    ("Start", "run call status doctor check bench completions"),
     ("Verify", "policy proxy verify evidence audit"),
-    ("Operate", "reconfigure replace snapshot exec purge void"),
     (
-        "Back up",
-        "online-backup verify-backup recover backup restore export",
+        "Operate",
+        "reconfigure replace snapshot void keygen migrate",
     ),
-    ("Other", "bench keygen migrate completions"),
+    (
+        "Data and backups",
+        "exec export purge online-backup verify-backup recover backup restore",
+    ),
 ];
 
 /// The options of one command, by their long names.
