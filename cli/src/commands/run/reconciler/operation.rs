@@ -50,7 +50,7 @@ impl Reconciler {
     }
 
     /// Tells the waiting administrator what happens. Nothing else depends on that.
-    pub(super) fn show(&self, attempt: &Attempt) {
+    pub(super) fn show(&self, attempt: &Attempt, obstacle: Option<&CliError>) {
         let (label, trial) = (&attempt.version, attempt.trial);
         let text = match attempt.stage {
             Stage::Preparing => format!("trying the command of version {label} on replica {trial}"),
@@ -59,6 +59,9 @@ impl Reconciler {
             Stage::Loading => "starting the app on all replicas".to_owned(),
             Stage::Switched | Stage::Refused => return,
         };
+        let text = obstacle.map_or(text, |it| {
+            format!("waiting, since the service is paused: {it}")
+        });
         let _ = self.desk().note(label, attempt.stage, &text);
     }
 

@@ -135,10 +135,8 @@ impl Reconciler {
             let (before, objection) = (attempt.stage, self.objection(&attempt));
             let planner = self.planner(&switching, &replicas);
             attempt = planner.advance(attempt, objection);
-            if let Some(abort) = planner.abort(&attempt) {
-                self.distribute(Some(&abort))?;
-            }
-            self.show(&attempt);
+            let mut step =
+                (planner.abort(&attempt)).map_or(Ok(()), |it| self.distribute(Some(&it)));
             match attempt.stage {
                 Stage::Switched => return Ok(()),
                 Stage::Refused
@@ -150,11 +148,14 @@ impl Reconciler {
                     return Err(Refusal(format!("{}\n  {hint}", attempt.detail)));
                 }
                 Stage::Refused => return Err(Refusal(attempt.detail)),
-                Stage::Loading => self.load(next, &replicas).await?,
+                Stage::Loading => step = self.load(next, &replicas).await,
                 stage if stage != before => self.enter(&switching, &mut attempt).await?,
                 Stage::Pausing => self.report("switching: pausing the service".into()).await,
                 Stage::Preparing | Stage::Testing => {}
             }
+            // Only the members end a pause, so an error in it is no refusal. The step is repeated.
+            self.show(&attempt, step.as_ref().err());
+            self.complain_once(step).await;
             self.tick().await;
         }
     }
@@ -274,11 +275,13 @@ impl Reconciler {
     }
 
     async fn load(&mut self, next: &Version, replicas: &[Replica]) -> Result<(), CliError> {
-        if (0..self.size()).all(|replica| next.is_active(replica)) {
-            return Ok(());
+        if (0..self.size()).all(|replica| self.supervisor.has(replica)) {
+            if (0..self.size()).all(|replica| next.is_active(replica)) {
+                return Ok(());
+            }
+            let text = format!("switching: paused; starting {} on all replicas", next.label);
+            self.console.announce(text).await;
         }
-        let text = format!("switching: paused; starting {} on all replicas", next.label);
-        self.console.announce(text).await;
         let next = self.without_earlier_data(self.next.as_ref().unwrap_or(next), replicas)?;
         self.next = Some(next.clone());
         self.run_everywhere(&next).await
@@ -335,9 +338,15 @@ impl Reconciler {
         self.supervisor
             .stop(|replica| others.contains(&replica))
             .await;
-        others
+        let started = others
             .into_iter()
-            .try_for_each(|it| self.supervisor.start(it, version))
+            .map(|it| self.supervisor.start(it, version));
+        let started = started.fold(Ok(()), Result::and);
+        if started.is_err() {
+            // Each tick tries them again.
+            self.arranged = None;
+        }
+        started
     }
 
     /// Runs the version that has won, and forgets the attempt.
@@ -348,12 +357,12 @@ impl Reconciler {
             other => other.map(drop),
         };
         self.distribute(None)?;
-        self.run_everywhere(&self.serving.clone()).await?;
+        let started = self.run_everywhere(&self.serving.clone()).await;
         // A failure in the middle of the pause leaves the outcome to the next run.
         if self.current.switch().is_none() {
             self.withdraw_command()?;
             versions::discard_next(self.local.path())?;
         }
-        withdrawn
+        started.and(withdrawn)
     }
 }

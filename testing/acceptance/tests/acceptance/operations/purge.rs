@@ -105,6 +105,28 @@ async fn no_byte_of_deleted_data_stays_and_a_replica_without_its_disk_rejoins() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replicas_that_cannot_start_in_the_pause_are_no_refusal_and_start_later() {
+    let (project, outside) = (project(), tempfile::tempdir().unwrap());
+    let (archive, aside) = (outside.path().join("archive"), outside.path().join("aside"));
+    let options = ["--history=bounded", "--archive", archive.to_str().unwrap()];
+    let service = launch(&project).with_options(&options).start().await;
+    add(&service, LATER).await;
+    fs::rename(&archive, &aside).unwrap();
+    fs::write(&archive, "").unwrap();
+    let asking = spawn(&service, &["purge", "--yes", "--max-pause=1h"], "");
+    until(
+        "the obstacle",
+        async || last_record(&service),
+        |it| it["detail"].to_string().contains("Not a directory"),
+    )
+    .await;
+    fs::remove_file(&archive).unwrap();
+    says(&finish(asking), 0, "purged:");
+    assert_eq!(read(&service, "/people").await, json!([ADOPTED, LATER]));
+    assert!(!holders(&archive, LATER).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn all_replicas_killed_at_each_step_of_a_purge() {
     let project = project();
