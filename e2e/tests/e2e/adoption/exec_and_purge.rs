@@ -52,13 +52,11 @@ fn copies(service: &Service, node: &Node) -> [[bool; 2]; 2] {
 }
 
 fn is_below(path: &Path, text: &str) -> bool {
-    match std::fs::read_dir(path) {
-        Ok(entries) => entries.flatten().any(|it| is_below(&it.path(), text)),
-        Err(_) => {
-            let bytes = std::fs::read(path).expect("a file can be read");
-            memchr::memmem::find(&bytes, text.as_bytes()).is_some()
-        }
+    if let Ok(entries) = std::fs::read_dir(path) {
+        return entries.flatten().any(|it| is_below(&it.path(), text));
     }
+    let bytes = std::fs::read(path).expect("a file can be read");
+    memchr::memmem::find(&bytes, text.as_bytes()).is_some()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

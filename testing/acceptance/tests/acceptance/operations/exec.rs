@@ -230,7 +230,7 @@ if {1} <= os.path.getsize({0}) and not os.path.exists({0} + '.go'): signal.pause
                 eventually(step, async || {
                     (runs.metadata().ok()?.len() >= run).then_some(())
                 })
-                .await
+                .await;
             }
             None => reach(&service, &earlier, step).await,
         }
