@@ -8,7 +8,7 @@ use super::findings::{Advice, Section, named};
 use super::verdict::Verdict;
 use super::{operator, replicas};
 use crate::service::admin::{
-    claimed, lost_body_advice, median, remedy, remedy_advice, statuses_of,
+    claimed, lost_body_advice, median, points, remedy, remedy_advice, statuses_of,
 };
 use crate::service::{availability, last_copies};
 
@@ -33,7 +33,6 @@ pub(super) fn next_step(
         let step = |it: &Cause| replicas::restated(it).filter(|_| is_it(it))?.1;
         Some(claimed(answers, step)?.0.to_owned())
     };
-    let keeps_writes = remedy(statuses).is_some_and(|it| it.0 != Remedy::NoCopy);
     match verdict {
         Verdict::Serving => remedied().or_else(|| most_urgent(statuses, sections)),
         Verdict::RequestsFail => remedied()
@@ -47,7 +46,7 @@ pub(super) fn next_step(
             .or_else(|| against(|it| *it == Cause::AwaitsRestartPoint))
             .or_else(own),
         Verdict::AppsFail => voiding(answers, service)
-            .filter(|_| !keeps_writes)
+            .filter(|_| !keeps_writes(statuses))
             .or_else(lost_body)
             .or_else(remedied)
             .or_else(|| about_the_apps(statuses, sections))
@@ -56,6 +55,19 @@ pub(super) fn next_step(
             .or_else(own),
         Verdict::Paused | Verdict::VotesLost | Verdict::DisksFull => own(),
     }
+}
+
+/// Whether the replicas' remedy may lose no acknowledged write. Voiding gives up only one, while the
+/// files of an app that has crashed before it saved them can lack many.
+fn keeps_writes(statuses: &[Option<Status>]) -> bool {
+    let reports = statuses.iter().flatten().filter_map(points);
+    let copies: Vec<_> = reports.flat_map(|it| &it.copies).collect();
+    let all_lack = !copies.is_empty() && copies.iter().all(|it| it.lacks.is_some());
+    remedy(statuses).is_some_and(|(remedy, _)| match remedy {
+        Remedy::NoCopy => false,
+        Remedy::KeptFiles => !all_lack,
+        _ => true,
+    })
 }
 
 /// The step for the first section that has advice.

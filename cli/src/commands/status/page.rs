@@ -250,6 +250,11 @@ mod tests {
 
     /// The text where the replicas with a remedy have stopped at a write, and the others serve.
     fn with_remedies(remedies: [&str; 3]) -> String {
+        with_copies(remedies, None)
+    }
+
+    /// Each replica has kept files, which may lack a write.
+    fn with_copies(remedies: [&str; 3], lacks: Option<u64>) -> String {
         render(|status| {
             (status.members, status.quorum, status.fault_tolerance) = (4, 2, 1);
             let remedy = remedies[usize::from(status.replica)];
@@ -257,7 +262,8 @@ mod tests {
                 (status.quorum, status.ready, status.app.replay_mismatch) = (3, false, true);
                 "It hung. If the app cannot be corrected, `byz void 12.0` gives up. Next: --fresh"
                     .clone_into(&mut status.app.detail);
-                let directory = serde_json::json!({"points": {"remedy": remedy}});
+                let points = serde_json::json!({"remedy": remedy, "copies": [{"lacks": lacks}]});
+                let directory = serde_json::json!({"points": points});
                 status.directory = serde_json::from_value(directory).unwrap();
             }
         })
@@ -286,6 +292,13 @@ mod tests {
         }
         let text = with_remedies(["NoCopy"; 3]);
         assert!(text.contains("run `byz void 12.0 wallet`"), "{text}");
+    }
+
+    #[test]
+    fn one_write_is_given_up_rather_than_all_that_the_kept_files_lack() {
+        let text = with_copies(["KeptFiles"; 3], Some(3));
+        assert!(text.contains("run `byz void 12.0 wallet`"), "{text}");
+        assert!(!text.contains("--from-files"), "{text}");
     }
 
     #[test]
