@@ -10,7 +10,7 @@ use byzantine_switch::{Attempt, Stage};
 use clap::Args;
 
 use crate::error::CliError;
-use crate::files::paths::{PURGED_FILE, ReplicaDirectory};
+use crate::files::paths::{ReplicaDirectory, is_purged};
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::kubernetes::operation as cluster;
 use crate::output::{self, prompt};
@@ -146,9 +146,7 @@ async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, C
     let replicas = service.replicas().await?;
     let statuses = replicas.ask::<WholeStatus>("/status").await;
     let statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
-    let has_copies = |directory: &std::path::Path| {
-        !std::fs::read(directory.join(PURGED_FILE)).is_ok_and(|it| it == label.as_bytes())
-    };
+    let has_copies = |directory: &std::path::Path| !is_purged(directory, label);
     let directory = replicas.directory.as_deref();
     let why = |number, status: Option<WholeStatus>| {
         let purge = status.map(|it| {

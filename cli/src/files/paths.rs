@@ -41,6 +41,11 @@ pub(crate) const LABEL_FILE: &str = "version";
 /// In the data directory and in a replica's: the label of the last purge that is complete there.
 pub(crate) const PURGED_FILE: &str = "purged";
 
+/// Whether the purge with this label is complete in the data directory, or in a replica's.
+pub(crate) fn is_purged(directory: &Path, label: &str) -> bool {
+    std::fs::read(directory.join(PURGED_FILE)).is_ok_and(|it| it == label.as_bytes())
+}
+
 /// `DIR/replica-I`.
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);

@@ -21,7 +21,7 @@ use super::version::Version;
 use super::{purging, readiness};
 use crate::client::http_client::HttpClient;
 use crate::error::CliError;
-use crate::files::paths::PURGED_FILE;
+use crate::files::paths::is_purged;
 use crate::host::console::Console;
 use crate::local::operation::Taken;
 use crate::local::reconfiguration::{self, Local};
@@ -217,9 +217,7 @@ impl Reconciler {
         let Some(label) = self.purge.clone().filter(|_| is_settled) else {
             return Ok(());
         };
-        let is_due = |it: &std::path::Path| {
-            !std::fs::read(it.join(PURGED_FILE)).is_ok_and(|it| it == label.as_bytes())
-        };
+        let is_due = |it: &std::path::Path| !is_purged(it, &label);
         let (mut is_complete, statuses) = (true, self.statuses::<WholeStatus>().await);
         for (number, status) in statuses.into_iter().enumerate() {
             let (replica, purge) = (

@@ -147,9 +147,7 @@ impl Base {
             Stage::Serving => RECORD_FILE,
             Stage::Next => NEXT_FILE,
         });
-        let why = "it is missing".to_owned();
-        let record = read_record(&path)?.ok_or(FileError::DamagedData { path, why })?;
-        Self::of(record, arguments, directory, layout)
+        Self::of(required(&path)?, arguments, directory, layout)
     }
 
     /// The files of the version that serves. A service that an early release created has none.
@@ -524,6 +522,14 @@ impl Recorder<'_> {
         }
         Ok(self.store.record(root, &listing.found)?)
     }
+}
+
+/// Reads a record that must exist.
+fn required(path: &Path) -> Result<Record, FileError> {
+    read_record(path)?.ok_or_else(|| FileError::DamagedData {
+        path: path.to_owned(),
+        why: "it is missing".to_owned(),
+    })
 }
 
 fn report_edits(edits: &[String], kept: Option<&Path>) {

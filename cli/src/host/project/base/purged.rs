@@ -15,9 +15,10 @@ use super::super::store::Store;
 use super::super::tree::{Content, StoredPath, Tree};
 use super::super::{DATA, PROJECT};
 use super::{
-    Base, Layout, NEXT_FILE, RECORD_FILE, REPLACED_DIRECTORY, Record, SERVED_FILE, STORE_DIRECTORY,
+    Base, Layout, NEXT_FILE, RECORD_FILE, REPLACED_DIRECTORY, SERVED_FILE, STORE_DIRECTORY,
+    required,
 };
-use crate::files::{self, FileError, read_record};
+use crate::files;
 use crate::host::project::ProjectError;
 
 /// The paths that purges have taken out of a record.
@@ -102,11 +103,4 @@ fn trim(tree: &mut Tree, purged: &mut Vec<StoredPath>, listing: &Listing, root: 
         .entries()
         .filter(|(path, _)| tree.entry(path).is_none());
     purged.extend(gone.map(|(path, _)| path.to_owned().into()));
-}
-
-fn required(path: &Path) -> Result<Record, FileError> {
-    read_record(path)?.ok_or_else(|| FileError::DamagedData {
-        path: path.to_owned(),
-        why: "it is missing".to_owned(),
-    })
 }
