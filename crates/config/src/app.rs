@@ -94,6 +94,24 @@ pub enum ReplayCheck {
     Report,
 }
 
+/// How calls are spread over connections to the app.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Connections {
+    /// Each call has a connection of its own.
+    #[default]
+    PerCall,
+    /// The calls of a batch share one. The app's server must enforce the framing of its responses.
+    Reuse,
+}
+
+impl Connections {
+    #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// How an app keeps its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum StateKind {

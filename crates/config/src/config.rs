@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::app::{App, ReplayCheck};
+use crate::app::{App, Connections, ReplayCheck};
 use crate::enrolment::Enrolment;
 use crate::error::{ConfigError, MAX_CONFIG_BYTES};
 use crate::ledger::Ledger;
@@ -39,6 +39,9 @@ pub struct Config {
     pub peers: Vec<String>,
     /// The app beside this sidecar.
     pub app: App,
+    /// How calls are spread over connections to the app; equal on all replicas of an app version.
+    #[serde(default, skip_serializing_if = "Connections::is_default")]
+    pub connections: Connections,
     /// How HTTP is treated; equal on all replicas.
     #[serde(default)]
     pub http: Http,
@@ -112,6 +115,7 @@ impl Config {
             },
             peers: Vec::new(),
             app,
+            connections: Connections::default(),
             http: Http::default(),
             consensus: Consensus::default(),
             proofs: Proofs::default(),

@@ -25,7 +25,9 @@ mod tentative;
 mod warnings;
 mod yaml_limits;
 
-pub use app::{APP_VOLUME_VARIABLE, App, AppState, Determinism, ReplayCheck, StateKind};
+pub use app::{
+    APP_VOLUME_VARIABLE, App, AppState, Connections, Determinism, ReplayCheck, StateKind,
+};
 pub use command::{Command, CommandError, CommandResult};
 pub use config::{Config, Listen, UNNUMBERED, read};
 pub use enrolment::Enrolment;

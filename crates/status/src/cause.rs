@@ -11,6 +11,7 @@ pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the o
 const OPPOSED: &str = "Other replicas gave another response than this app. It keeps serving, and is \
                        repaired if that is safe.";
 
+const NO_REUSE: &str = "Each call now gets a new connection, until the next version of the app.";
 const NO_READER: &str = "No reader runs, so this replica answers no read that is meant for one";
 
 /// A fact about a replica on which `byz` or the operator acts. It displays as the sidecar's words.
@@ -69,6 +70,18 @@ pub enum Cause {
     Opposed,
     /// None of the app's readers starts. The replica stays ready, and executes writes.
     NoReader,
+    /// The app's server has sent bytes that belong to no response, so connections are no longer reused.
+    /// The replica stays ready.
+    StrayBytes {
+        /// The request whose response they followed.
+        request: RequestPosition,
+    },
+    /// The app's server has closed a reused connection without notice, so connections are no longer
+    /// reused. The replica stays ready.
+    UnannouncedClose {
+        /// The request that was to be sent on it next, or had been.
+        request: RequestPosition,
+    },
 }
 
 impl Cause {
@@ -88,7 +101,9 @@ impl Cause {
             | Self::AwaitsRestartPoint
             | Self::StoppedAtWrite { .. }
             | Self::Opposed
-            | Self::NoReader => false,
+            | Self::NoReader
+            | Self::StrayBytes { .. }
+            | Self::UnannouncedClose { .. } => false,
         }
     }
 
@@ -162,6 +177,12 @@ impl fmt::Display for Cause {
             }
             Self::Opposed => OPPOSED,
             Self::NoReader => NO_READER,
+            Self::StrayBytes { request } => &format!(
+                "The app sent bytes that are no valid response, after request {request}. {NO_REUSE}"
+            ),
+            Self::UnannouncedClose { request } => &format!(
+                "The app closed a reused connection without notice, at request {request}. {NO_REUSE}"
+            ),
         };
         formatter.write_str(text)
     }
