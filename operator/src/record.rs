@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
-use byzantine_resource::{Http, MAX_REPLICAS, StateType};
+use byzantine_resource::{AppRollout, Connections, Http, MAX_REPLICAS, Spec, StateType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -53,6 +53,8 @@ pub(crate) struct RecordedApp {
     pub(crate) image: String,
     /// Of the whole version, with its files.
     pub(crate) digest: String,
+    #[serde(skip_serializing_if = "Connections::is_default")]
+    pub(crate) connections: Connections,
 }
 
 impl RecordedApp {
@@ -60,16 +62,27 @@ impl RecordedApp {
         Self {
             image: app.image.clone(),
             digest: app.digest(),
+            connections: app.extras.connections,
         }
     }
 
     /// Whether this is the version that the spec asks replicas without an override to run.
-    pub(crate) fn is_wanted(&self, spec: &byzantine_resource::Spec) -> bool {
+    pub(crate) fn is_wanted(&self, spec: &Spec) -> bool {
         let mut wanted = render::AppVersion::shared(spec);
         let with_copies = Self::of(&wanted);
         // A service of an earlier operator mounts the ConfigMaps themselves until it is upgraded.
         wanted.copies.clear();
         *self == with_copies || *self == Self::of(&wanted)
+    }
+
+    /// Whether the spec's version may start on this one's volumes without a switch.
+    pub(crate) fn admits(&self, spec: &Spec) -> bool {
+        self.is_wanted(spec)
+            || (spec.rollout.app != AppRollout::Switch && self.has_connections_of(spec))
+    }
+
+    pub(crate) fn has_connections_of(&self, spec: &Spec) -> bool {
+        self.connections == render::AppVersion::shared(spec).extras.connections
     }
 }
 

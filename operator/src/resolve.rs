@@ -81,6 +81,7 @@ pub(crate) fn resolve<'a>(
     parts.seed = record.and_then(|it| it.seed.clone());
     let copies = Copies::of(observed, copies::originals(spec, &json!(parts.extras)));
     parts.copies.clone_from(&copies.names);
+    parts.extras.connections = service.view().app.connections;
     let mut problems = assess::problems(&service);
     problems.extend(changed_user(observed, &service.spec));
     problems.extend(taken_name(&parts).filter(|_| service.view().app.readers > 0));

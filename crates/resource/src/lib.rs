@@ -9,6 +9,7 @@ pub mod app_detail;
 mod application;
 mod behavior;
 mod check;
+mod connections;
 mod consensus;
 mod conversion;
 mod encoding;
@@ -48,6 +49,7 @@ pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
 pub use check::{Finding, Report, Severity, check};
+pub use connections::Connections;
 pub use consensus::Consensus;
 pub use conversion::CONFIRM_CONVERSION_ANNOTATION;
 pub use encoding::decode;

@@ -31,6 +31,7 @@ impl Spec {
     ) -> ConfigFile {
         let (state, additions) = (&self.app.state, &additions.or_annotations(annotations));
         let mut config = Config::new(app(&self.app));
+        config.connections = additions.connections.into();
         config.http = self.http_section(http);
         config.consensus = config::Consensus {
             request_timeout: duration(&self.consensus.request_timeout),

@@ -15,6 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Map, Value};
 
 use crate::application::{Application, State};
+use crate::connections::Connections;
 use crate::http::Http;
 use crate::local::LocalApp;
 use crate::operation::{Exec, Purge};
@@ -43,6 +44,12 @@ pub struct Additions {
     /// Requires `Provided` determinism. A change is applied by a switch. Defaults to false.
     #[serde(rename = "app.agreedTiming", skip_serializing_if = "is_default")]
     pub agreed_timing: Option<bool>,
+    /// How calls are spread over connections to the app. With `PerCall`, the default, each has its own.
+    /// `Reuse` lets the calls of a batch share one, which is faster under load. It declares that the
+    /// app's server enforces the framing of its responses: otherwise surplus bytes can be taken for
+    /// the next response. A change is applied by a switch.
+    #[serde(rename = "app.connections", skip_serializing_if = "is_default")]
+    pub connections: Connections,
     /// How `byz run` starts the app without a container. The operator ignores this section.
     #[serde(rename = "app.local", skip_serializing_if = "is_default")]
     pub local: LocalApp,
@@ -190,6 +197,7 @@ views! {
     }
     AppView of Application, [state: StateView] {
         agreed_timing: Option<bool> = agreed_timing,
+        connections: Connections = connections,
         local: LocalApp = local,
         readers: u32 = readers,
         secret_generation: u64 = secret_generation,
@@ -351,6 +359,7 @@ mod tests {
             "app": {
                 "image": "a", "readers": 3, "secretGeneration": 2, "state": state,
                 "agreedTiming": false, "local": {"ownPids": true}, "writablePaths": ["/run"],
+                "connections": "Reuse",
             },
             "exec": {"ticket": "t1", "command": ["true"]},
             "purge": {"ticket": "t2"},
@@ -364,6 +373,7 @@ mod tests {
         let whole: WholeSpec = serde_json::from_value(given).unwrap();
         let expected = Additions {
             agreed_timing: Some(false),
+            connections: Connections::Reuse,
             local: LocalApp {
                 own_pids: Some(true),
                 ..LocalApp::default()

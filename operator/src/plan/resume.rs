@@ -72,7 +72,7 @@ fn objection(observed: &Observed, record: &Record) -> Option<String> {
         ));
     }
     let app = record.app.as_ref()?;
-    if spec.rollout.app != AppRollout::Switch || app.is_wanted(spec) {
+    if app.admits(spec) {
         return None;
     }
     Some(match &record.next_app {
@@ -82,7 +82,7 @@ fn objection(observed: &Observed, record: &Record) -> Option<String> {
              which one serves",
             app.image
         ),
-        _ => other_app(app),
+        _ => other_app(app, spec),
     })
 }
 
@@ -96,14 +96,12 @@ pub(super) fn unknown_app(situation: &Situation<'_>) -> Option<String> {
     let mut kept = situation
         .local()
         .flat_map(|it| situation.revisions.history(it));
-    if spec.rollout.app != AppRollout::Switch
-        || !situation.has_served()
-        || kept.any(|it| it.revision.label() == serving)
-    {
+    if !situation.has_served() || kept.any(|it| it.revision.label() == serving) {
         return None;
     }
     match record.app_of(serving) {
-        Some(app) => (!app.is_wanted(spec)).then(|| other_app(app)),
+        Some(app) => (!app.admits(spec)).then(|| other_app(app, spec)),
+        None if spec.rollout.app != AppRollout::Switch => None,
         // Replicas that all have overrides have no common version, and others may run elsewhere.
         None if record.label() == serving || spec.is_distributed() => None,
         None => Some(format!(
@@ -115,7 +113,14 @@ pub(super) fn unknown_app(situation: &Situation<'_>) -> Option<String> {
     }
 }
 
-fn other_app(app: &RecordedApp) -> String {
+fn other_app(app: &RecordedApp, spec: &byzantine_resource::Spec) -> String {
+    if !app.has_connections_of(spec) {
+        return format!(
+            "spec.app.connections differs from the version that wrote the retained volumes. Next: \
+             set it to {:?}, and change it once the service is ready",
+            app.connections
+        );
+    }
     format!(
         "the app's image, command, args or env differ from the version that wrote the retained \
          volumes, or its files do (image {}). Next: restore that version, and change it once the \

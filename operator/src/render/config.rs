@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use byzantine_config::{Enrolment, Listen};
-use byzantine_resource::{Determinism, Http};
+use byzantine_resource::{Connections, Determinism, Http};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
@@ -23,7 +23,8 @@ pub(super) fn key(config: &str) -> String {
 
 /// The configuration of a new service's replicas, as YAML.
 pub fn sidecar_config(subject: Subject<'_>, http: &Http) -> String {
-    replica_config(subject, 0, Origins::new(subject, http))
+    let connections = subject.service.view().app.connections;
+    replica_config(subject, 0, Origins::new(subject, http), connections)
 }
 
 /// Where the other replicas reach one.
@@ -36,13 +37,19 @@ pub(crate) fn peer_address(subject: Subject<'_>, ordinal: u32) -> String {
     format!("{replica}.{namespace}.svc:{}", names::PEER_PORT)
 }
 
-/// A replica's configuration, as YAML.
-pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origins<'_>) -> String {
+/// A replica's configuration, as YAML. `connections` are those of its app's version.
+pub(super) fn replica_config(
+    subject: Subject<'_>,
+    ordinal: u32,
+    origins: Origins<'_>,
+    connections: Connections,
+) -> String {
     let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
     let annotations = metadata.annotations.clone().unwrap_or_default();
     let view = subject.service.view();
     let mut file = spec.sidecar_config(&subject.service.additions(), origins.http, &annotations);
     let config = &mut file.config;
+    config.connections = connections.into();
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
     let later = origins.secret().map(byzantine_config::SecretName::file);
     config.app.secret = Path::new(secret::DIRECTORY).join(later.as_deref().unwrap_or(secret::KEY));

@@ -5,14 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::Spec;
+use byzantine_resource::{Connections, Spec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::append;
 use crate::containers::{self, APP};
 
-/// The parts of a pod template that can change the app's responses, and so belong to its version.
+/// What else can change the app's responses, and so belongs to its version: parts of a pod template,
+/// and the settings that the released type of `spec.app` lacks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Extras {
@@ -21,6 +22,8 @@ pub struct Extras {
     pub(crate) containers: Vec<Value>,
     pub(crate) init_containers: Vec<Value>,
     pub(crate) volumes: Vec<Value>,
+    #[serde(skip_serializing_if = "Connections::is_default")]
+    pub(crate) connections: Connections,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

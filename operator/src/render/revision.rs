@@ -57,7 +57,7 @@ impl Revision {
         origins: Origins<'_>,
         claims: &ClaimNames,
     ) -> Self {
-        let config = config::replica_config(subject, ordinal, origins);
+        let config = config::replica_config(subject, ordinal, origins, app.extras.connections);
         let sources = pod::Sources {
             config_key: config::key(&config),
             ledger_claim: claims.ledger(),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use byzantine_config::{Operation, SecretName};
 use byzantine_proof::{Configuration, INITIAL_VERSION};
-use byzantine_resource::{AppRollout, Http};
+use byzantine_resource::{AppRollout, Connections, Http};
 use kube::ResourceExt as _;
 
 use super::incarnations::Incarnations;
@@ -86,7 +86,7 @@ impl Desired {
             let app = AppVersion::wanted(spec, ordinal);
             let kept = history.app(ordinal, serving);
             let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
-            let kept = kept.filter(|it| switches && *it != app);
+            let kept = kept.filter(|it| needs_switch(it, &app, switches));
             held_back.app |= kept.is_some();
             // The others get what the trial has passed, whatever the spec says by then.
             let (version, kept) = match attempt.as_ref().filter(|it| it.includes(ordinal)) {
@@ -145,6 +145,11 @@ impl Desired {
     }
 }
 
+/// Whether only a switch leads from one version to the other. No rollout changes the connections.
+fn needs_switch(old: &AppVersion, new: &AppVersion, switches: bool) -> bool {
+    old.extras.connections != new.extras.connections || (switches && old != new)
+}
+
 /// The label whose app and settings the version of an attempt has. A purge has no trial, and keeps
 /// those that serve.
 fn model(attempt: &SwitchStatus) -> &str {
@@ -201,11 +206,12 @@ impl<'a> History<'a> {
         serving.unwrap_or(INITIAL_VERSION)
     }
 
-    /// What a replica runs with that version, which keeps its own state type and restart rule.
+    /// What a replica runs with that version, which keeps its own state type, restart rule and
+    /// connections.
     fn revision(
         &self,
         ordinal: u32,
-        app: AppVersion,
+        mut app: AppVersion,
         origins: Origins<'_>,
         incarnations: &Incarnations,
     ) -> Revision {
@@ -213,6 +219,7 @@ impl<'a> History<'a> {
         let attempt = status.and_then(|it| it.app.switch.as_ref());
         let attempt = attempt.filter(|it| it.is_active() && it.version == origins.version);
         let label = attempt.map_or(origins.version, model);
+        app.extras.connections = self.connections(label).unwrap_or(app.extras.connections);
         let service = as_version(self.subject.service, self.revisions, label);
         let subject = Subject {
             service: &service,
@@ -251,16 +258,25 @@ impl<'a> History<'a> {
     /// The app that a replica has to run under that label, if the label has been used.
     fn app(&self, ordinal: u32, label: &str) -> Option<&'a AppVersion> {
         let spec = &self.subject.service.spec;
-        let latest = |ordinal: u32| {
-            let mut history = self.revisions.history(ordinal).iter();
-            let kept = history.find(|it| it.revision.label() == label)?;
-            has_served(self.subject).then_some(&kept.revision.app)
-        };
+        let latest = |ordinal| self.latest(ordinal, label);
         if !AppVersion::is_common(spec, ordinal) {
             return latest(ordinal);
         }
         let plain = (0..self.replicas).filter(|it| AppVersion::is_common(spec, *it));
         most_common(&plain.filter_map(latest).collect::<Vec<_>>())
+    }
+
+    /// The connections of that label, which also hold for a new replica with an override.
+    fn connections(&self, label: &str) -> Option<Connections> {
+        let all = (0..self.replicas).filter_map(|ordinal| self.latest(ordinal, label));
+        most_common(&all.map(|it| &it.extras.connections).collect::<Vec<_>>()).copied()
+    }
+
+    /// The app that a replica was last given under that label, once the service has served.
+    fn latest(&self, ordinal: u32, label: &str) -> Option<&'a AppVersion> {
+        let mut history = self.revisions.history(ordinal).iter();
+        let kept = history.find(|it| it.revision.label() == label)?;
+        has_served(self.subject).then_some(&kept.revision.app)
     }
 }
 

@@ -30,8 +30,9 @@ const RECONFIGURED: [&str; 15] = [
 ];
 
 /// The settings of an app version that are no fields of its `AppVersion`, and the operations.
-const SEALED: [&str; 8] = [
+const SEALED: [&str; 9] = [
     "app.agreedTiming",
+    "app.connections",
     "app.readers",
     "app.secretGeneration",
     "app.state.restartAtMost",
