@@ -68,7 +68,7 @@ const RUN: Layout = Layout {
         (
             "Requests",
             "host cors-origin max-body-bytes client-signatures read-only-path tentative-execution \
-             schedule no-schedules",
+             connections schedule no-schedules",
         ),
         (
             "Replicas and their ledgers",
@@ -108,8 +108,8 @@ const DOCTOR: Layout = Layout {
         ),
         (
             "The app",
-            "crash-safe readers read-only-path determinism agreed-timing outbound-replays \
-             database-port",
+            "crash-safe readers read-only-path determinism agreed-timing connections \
+             outbound-replays database-port",
         ),
         ("Project", "project no-project link seed-dir view"),
         ISOLATION,

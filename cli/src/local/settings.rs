@@ -27,6 +27,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     row("--history", "spec.storage.ledger.history", Recorded).form(Word),
     row("--restart-at-most", "spec.app.state.restartAtMost", Recorded).when(Directory),
     row("--secret-generation", "spec.app.secretGeneration", Recorded),
+    row("--connections", "spec.app.connections", Recorded).form(Word),
     row("--compare-path", "spec.rollout.comparePaths", Recorded),
     row("--read-path", "spec.http.readPaths", Recorded).form(Pattern).reset("--no-read-paths"),
     row("--schedule", "spec.schedules", Recorded).form(Job).reset("--no-schedules"),
@@ -106,7 +107,7 @@ pub(crate) enum Condition {
 /// How the option's value differs from the field's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// It is typed in lower case.
+    /// It is typed as [`word`] spells it.
     Word,
     /// It is typed in quotes, which keep a shell from expanding it.
     Pattern,
@@ -142,7 +143,7 @@ impl Setting {
         match value {
             Value::Array(items) => items.iter().flat_map(|it| self.arguments(it)).collect(),
             Value::Bool(_) => vec![None],
-            Value::String(word) if self.form == Some(Word) => vec![Some(word.to_lowercase())],
+            Value::String(name) if self.form == Some(Word) => vec![Some(word(name))],
             Value::String(text) => vec![Some(text.clone())],
             other => vec![Some(other.to_string())],
         }
@@ -173,6 +174,15 @@ const fn row(flag: &'static str, field: &'static str, restart: Restart) -> Setti
         form: None,
         reset: None,
     }
+}
+
+/// An enumerated value of a manifest as an option spells it: `per-call` for `PerCall`.
+pub(crate) fn word(name: &str) -> String {
+    let hyphenated = name.char_indices().flat_map(|(index, letter)| {
+        let hyphen = (index > 0 && letter.is_ascii_uppercase()).then_some('-');
+        hyphen.into_iter().chain([letter.to_ascii_lowercase()])
+    });
+    hyphenated.collect()
 }
 
 /// A field of a manifest, or null.

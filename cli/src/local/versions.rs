@@ -8,7 +8,7 @@ use std::path::Path;
 
 use byzantine_config::ReaderPaths;
 use byzantine_proof::Configuration;
-use byzantine_resource::{Additions, Application, ReplicaOverride, State, StateType};
+use byzantine_resource::{Additions, Application, Connections, ReplicaOverride, State, StateType};
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +36,8 @@ pub(crate) struct Description {
     pub(crate) secret_generation: u64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) readers: u32,
+    #[serde(default, skip_serializing_if = "Connections::is_default")]
+    pub(crate) connections: Connections,
     /// The additions that a manifest with another state type must not have.
     #[serde(default, skip_serializing_if = "Additions::is_empty")]
     pub(crate) directory: Additions,
@@ -56,6 +58,7 @@ impl Description {
         additions.restart_at_most = self.restart_at_most;
         additions.secret_generation = self.secret_generation;
         additions.readers = self.readers;
+        additions.connections = self.connections;
     }
 
     pub(crate) fn read(path: &Path) -> Result<Option<Self>, FileError> {
@@ -85,6 +88,7 @@ pub(crate) fn promote_if_serving(
     identity.restart_every = restart_interval(state);
     identity.restart_at_most = next.restart_at_most;
     identity.secret_generation = next.secret_generation;
+    identity.connections = next.connections;
     identity.reader_paths = reader_paths(&next.settings());
     identity.command = next.command;
     record.write(directory)?;

@@ -6,7 +6,7 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Membership;
-use byzantine_resource::{Determinism, Http};
+use byzantine_resource::{Connections, Determinism, Http};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -40,6 +40,9 @@ pub(crate) struct Identity {
     /// The paths that readers serve, which a replay skips. Empty without readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) reader_paths: Vec<String>,
+    /// An app can see where its connections begin, and draw random numbers for each.
+    #[serde(default, skip_serializing_if = "Connections::is_default")]
+    pub(crate) connections: Connections,
     /// Apps with another clock would answer a replay differently.
     pub(crate) determinism: Determinism,
     /// `spec.http`, which decides what requests and answers are.
@@ -108,6 +111,7 @@ impl Identity {
         self.state.clone_from(&other.state);
         (self.restart_every, self.restart_at_most) = (other.restart_every, other.restart_at_most);
         self.secret_generation = other.secret_generation;
+        self.connections = other.connections;
         self.reader_paths.clone_from(&other.reader_paths);
     }
 
@@ -170,6 +174,7 @@ impl Identity {
         // They are not serialized while they are unused.
         parts["restartAtMost"] = json!(self.restart_at_most);
         parts["secretGeneration"] = json!(self.secret_generation);
+        parts["connections"] = json!(self.connections);
         if let Ok(http) = serde_json::from_str::<Http>(&self.http)
             && let Value::Object(fields) = json!(http)
         {

@@ -307,6 +307,7 @@ fn identity(plan: &Plan) -> Identity {
         restart_every: crate::local::versions::restart_interval(&spec.app.state),
         restart_at_most: spec.app.state.restart_at_most,
         secret_generation: spec.app.secret_generation,
+        connections: spec.app.connections,
         reader_paths: crate::local::versions::reader_paths(&plan.settings()),
         determinism: spec.app.determinism(),
         http: serde_json::to_string(&*spec.http).unwrap_or_default(),

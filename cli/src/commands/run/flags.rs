@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use byzantine_resource::{ByzantineService, Problem, ResourceError, Spec, StateType};
 
 use crate::error::CliError;
-use crate::local::settings::{Condition, Form, SETTINGS, Setting};
+use crate::local::settings::{Condition, Form, SETTINGS, Setting, word};
 use crate::local::timing;
 use crate::service::data::Difference;
 
@@ -145,8 +145,11 @@ pub(super) fn changed(difference: &Difference, has_manifest: bool) -> String {
         name => format!(".{}", name.trim_end_matches(" (--host)")),
     };
     match SETTINGS.iter().find(|it| it.field.ends_with(&end)) {
-        Some(Setting { flag, .. }) if !has_manifest => {
-            let [earlier, now] = [earlier, now].map(|it| it.trim_matches('"').to_lowercase());
+        Some(Setting { flag, form, .. }) if !has_manifest => {
+            let [earlier, now] = [earlier, now].map(|it| match form {
+                Some(Form::Word) => word(it.trim_matches('"')),
+                _ => it.trim_matches('"').to_lowercase(),
+            });
             format!("{flag} was {earlier}, now it is {now}")
         }
         _ => format!("{name} was {earlier}, now it is {now}"),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::RunArguments;
 use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::options::{DeterminismOption, StateOption};
+use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
 use crate::host::app::outbound::OutboundOptions;
 use crate::host::app::read_paths::ReadPathOptions;
 use crate::local::settings::{self, Form, SETTINGS};
@@ -65,6 +65,10 @@ pub(super) struct ServiceOptions {
     #[command(flatten)]
     #[serde(flatten)]
     pub(super) timing: TimingOption,
+    /// How calls are spread over connections to the app; reuse is faster under load, and `byz doctor`
+    /// says whether the app's server suits it; a change is a switch [default: per-call]
+    #[arg(long, value_enum)]
+    connections: Option<ConnectionsOption>,
     /// The path at which a durable app reports the last request it stored; ignored with -f
     #[arg(long, value_name = "PATH")]
     applied_path: Option<String>,
@@ -296,7 +300,7 @@ mod tests {
     /// Tries values of all types, so that a new setting needs no case here.
     #[test]
     fn each_flag_changes_its_field() {
-        let values = "77 /a 1s directory own report bounded block".split(' ');
+        let values = "77 /a 1s directory own report bounded block reuse".split(' ');
         let values: Vec<_> = values
             .chain(["a=0 3 * * * /a"])
             .map(Some)

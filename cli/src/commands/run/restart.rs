@@ -210,6 +210,7 @@ fn add_serving(recorded: &mut ByzantineService, record: &ServiceRecord, serving:
     let additions = recorded.additions_mut();
     additions.restart_at_most = identity.restart_at_most;
     additions.secret_generation = identity.secret_generation;
+    additions.connections = identity.connections;
     (additions.readers, additions.crash_safe) = (serving.readers, Some(serving.readers > 0));
     additions.agreed_timing = Some(serving.app.env.contains(&TimingOption::variable()));
     if additions.archive.is_some() {

@@ -261,6 +261,7 @@ impl Description {
             restart_at_most: app.state.restart_at_most,
             secret_generation: app.secret_generation,
             readers: app.readers,
+            connections: app.connections,
             directory,
             annotations: BTreeMap::new(),
         }
@@ -275,6 +276,7 @@ impl Description {
         };
         serving.restart_at_most = identity.restart_at_most;
         serving.secret_generation = identity.secret_generation;
+        serving.connections = identity.connections;
         Ok(serving)
     }
 

@@ -1,6 +1,7 @@
-//! The options that say where an app keeps its state, and where it gets time and randomness.
+//! The options that say where an app keeps its state, where it gets time and randomness, and how it
+//! is called.
 
-use byzantine_resource::{Application, Determinism, StateType};
+use byzantine_resource::{Application, Connections, Determinism, StateType};
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -26,6 +27,15 @@ pub(crate) enum DeterminismOption {
     Own,
 }
 
+/// `--connections`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+pub(crate) enum ConnectionsOption {
+    /// Each call has a connection of its own
+    PerCall,
+    /// The calls of a batch share one; the app's server must enforce the framing of its responses
+    Reuse,
+}
+
 impl StateOption {
     /// What an app of this type gets without `--determinism`.
     pub(crate) fn default_determinism(self) -> Determinism {
@@ -42,6 +52,15 @@ impl From<StateOption> for StateType {
             StateOption::Memory => Self::Memory,
             StateOption::Directory => Self::Directory,
             StateOption::Durable => Self::Durable,
+        }
+    }
+}
+
+impl From<ConnectionsOption> for Connections {
+    fn from(option: ConnectionsOption) -> Self {
+        match option {
+            ConnectionsOption::PerCall => Self::PerCall,
+            ConnectionsOption::Reuse => Self::Reuse,
         }
     }
 }
