@@ -32,6 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_behavior::Feature;
+use byzantine_config::Connections;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
 use byzantine_recovery::differences::Event;
@@ -46,7 +47,7 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::IDLE_RECORD;
+use crate::storage::versions::{IDLE_RECORD, REUSE_ENDED};
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -190,7 +191,7 @@ impl Executor {
             parts.responder.clone(),
             parts.app.timeout,
         );
-        let protocol = client.protocol();
+        let health = Health::new(parts.health).naming(&client);
         let history_notice = HistoryNotice::new(&parts.app);
         let app = Caller::new(CallerParts {
             instances: Instances::of(&parts.app, parts.instance_record),
@@ -202,7 +203,6 @@ impl Executor {
             observer: parts.observer,
             late_timeout: parts.late_timeout,
         });
-        let health = Health::new(parts.health).naming(protocol);
         let snapshots = Arc::clone(&parts.snapshots);
         Self {
             port: parts.port,
@@ -302,6 +302,17 @@ impl Executor {
     pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
         if let Some(mode) = mode {
             self.recovery.set_replay_check(mode);
+        }
+        self
+    }
+
+    /// Lets the calls of a batch share a connection, if `connections` says so.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn connecting(self, connections: Connections) -> Self {
+        if connections == Connections::Reuse {
+            let record = self.outcome_log.with_file_name(REUSE_ENDED);
+            self.app.client().reuse().declare(Some(record));
         }
         self
     }

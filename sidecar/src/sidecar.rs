@@ -469,6 +469,7 @@ impl Foundation {
         })
         .with_custody(self.custody.clone())
         .checking_replays(self.config.replay_check())
+        .connecting(self.config.connections)
         .reading_at(self.config.read_paths.clone())
         .reporting_to(Arc::clone(&self.stores.telemetry))
     }

@@ -21,6 +21,7 @@ mod plain_connection;
 pub(super) mod probe;
 mod protocol;
 mod response_body;
+pub(super) mod reuse;
 pub(super) mod stamp;
 mod stream;
 pub(super) mod supervisor;

@@ -276,7 +276,12 @@ impl Executor {
                 self.recovery
                     .call_failed(&mut self.app, instance, ordinal, safe, &failure)
                     .await;
-                matches!(failure, CallFailure::TimedOut).then_some(None)
+                let is_lost = match failure {
+                    // A stateless app can neither undo a write, nor recognize a second attempt.
+                    CallFailure::OnReuse => !safe && self.app.kind() == StateKind::None,
+                    _ => matches!(failure, CallFailure::TimedOut),
+                };
+                is_lost.then_some(None)
             }
         }
     }

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use byzantine_config::{Outbound, Reader, ReaderPaths};
+use byzantine_config::{Connections, Outbound, Reader, ReaderPaths};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
@@ -112,6 +112,16 @@ impl Rerun {
         })
     }
 
+    /// Lets the calls of a batch share a connection, if `connections` says so.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn connecting(self, connections: Connections) -> Self {
+        if connections == Connections::Reuse {
+            self.app.client().reuse().declare(None);
+        }
+        self
+    }
+
     /// Makes the calls to these paths on a reader, which starts after each start of the app.
     pub fn with_reader(
         mut self,
@@ -182,6 +192,7 @@ impl Rerun {
             time: item.place.time,
             request: read_point_request(item, &self.chain).or_else(vote),
         })?;
+        self.app.client().close_kept();
         self.app.inputs().stop_at(point);
         Some(point)
     }
@@ -235,7 +246,7 @@ impl Rerun {
             .ok_or("the request's body cannot be read")?;
         let result = app.call(request, &instance, ordinal).await;
         let answer = app.answer(item, &base, ordinal, result);
-        app.wait_until_idle().await;
+        app.finish_call().await;
         answer.or_else(|failure| {
             // The app has executed the call and goes on. A certified 502 is compared with nothing.
             let position = batch.items.iter().position(|it| it.place == item.place);

@@ -52,6 +52,9 @@ pub(crate) const FAILED_WRITES: &str = "failed-writes";
 /// Names the last write to which a durable app has responded with a 5xx.
 pub(crate) const LAST_FAILED: &str = "last-failed-write";
 
+/// Names the call from which connections to the app are no longer reused, and the cause.
+pub(crate) const REUSE_ENDED: &str = "reuse-ended";
+
 pub(crate) const VERSIONS: &str = "versions";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
 
@@ -96,6 +99,7 @@ pub(crate) fn own_files() -> impl Iterator<Item = &'static str> {
         RESTORING,
         FAILED_WRITES,
         LAST_FAILED,
+        REUSE_ENDED,
     ];
     stores.into_iter().chain(files)
 }

@@ -25,6 +25,7 @@ use super::outgoing::Outgoing;
 use super::output_marks::{OutputMarks, Work};
 use super::probe::Prober;
 use super::response_body::CallProgress;
+use super::reuse::Turn;
 use super::stamp::{Stamp, ordinal, summary};
 use crate::config::limits::{CONCURRENT_READS, buffered_bytes};
 use crate::config::{App, StateKind};
@@ -316,8 +317,17 @@ impl Caller {
         tracing::warn!(target: LOG_TARGET, "the app's next response may differ in spite of agreed timing: {why}");
     }
 
+    /// Like `wait_until_idle`, but the next call may get the same connection.
+    pub(in crate::executor) async fn finish_call(&self) {
+        if self.has_watcher() {
+            self.wait_until_idle().await;
+        }
+        self.client.wait_until_closed().await;
+    }
+
     /// Waits for the app to become idle, and logs no warning if it does not.
     pub(in crate::executor) async fn idleness(&self) -> Idleness {
+        self.client.close_kept();
         self.client.wait_until_closed().await;
         match &self.app.determinism {
             Some(provided) => wait_until_idle(&provided.page, self.app.timeout).await,
@@ -425,7 +435,22 @@ impl Caller {
             }
         };
         let request = http::Request::from_parts(head, body);
-        Ok(Some(Outgoing::in_memory(request)))
+        let mut outgoing = Outgoing::in_memory(request);
+        outgoing.turn = self.turn(execution, item.place, ordinal);
+        Ok(Some(outgoing))
+    }
+
+    /// `None` if the call has a connection of its own in any case.
+    fn turn(&self, batch: &Execution, place: Place, number: u64) -> Option<Turn> {
+        self.client.reuse().applies_to(number).then(|| {
+            let later = (batch.items).partition_point(|it| it.place.index <= place.index);
+            let next = batch.items[later..].iter().find(|it| ordinal(it).is_some());
+            Turn {
+                ordinal: number,
+                place,
+                is_followed: next.is_some_and(|it| !self.is_for_reader(it)),
+            }
+        })
     }
 
     /// Sends a call. One that exceeds `app.timeout` continues as the late call.
@@ -524,7 +549,8 @@ impl Caller {
         let mut calls = JoinSet::new();
         for (position, item) in items.iter().enumerate() {
             let request = ordinal(item).and_then(|it| self.request(execution, item, it).ok()?);
-            let Some(request) = request else { continue };
+            let Some(mut request) = request else { continue };
+            request.turn = request.turn.filter(|_| items.len() == 1);
             let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
             let (instance, limit) = (instance.clone(), self.app.timeout);
             let progress = CallProgress::new(&self.blobs, items.len() > 1);

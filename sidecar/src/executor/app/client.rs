@@ -1,4 +1,5 @@
-//! Calls the app over HTTP/1.1 on loopback. Before behavior version 4, a few connections are kept open.
+//! Calls the app over HTTP/1.1 on loopback. Each call has its own connection, unless [`Reuse`] says
+//! otherwise. Before behavior version 4, a few connections are kept open.
 //!
 //! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
@@ -28,7 +29,8 @@ use super::outgoing::{CallBody, Outgoing};
 use super::plain_connection::PlainConnection;
 use super::protocol::Protocol;
 use super::response_body::{CallProgress, receive};
-use super::stream::AppStream;
+use super::reuse::{Kept, Reuse, Turn};
+use super::stream::{AppStream, Unread};
 use super::unread_body::{self, SKIPPED_BYTES};
 use crate::config::Behavior;
 use crate::message::git_packets::GitRequest;
@@ -97,11 +99,22 @@ pub(in crate::executor) struct AppClient {
     sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
     closing: Closing,
+    reuse: Reuse,
     /// False once a call has failed on a connection that an earlier call had used.
     reuses: AtomicBool,
     /// The start of the app that was found to skip what it did not read of a body, and how much.
     skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
+}
+
+/// What the connection of a call has carried before it.
+#[derive(Clone, Copy)]
+enum Earlier {
+    Nothing,
+    /// Any calls, under the rules before behavior version 4.
+    Calls,
+    /// The call before it.
+    Turn(Turn),
 }
 
 struct Idle {
@@ -127,6 +140,7 @@ impl AppClient {
             address,
             idle: Mutex::default(),
             closing: Closing::new(app_timeout),
+            reuse: Reuse::default(),
             reuses: AtomicBool::new(true),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
@@ -144,6 +158,10 @@ impl AppClient {
 
     pub(in crate::executor) fn protocol(&self) -> Protocol {
         self.protocol.clone()
+    }
+
+    pub(in crate::executor) const fn reuse(&self) -> &Reuse {
+        &self.reuse
     }
 
     pub(in crate::executor) fn follow(&self, history: Arc<RulesHistory>) {
@@ -237,29 +255,49 @@ impl AppClient {
     /// Sends a request to this instance of the app and reads the whole response.
     pub(in crate::executor) async fn call(
         &self,
-        Outgoing { request, plain }: Outgoing,
+        mut outgoing: Outgoing,
         callee: Callee<'_>,
         call: CallProgress,
         limit: Duration,
     ) -> Result<Received, CallFailure> {
-        let request = request.map(|body| match body {
+        outgoing.request = outgoing.request.map(|body| match body {
             Either::Right(streamed) => {
                 let call = call.clone();
                 Either::Right(streamed.observed(move |bytes| call.advance(bytes)))
             }
             whole @ Either::Left(_) => whole,
         });
-        let mut was_reused = false;
+        let (turn, mut earlier) = (outgoing.turn, Earlier::Nothing);
         let result = {
             // Pinned here and boxed on its rare paths, so that each call copies little of this future.
-            let outgoing = Outgoing { request, plain };
-            let exchange = pin!(self.exchange(outgoing, callee, &call, &mut was_reused));
+            let exchange = pin!(self.exchange(outgoing, callee, &call, &mut earlier));
             call.progress.within(limit, exchange).await
         };
-        match result.map_err(|_| CallFailure::TimedOut)? {
-            Ok(response) => Ok(response),
-            Err(failure) => Err(Box::pin(self.examine(failure, callee, was_reused)).await),
+        let failure = match result.map_err(|_| CallFailure::TimedOut)? {
+            Ok(response) => return Ok(response),
+            Err(failure) => failure,
+        };
+        let was_reused = matches!(earlier, Earlier::Calls);
+        let failure = Box::pin(self.examine(failure, callee, was_reused)).await;
+        match (earlier, turn) {
+            (Earlier::Turn(before), Some(turn)) => {
+                Err(Box::pin(self.doubt(failure, before, turn)).await)
+            }
+            _ => Err(failure),
         }
+    }
+
+    /// Ends the reuse if it may have caused this failure of a running app. Nothing shows whether the
+    /// server took the request, so the failure is no result of the call.
+    async fn doubt(&self, failure: CallFailure, before: Turn, turn: Turn) -> CallFailure {
+        match failure {
+            CallFailure::Unreadable(_) => self.reuse.note_stray_bytes(before),
+            CallFailure::Dropped | CallFailure::Cut(_) => self.reuse.note_close(turn),
+            other => return other,
+        }
+        // A handler may still run, and must not meet a second attempt.
+        self.closing.wait().await;
+        CallFailure::OnReuse
     }
 
     /// Tells a dropped connection from an app that has exited, and ends the reuse of connections if
@@ -409,11 +447,12 @@ impl AppClient {
 
     async fn exchange(
         &self,
-        Outgoing { request, plain }: Outgoing,
+        outgoing: Outgoing,
         callee: Callee<'_>,
         call: &CallProgress,
-        was_reused: &mut bool,
+        earlier: &mut Earlier,
     ) -> Result<Received, CallFailure> {
+        let (request, plain) = (outgoing.request, outgoing.plain);
         let last = match &plain {
             // Asking has a price: Jetty then omits the framing that shows a response to be whole, and
             // Go resets the connection behind an unread body.
@@ -421,42 +460,106 @@ impl AppClient {
             None if self.isolates_calls() => true,
             _ => self.is_last(request.body(), callee.instance),
         };
-        let buffer = Buffer::for_body(request.body());
-        let (mut connection, kept) = self.connection(callee, buffer).await?;
-        *was_reused = kept;
+        let is_short = matches!(request.body().size_hint().exact(), Some(..=SKIPPED_BYTES));
+        let turn = (outgoing.turn).filter(|_| is_short && !last && self.isolates_calls());
+        let mut connection;
+        (connection, *earlier) = match self.take_kept(turn, callee).await {
+            Some(kept) => (
+                Connection::Plain(kept.connection),
+                Earlier::Turn(kept.after),
+            ),
+            None => (self.connection(callee, Buffer::for_body(request.body()))).await?,
+        };
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
-            && (kept || direct.stream().is_quiet())
+            && (!matches!(earlier, Earlier::Nothing) || direct.stream().is_quiet())
         {
             let [fields, close, framing] = head.parts(last && may_ask_to_close(&request));
             let limit = self.rules().responder.rules().max_body_bytes();
             let is_head = request.method() == Method::HEAD;
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
+                let is_open = plain.is_open && !last && ends_cleanly(&plain.response, is_head);
                 match connection {
-                    Connection::Plain(ended) if self.isolates_calls() => {
-                        ended.stream().end_requests();
-                        self.closing.add(ended.into_stream());
+                    Connection::Plain(it) if self.isolates_calls() => {
+                        self.pass_on(it, callee.instance, turn, is_open);
                     }
-                    open if plain.is_open && !last => {
-                        self.keep(open, callee.instance, is_head, &plain.response);
-                    }
+                    open if is_open => self.keep(open, callee.instance, is_head, &plain.response),
                     _ => {}
                 }
                 let (response, spooled) = (plain.response, None);
                 return Ok(Received { response, spooled });
             }
+            if let Some(turn) = turn.filter(|_| direct.has_surplus(is_head)) {
+                self.reuse.note_stray_bytes(turn);
+            }
         }
-        let first = (connection, was_reused);
-        Box::pin(self.exchange_with_library(request, first, callee, last, call)).await
+        let first = (connection, earlier);
+        Box::pin(self.exchange_with_library(request, first, callee, (last, turn), call)).await
+    }
+
+    /// The connection of the call before this one, if it is to be reused and still can be.
+    async fn take_kept(&self, turn: Option<Turn>, callee: Callee<'_>) -> Option<Kept> {
+        let kept = self.reuse.take()?;
+        let is_next = |it: &Turn| it.ordinal == kept.after.ordinal + 1;
+        if let Some(turn) = turn.filter(|it| is_next(it) && kept.instance == *callee.instance) {
+            match kept.connection.stream().unread() {
+                Unread::Nothing => return Some(kept),
+                // A server may close a connection that is idle, or all of them when it exits.
+                Unread::End if kept.since.elapsed() < MAX_IDLE_TIME => {
+                    if Box::pin(self.survives(callee.instances, callee.instance, EXIT_GRACE)).await
+                    {
+                        self.reuse.note_close(turn);
+                    }
+                }
+                Unread::End | Unread::Bytes => {}
+            }
+        }
+        self.close(kept.connection, Some(kept.after));
+        self.closing.wait().await;
+        None
+    }
+
+    /// Keeps a connection for the next call of the batch, or else closes it.
+    fn pass_on(&self, connection: PlainConnection, to: &Instance, turn: Option<Turn>, open: bool) {
+        match turn.filter(|it| open && it.is_followed && self.reuse.applies_to(it.ordinal + 1)) {
+            Some(after) => self.reuse.keep(Kept {
+                connection,
+                instance: to.clone(),
+                after,
+                since: Instant::now(),
+            }),
+            None => self.close(connection, turn),
+        }
+    }
+
+    /// Tells the app that no further request follows on a connection.
+    fn close(&self, connection: PlainConnection, after: Option<Turn>) {
+        connection.stream().end_requests();
+        self.await_close(connection.into_stream(), after);
+    }
+
+    /// Whatever follows the response to the call `after` ends the reuse.
+    fn await_close(&self, stream: impl AsyncRead + Unpin + Send + 'static, after: Option<Turn>) {
+        let watched = after.map(|it| (it, self.reuse.clone()));
+        self.closing.add(stream, move || {
+            watched.inspect(|(after, reuse)| reuse.note_stray_bytes(*after));
+        });
+    }
+
+    /// Closes the connection that waits for the next call, if there is one.
+    pub(in crate::executor) fn close_kept(&self) {
+        if let Some(kept) = self.reuse.take() {
+            self.close(kept.connection, Some(kept.after));
+        }
     }
 
     /// Makes a call, or completes the one that was begun on a plain connection.
     async fn exchange_with_library(
         &self,
         mut request: http::Request<CallBody>,
-        (mut connection, kept): (Connection, &mut bool),
+        (mut connection, earlier): (Connection, &mut Earlier),
         callee: Callee<'_>,
-        last: bool,
+        (last, turn): (bool, Option<Turn>),
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
         let media_type = request.headers().get(header::CONTENT_TYPE);
@@ -486,22 +589,27 @@ impl AppClient {
                     if let Some(ended) = shared
                         && response.response.body != AppBody::TooLarge
                     {
-                        self.closing.add(ended);
+                        self.await_close(ended, turn);
                     } else if !last && !is_stream && calls < LIBRARY_CALLS {
                         let used = Connection::Library(sender, calls + 1);
                         self.keep(used, callee.instance, is_head, &response.response);
                     }
                     return Ok(response);
                 }
-                Err(mut error) => match error.take_message() {
+                Err(mut error) => match (error.take_message(), *earlier) {
                     // Nothing was written: the app had closed the connection while it was idle.
-                    Some(message) if *kept && !is_begun => request = message,
-                    Some(_) => return Err(unsent(error.into_error())),
-                    None => return Err(CallFailure::of(error.into_error())),
+                    (Some(message), Earlier::Calls) if !is_begun => request = message,
+                    (message, _) => {
+                        if let (Some(ended), Earlier::Turn(_)) = (shared, earlier) {
+                            self.await_close(ended, None);
+                        }
+                        let failure = message.map_or(CallFailure::of as fn(_) -> _, |_| unsent);
+                        return Err(failure(error.into_error()));
+                    }
                 },
             }
             let buffer = Buffer::for_body(request.body());
-            (connection, *kept) = self.connection(callee, buffer).await?;
+            (connection, *earlier) = self.connection(callee, buffer).await?;
         }
     }
 
@@ -548,7 +656,7 @@ impl AppClient {
         &self,
         callee: Callee<'_>,
         buffer: Buffer,
-    ) -> Result<(Connection, bool), CallFailure> {
+    ) -> Result<(Connection, Earlier), CallFailure> {
         while let Some(mut idle) = self.take_idle() {
             let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == callee.instance;
             let is_usable = fresh
@@ -558,14 +666,14 @@ impl AppClient {
                     Connection::Library(sender, _) => sender.ready().await.is_ok(),
                 };
             if is_usable {
-                return Ok((idle.connection, true));
+                return Ok((idle.connection, Earlier::Calls));
             }
         }
         let stream = Box::pin(self.app_stream(buffer)).await?;
         let connection = Connection::Plain(PlainConnection::new(stream));
         // The number is written before a process starts, so the one that accepted is this instance.
         if callee.is_current() {
-            Ok((connection, false))
+            Ok((connection, Earlier::Nothing))
         } else {
             Err(CallFailure::InstanceChanged)
         }
@@ -598,6 +706,8 @@ impl AppClient {
             address: self.address.clone(),
             source: self.with_advice(source),
         };
+        // A server may serve one connection at a time.
+        self.close_kept();
         let began = Instant::now();
         loop {
             let connecting = tokio::time::timeout(CONNECT_TIMEOUT, buffer.connect(&self.address));
@@ -655,6 +765,7 @@ impl AppClient {
 
     /// Closes what would not be used again: an app may serve one connection at a time.
     pub(in crate::executor) fn close_idle(&self) {
+        self.close_kept();
         lock(&self.idle).retain(|idle| idle.since.elapsed() < MAX_IDLE_TIME);
     }
 

@@ -6,7 +6,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use tokio::io::AsyncRead;
+use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::task::JoinSet;
 
 use crate::runtime::tasks::lock;
@@ -26,12 +26,22 @@ impl Closing {
         Self { connections, limit }
     }
 
-    /// Discards what else the app sends on a connection on which nothing more is sent to it.
-    pub(in crate::executor) fn add(&self, mut stream: impl AsyncRead + Unpin + Send + 'static) {
+    /// Discards what else the app sends on a connection on which nothing more is sent to it, and calls
+    /// `stray` if there is anything.
+    pub(in crate::executor) fn add(
+        &self,
+        mut stream: impl AsyncRead + Unpin + Send + 'static,
+        stray: impl FnOnce() + Send + 'static,
+    ) {
         let limit = self.limit;
         lock(&self.connections).spawn(async move {
-            let mut sink = tokio::io::sink();
-            let drained = tokio::io::copy(&mut stream, &mut sink);
+            let drained = async {
+                if stream.read_u8().await.is_ok() {
+                    stray();
+                    // An error ends the connection too.
+                    let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
+                }
+            };
             if tokio::time::timeout(limit, drained).await.is_err() {
                 tracing::warn!(
                     target: LOG_TARGET,
@@ -68,7 +78,7 @@ mod tests {
     #[tokio::test]
     async fn the_wait_discards_stray_bytes_and_ends_when_the_app_closes() {
         let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_hours(1)), duplex(8));
-        closing.add(ours);
+        closing.add(ours, || {});
         theirs.write_all(&[0; 100]).await.unwrap();
         let mut wait = pin!(closing.wait());
         let polled = wait.as_mut().poll(&mut Context::from_waker(Waker::noop()));
@@ -80,7 +90,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_the_app_keeps_open_is_closed_at_the_limit() {
         let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_millis(1)), duplex(8));
-        closing.add(ours);
+        closing.add(ours, || {});
         closing.wait().await;
         assert!(theirs.write_all(&[0]).await.is_err());
     }

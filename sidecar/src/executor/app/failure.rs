@@ -38,6 +38,10 @@ pub(in crate::executor) enum CallFailure {
     /// what has not arrived yet, so another replica may have got the whole response.
     #[error("{CutOff}")]
     Cut(#[source] hyper::Error),
+    /// The connection had carried an earlier call, and ended or gave invalid bytes: it may have been
+    /// executed.
+    #[error("the call failed on a reused connection")]
+    OnReuse,
     /// A worker of an app with readers has died within a transaction, which no reader can roll back.
     #[error("a process of the app ended within a transaction, and left {}", byzantine_status::inert(&.0.to_string_lossy()))]
     Unfinished(std::path::PathBuf),
@@ -104,7 +108,7 @@ impl CallFailure {
 
     /// Whether it says nothing about the call, so that it uses up none of its attempts.
     pub(in crate::executor) fn is_blameless(&self) -> bool {
-        !self.may_have_run() || matches!(self, Self::BodyUnreadable(_))
+        !self.may_have_run() || matches!(self, Self::BodyUnreadable(_) | Self::OnReuse)
     }
 
     /// Whether the app may have executed the call.

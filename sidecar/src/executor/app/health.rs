@@ -3,7 +3,9 @@
 use byzantine_status::Cause;
 use tokio::sync::watch;
 
+use super::client::AppClient;
 use super::protocol::Protocol;
+use super::reuse::Reuse;
 use crate::submission::AppHealth;
 use crate::telemetry::detail::Detail;
 use crate::telemetry::status::ReplayDifferences;
@@ -17,6 +19,7 @@ pub(in crate::executor) struct Health {
     /// Part of every update, until the next replay from the beginning.
     differences: Option<ReplayDifferences>,
     protocol: Protocol,
+    reuse: Reuse,
 }
 
 impl Health {
@@ -26,12 +29,17 @@ impl Health {
             causes: watch::Sender::default(),
             differences: None,
             protocol: Protocol::default(),
+            reuse: Reuse::default(),
         }
     }
 
-    /// Adds the trouble with the app's protocol to every update.
-    pub(in crate::executor) fn naming(self, protocol: Protocol) -> Self {
-        Self { protocol, ..self }
+    /// Adds the trouble with this client's connections to every update.
+    pub(in crate::executor) fn naming(self, client: &AppClient) -> Self {
+        Self {
+            protocol: client.protocol(),
+            reuse: client.reuse().clone(),
+            ..self
+        }
     }
 
     pub(in crate::executor) fn causes(&self) -> watch::Sender<Vec<Cause>> {
@@ -75,7 +83,8 @@ impl Health {
         detail: impl Into<Detail>,
         mark: impl FnOnce(&mut AppHealth),
     ) {
-        let (Detail { mut text, cause }, trouble) = (detail.into(), self.protocol.trouble());
+        let Detail { mut text, cause } = detail.into();
+        let trouble = self.protocol.trouble().or_else(|| self.reuse.trouble());
         if let Some(trouble) = &trouble {
             let gap = if text.is_empty() { "" } else { " " };
             text = format!("{trouble}{gap}{text}");

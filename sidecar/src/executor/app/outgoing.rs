@@ -5,6 +5,7 @@ use http::Method;
 use http_body_util::{Either, Full};
 
 use super::plain::Head;
+use super::reuse::Turn;
 use crate::storage::blobs::BlobReader;
 
 /// The body of a call: in memory, or streamed from the store.
@@ -18,6 +19,8 @@ pub(in crate::executor) struct Outgoing {
     pub(in crate::executor) request: http::Request<CallBody>,
     /// Its bytes, unless the body is long.
     pub(in crate::executor) plain: Option<(Head, Bytes)>,
+    /// Present if it may share a connection with the calls beside it.
+    pub(in crate::executor) turn: Option<Turn>,
 }
 
 impl Outgoing {
@@ -27,6 +30,7 @@ impl Outgoing {
         Self {
             plain: is_short.then(|| (Head::of(&request, body.len()), body.clone())),
             request: request.map(|body| Either::Left(Full::new(body))),
+            turn: None,
         }
     }
 
@@ -34,6 +38,7 @@ impl Outgoing {
         Self {
             request: request.map(Either::Right),
             plain: None,
+            turn: None,
         }
     }
 

@@ -61,6 +61,8 @@ impl Head {
 pub(in crate::executor) enum NotPlain {
     /// They may become one.
     Incomplete,
+    /// More bytes follow its end.
+    Surplus,
     Unusual,
 }
 
@@ -108,9 +110,8 @@ pub(in crate::executor) fn response(bytes: &[u8], is_head: bool) -> Result<Plain
     let length = if is_bodiless { Some(0) } else { framing.length };
     let decoded = match length {
         Some(length) if length == bytes.len() - start => None,
-        Some(length) if length > bytes.len() - start && length <= RESPONSE_BYTES => {
-            return Err(NotPlain::Incomplete);
-        }
+        Some(length) if length < bytes.len() - start => return Err(NotPlain::Surplus),
+        Some(..=RESPONSE_BYTES) => return Err(NotPlain::Incomplete),
         None if framing.is_chunked => Some(dechunked(&bytes[start..])?),
         _ => return Err(NotPlain::Unusual),
     };
@@ -173,7 +174,7 @@ fn dechunked(mut rest: &[u8]) -> Result<Bytes, NotPlain> {
         rest = after_line_end(behind)?;
         match (chunk, rest) {
             ([], []) => return Ok(content.into()),
-            ([], _) => return Err(NotPlain::Unusual),
+            ([], _) => return Err(NotPlain::Surplus),
             _ => content.extend_from_slice(chunk),
         }
     }

@@ -68,10 +68,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PlainConnection<S> {
                     return Some(plain);
                 }
                 Err(NotPlain::Incomplete) => {}
-                Ok(_) | Err(NotPlain::Unusual) => break,
+                Ok(_) | Err(NotPlain::Surplus | NotPlain::Unusual) => break,
             }
         }
         None
+    }
+
+    /// Whether the last exchange has read bytes behind the end of its response.
+    pub(in crate::executor) fn has_surplus(&self, is_head: bool) -> bool {
+        plain::response(&self.received, is_head).err() == Some(NotPlain::Surplus)
     }
 
     /// Whether the app may have got a part of the current request.

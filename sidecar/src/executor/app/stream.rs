@@ -11,6 +11,7 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind, IoSlice};
+use std::mem::MaybeUninit;
 use std::net::Shutdown;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
@@ -45,6 +46,15 @@ enum Reset {
     Seen,
 }
 
+/// What the app has sent that is not read yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::executor) enum Unread {
+    Nothing,
+    Bytes,
+    /// It has closed or reset the connection.
+    End,
+}
+
 /// The stream. That it is broken is told by reading.
 pub(in crate::executor) struct AppStream {
     stream: TcpStream,
@@ -71,7 +81,8 @@ impl AppStream {
         }
     }
 
-    /// Ends an answer with [`CutOff`] if a reset has ended it. The connection must carry only one.
+    /// Ends an answer with [`CutOff`] if a reset has ended it. On a reused connection, that includes
+    /// a reset before the answer.
     pub(in crate::executor) const fn reporting_cuts(mut self) -> Self {
         self.reset = Reset::Unseen;
         self
@@ -97,6 +108,15 @@ impl AppStream {
             .stream
             .poll_peek(&mut context, &mut ReadBuf::new(&mut [0]));
         peeked.is_pending()
+    }
+
+    /// Unlike [`Self::is_quiet`], this asks the kernel, and so misses nothing that has arrived.
+    pub(in crate::executor) fn unread(&self) -> Unread {
+        match SockRef::from(&self.stream).peek(&mut [MaybeUninit::uninit()]) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Unread::Nothing,
+            Ok(1..) => Unread::Bytes,
+            Ok(0) | Err(_) => Unread::End,
+        }
     }
 
     /// Acknowledges a piece at once, for an app that needs it: that costs a packet.

@@ -17,6 +17,9 @@ use crate::telemetry::detail::Detail;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 
+const FAILED_ON_REUSE: &str = "A call failed on a reused connection, and may have been executed. \
+    Restart the app: it is rebuilt by replay.";
+
 pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay differs after a write that had failed. \
     Restart the app: it is rebuilt without that write.";
 
@@ -74,6 +77,7 @@ impl Tracker {
                 self.state = AppState::Invalid { instance };
             }
             ReplayError::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
+            ReplayError::Call(CallFailure::OnReuse) => self.doubt(app, instance).await,
             error => self.replay_failed(app, instance, &error).await,
         }
     }
@@ -143,6 +147,16 @@ impl Tracker {
     pub(super) async fn restart_hung(&mut self, app: &mut Caller, instance: Instance) {
         self.replayer.observe(Event::Ended(End::Hang));
         self.restart(app, instance, HUNG).await;
+    }
+
+    /// This instance may or may not have executed a call, through no fault of that call. All replicas
+    /// may be in that state at once, so later calls wait instead of losing their answers.
+    pub(super) async fn doubt(&mut self, app: &mut Caller, instance: Instance) {
+        if app.kind().is_replayed() {
+            self.restart(app, instance, FAILED_ON_REUSE).await;
+        } else {
+            self.forget_state();
+        }
     }
 
     /// A replay has differed: tries another without failed writes, or else stays unready.
