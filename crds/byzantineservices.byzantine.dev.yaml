@@ -101,6 +101,16 @@ spec:
                       each other. Rejected with `Provided` determinism, which is the default for `Memory` and
                       `Directory` state, and has no effect with `Durable` state.
                     type: boolean
+                  connections:
+                    description: |-
+                      How calls are spread over connections to the app. With `PerCall`, the default, each has its own.
+                      `Reuse` lets the calls of a batch share one, which is faster under load. It declares that the
+                      app's server enforces the framing of its responses: otherwise surplus bytes can be taken for
+                      the next response. A change is applied by a switch.
+                    enum:
+                    - PerCall
+                    - Reuse
+                    type: string
                   determinism:
                     description: |-
                       Source of the app's wall clock and random numbers. `Provided`: a preloaded library gives all

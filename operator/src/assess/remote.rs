@@ -16,8 +16,9 @@ use crate::situation::{Difference, Fingerprints, GenesisBlocker, Situation};
 
 /// Why a new version of the app is not switched to.
 pub(super) const NO_SWITCH: &str = "the new app version is held back: operators do not coordinate \
-    a switch with the replicas in spec.members. Next: if both versions return identical responses, \
-    set spec.rollout.app to Rolling and update one cluster at a time; otherwise revert the change";
+    a switch with the replicas in spec.members. Next: if both versions return identical responses \
+    and have the same spec.app.connections, set spec.rollout.app to Rolling and update one cluster \
+    at a time; otherwise revert the change";
 
 const EXCHANGE: &str = "Next: send status.localMembers to their administrators, and copy their \
     entries into spec.members";

@@ -8,6 +8,7 @@
 mod adoption;
 mod architectures;
 mod cluster;
+mod connections;
 mod consortium;
 mod convergence;
 mod convictions;

@@ -1,0 +1,7 @@
+# supported values: "PerCall", "Reuse"
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, connections: Pooled}
