@@ -315,6 +315,8 @@ fn a_replica_that_reports_other_ticks_gets_a_line_of_its_own() {
     }
 }
 
+const ENDED_REUSE: [&str; 2] = ["stray-bytes", "unannounced-close"];
+
 /// The report of a replica that has this cause.
 fn having(sample: &Sample, status: &Status) -> Value {
     let mut report = json!(status);
@@ -329,7 +331,7 @@ fn the_verdict_and_the_exit_code_do_not_depend_on_words() {
             "votes-lost" => "votes-lost",
             "cut-off" | "awaits-body" | "awaits-restart-point" => "no-quorum",
             "disk-full" | "app-volume-full" => "disks-full",
-            "opposed" => "serving",
+            "opposed" | "stray-bytes" | "unannounced-close" => "serving",
             _ => "apps-fail",
         };
         let code = i32::from(state != "serving");
@@ -370,7 +372,8 @@ fn a_cause_of_all_replicas_is_one_finding_with_one_step() {
     // An opposed app serves, and needs no step.
     for sample in samples().iter().filter(|it| it.kind() != "opposed") {
         for options in ["", " --verbose"] {
-            let text = status_with(options, 1, |status| {
+            let code = i32::from(!ENDED_REUSE.contains(&sample.kind()));
+            let text = status_with(options, code, |status| {
                 let own = format!("127.0.0.1:808{}", status.replica);
                 let report = having(sample, status).to_string();
                 serde_json::from_str(&report.replace("127.0.0.1:8080", &own)).unwrap()
@@ -388,6 +391,23 @@ fn a_cause_of_all_replicas_is_one_finding_with_one_step() {
             ] {
                 assert!(text.matches(once).count() <= 1, "{once}: {text}");
             }
+        }
+    }
+}
+
+#[test]
+fn the_end_of_reuse_on_a_ready_replica_has_its_cause_request_and_step() {
+    for (kind, cause) in ENDED_REUSE
+        .into_iter()
+        .zip(["no valid response", "without notice"])
+    {
+        let sample = samples().into_iter().find(|it| it.kind() == kind).unwrap();
+        let text = status_with(" --verbose", 0, |status| match status.replica {
+            2 => having(&sample, status),
+            _ => json!(status),
+        });
+        for words in [cause, "request 12.3", "for replica 2: correct", "per-call"] {
+            assert!(text.contains(words), "{words}: {text}");
         }
     }
 }

@@ -9,6 +9,9 @@ use crate::output;
 use crate::service::admin::{claimed, mismatch, points};
 use crate::service::last_copies;
 
+const AFTER_REUSE: &str = "correct the app's server or handler, and switch to that version; or switch \
+    to spec.app.connections: PerCall (byz run --connections per-call --switch)";
+
 /// The replicas that hold the only copies of the state, and must keep running.
 pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
     let finding = |text| Finding::new(text).advising("", last_copies::NEXT_STEP);
@@ -62,6 +65,14 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
             "The app did not stop cleanly at a restart point, and the replicas have yet to skip it.",
             Some("check the app's log, and start any replica that is down"),
         ),
+        Cause::StrayBytes { .. } => (
+            "The app sent bytes that are no valid response, so its connections are no longer reused.",
+            Some(AFTER_REUSE),
+        ),
+        Cause::UnannouncedClose { .. } => (
+            "The app closed a connection without notice, so its connections are no longer reused.",
+            Some(AFTER_REUSE),
+        ),
         _ => return None,
     })
 }
@@ -104,6 +115,8 @@ fn value(cause: &Cause) -> Option<String> {
     match cause {
         Cause::NotListening { address } => Some(output::quoted(address)),
         Cause::VotesLost { until } => until.map(|it| format!("until sequence {it} is certified")),
+        Cause::StrayBytes { request } => Some(format!("after request {request}")),
+        Cause::UnannouncedClose { request } => Some(format!("at request {request}")),
         _ => None,
     }
 }
