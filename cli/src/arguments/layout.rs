@@ -201,7 +201,7 @@ const AUDIT: Layout = Layout {
         ("The ledger to replay", "config archive accept-recovery"),
         (
             "The app to replay it on",
-            "file name app-version timeout agreed-timing outbound-replays database-port",
+            "file name app-version timeout agreed-timing connections outbound-replays database-port",
         ),
         (
             "Project",

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_config::{ReaderPaths, Seal};
+use byzantine_config::{Connections, ReaderPaths, Seal};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,10 @@ pub struct ReplaySettings {
     /// The reader paths of other versions, as far as the replica knows them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     other_reader_paths: Vec<ReaderPaths>,
+    /// How the replica's current version spreads calls over connections. No label states it, so it is
+    /// assumed for the other versions too.
+    #[serde(default, skip_serializing_if = "is_per_call")]
+    pub connections: Connections,
     /// The data directory that records the skipped points, if it is local.
     #[serde(skip)]
     data: Option<PathBuf>,
@@ -141,6 +145,7 @@ impl ReplaySettings {
         Ok(Self {
             reader_paths: config.reader_paths().cloned(),
             other_reader_paths,
+            connections: config.connections,
             behavior: Behavior::configured(&config)?.number(),
             start: config.app.determinism.as_ref().map(|it| it.start),
             restart_every: directory.map(|it| it.restart_every),
@@ -270,6 +275,14 @@ impl ReplaySettings {
     }
 }
 
+#[allow(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_per_call(connections: &Connections) -> bool {
+    *connections == Connections::PerCall
+}
+
 fn base_digests(path: &Path) -> Option<[String; 2]> {
     let metadata = std::fs::metadata(path).ok();
     metadata.filter(|it| it.is_file() && it.len() <= 256)?;
@@ -330,6 +343,17 @@ mod tests {
         assert_eq!(paths("v2.dir-20-r8a5eda-s1a2b3c4d"), Some(all));
         assert_eq!(paths("v2.dir-20-s1a2b3c4d"), Some(None));
         assert_eq!(paths("v2.dir-20-r000000-s1a2b3c4d"), None);
+    }
+
+    #[test]
+    fn connections_are_stated_only_if_they_are_reused() {
+        let mut read = LedgerDescription::parse(DOCUMENT.as_bytes()).unwrap();
+        assert!(!read.to_json().contains("connections"));
+        read.settings.connections = Connections::Reuse;
+        assert_eq!(
+            LedgerDescription::parse(read.to_json().as_bytes()),
+            Ok(read)
+        );
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 mod app;
 mod apps;
+mod connections;
 mod contacts;
 mod outcome;
 mod progress;
@@ -33,6 +34,7 @@ use crate::host::scratch::Scratch;
 use crate::local::timing::TimingOption;
 use crate::output::OutputFormat;
 use apps::{Apps, Commands};
+use connections::VersionConnections;
 use outcome::{Cause, Stop};
 use progress::Progress;
 use report::Report;
@@ -86,6 +88,10 @@ pub(super) struct ReplayArguments {
     outbound: OutboundOptions,
     #[command(flatten)]
     timing: TimingOption,
+    /// The connections of an earlier version of the app, such as 'initial=per-call' or
+    /// 'v2-1a2b3c4d=reuse'; may be repeated [default: those of the newest version]
+    #[arg(long, value_name = "LABEL=MODE", requires = "replay")]
+    connections: Vec<VersionConnections>,
     #[command(flatten)]
     opt_outs: OptOuts,
     /// The command of the app's first version, with {port} and {data}

@@ -1,13 +1,13 @@
 //! The versions of the app that the auditor has, and what may make them differ from the service's.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_config::StateDirectory;
+use byzantine_config::{Connections, StateDirectory};
 use byzantine_determinism::Secret;
-use byzantine_proof::{Chain, INITIAL_VERSION, Membership, is_version_label};
+use byzantine_proof::{Chain, Configuration, INITIAL_VERSION, Membership, is_version_label};
 use byzantine_resource::{Outbound, OutboundReplays};
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
@@ -44,6 +44,8 @@ pub(super) struct Apps {
     versions: BTreeMap<String, AuditedVersion>,
     /// By version; `None` if the source lacks it.
     secrets: BTreeMap<String, Option<Secret>>,
+    /// By version, where the auditor has stated them.
+    connections: BTreeMap<String, Connections>,
     /// Why the service's app may have started from other files, unless the auditor has named them.
     other_base: Option<String>,
     has_times: bool,
@@ -152,6 +154,7 @@ impl Apps {
         Ok(Self {
             versions,
             secrets: chain.configurations().map(|it| secret(it.app())).collect(),
+            connections: connections(arguments, chain)?,
             other_base,
             has_times: base.has_times,
             timeout: arguments.timeout(),
@@ -169,23 +172,25 @@ impl Apps {
         settings: &ReplaySettings,
         chain: &Chain,
     ) -> Result<(AuditedApp, Rerun, Option<StateDirectory>), Stop> {
-        let settings = &settings.of_version(label).ok_or_else(|| {
+        let mut settings = settings.of_version(label).ok_or_else(|| {
             let why = format!("this replica does not know the settings of version {label}");
             let next = "audit a replica that was a member when that version was replaced";
             Stop::undecided(Cause::Unavailable, why, next)
         })?;
+        settings.connections = *self.connections.get(label).unwrap_or(&settings.connections);
         let version = self.versions.get(label).ok_or_else(|| {
             let why = format!("sequence {sequence} ran on version {label} of the app");
             let next = format!("add --app-version '{label}=COMMAND'");
             Stop::undecided(Cause::NoAppVersion, why, next)
         })?;
         let (app, config) =
-            AuditedApp::prepare(version, settings, self.timeout, self.scratch.clone())?;
+            AuditedApp::prepare(version, &settings, self.timeout, self.scratch.clone())?;
         let substitute = Secret::new(PUBLIC_SECRET);
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
         let rerun = Rerun::open_with(&config, &self.outbound, settings.behavior(), chain)?;
+        let rerun = rerun.connecting(settings.connections);
         let mut rerun = rerun.skipping(&settings.skipped_points);
         if let Some((paths, reader)) = settings.reader_paths.clone().zip(app.reader.as_ref()) {
             let reader = reader.config(config.app.determinism.is_some());
@@ -267,4 +272,24 @@ fn base(
         return Err(Stop::undecided(Cause::NoBase, why, next));
     }
     Ok(base)
+}
+
+/// `--connections`, by version. A mistyped label would make an honest log look wrong.
+fn connections(
+    arguments: &ReplayArguments,
+    chain: &Chain,
+) -> Result<BTreeMap<String, Connections>, CliError> {
+    let labels: BTreeSet<_> = chain.configurations().map(Configuration::app).collect();
+    let given = arguments.connections.iter();
+    if let Some(unknown) = given.clone().find(|it| !labels.contains(&*it.label)) {
+        return Err(CliError::Option {
+            option: "--connections",
+            given: unknown.label.clone(),
+            why: "the service has had no version with this label".to_owned(),
+            next: format!("use one of {}", Vec::from_iter(labels).join(", ")),
+        });
+    }
+    Ok(given
+        .map(|it| (it.label.clone(), it.connections.into()))
+        .collect())
 }

@@ -163,6 +163,9 @@ fn stated(settings: &ReplaySettings) -> String {
     if !settings.skipped_points.is_empty() {
         let _ = write!(text, " except after calls {:?}", settings.skipped_points);
     }
+    if settings.connections == byzantine_config::Connections::Reuse {
+        text.push_str(", reused connections");
+    }
     let health = Vec::from_iter(settings.health_path.clone());
     let readers = settings.reader_paths.iter().flat_map(ReaderPaths::entries);
     for (name, list) in [
