@@ -37,7 +37,9 @@ mod recording;
 mod rejection;
 mod report;
 mod restart_point;
+mod reuse;
 mod series;
+mod server;
 mod settings;
 mod shell;
 mod sidecar;
@@ -57,7 +59,7 @@ use clap::Args;
 use crate::error::CliError;
 use crate::host::app::interruption::interruptible;
 use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::options::{DeterminismOption, StateOption};
+use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
 use crate::host::app::outbound::OutboundOptions;
 use crate::host::app::read_paths::ReadPathOptions;
 use crate::host::project::{Base, ProjectArguments, ProjectCopy};
@@ -135,6 +137,10 @@ pub(crate) struct DoctorArguments {
     determinism: Option<DeterminismOption>,
     #[command(flatten)]
     timing: TimingOption,
+    /// Whether the calls of a batch share a connection, as in `byz run`; with reuse, the doctor warns
+    /// unless it would advise that [default: per-call]
+    #[arg(long, value_enum)]
+    connections: Option<ConnectionsOption>,
     #[command(flatten)]
     reads: ReadPathOptions,
     #[command(flatten)]

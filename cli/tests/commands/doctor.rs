@@ -10,6 +10,7 @@ mod readers;
 mod recommendation;
 mod recording;
 mod restart_point;
+mod reuse;
 
 use std::process::Command;
 

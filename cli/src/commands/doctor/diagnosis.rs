@@ -16,6 +16,7 @@ use super::outcome::{Outcome, Response};
 use super::pair::Pair;
 use super::private_files::HOME_PREFIX;
 use super::readers::ReaderTest;
+use super::reuse::Reuse;
 use super::series::Series;
 use super::settings::Settings;
 use super::warning::Warning;
@@ -60,6 +61,7 @@ pub(super) struct Diagnosis {
     pub(super) crash_safety: Option<CrashSafety>,
     /// Only for an app that passes without them.
     pub(super) readers: Option<ReaderTest>,
+    pub(super) reuse: Reuse,
     /// All that would fail under `byz run`.
     pub(super) findings: Vec<Finding>,
     pub(super) warnings: Vec<Warning>,
@@ -97,6 +99,7 @@ impl Diagnosis {
             choice,
             crash_safety: None,
             readers: None,
+            reuse: Reuse::default(),
             findings: Vec::new(),
             warnings: Vec::new(),
             files: pair.written.clone(),
@@ -128,6 +131,7 @@ impl Diagnosis {
         let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
         diagnosis.findings.extend(unfinished);
         diagnosis.add_readers(settings, examination);
+        diagnosis.add_reuse(settings, examination);
         diagnosis
     }
 
@@ -285,6 +289,16 @@ impl Diagnosis {
                 .filter(|it| it.is_unwatched && it.findings.is_empty());
             self.warnings
                 .extend(unwatched.map(|_| Warning::unwatched_readers()));
+        }
+    }
+
+    fn add_reuse(&mut self, settings: &Settings, examination: &Examination) {
+        if self.findings.is_empty() {
+            self.reuse = examination.reuse.clone();
+        }
+        if settings.is_reuse_declared && !self.reuse.is_advised() {
+            let warning = Warning::reused_connections(&self.reuse.reason());
+            self.warnings.push(warning);
         }
     }
 

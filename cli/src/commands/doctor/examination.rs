@@ -6,6 +6,7 @@
 //! If responses differ, agreed timing is tried, and these steps are repeated with it if it helps. If
 //! none differ, the [trials](super::trial) follow, then a comparison of [snapshots](super::snapshots),
 //! and for an app that survives a kill the [trial with readers](super::reader_trial).
+//! The trial of [reused connections](super::reuse) is the last.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use super::pair::Pair;
 use super::progress::Progress;
 use super::readers::ReaderTest;
 use super::restart_point::{self, Effects};
+use super::reuse::Reuse;
 use super::series::{Pace, Series, slow_requests};
 use super::settings::{ROUNDS, Settings};
 use super::snapshots::Snapshots;
@@ -57,6 +59,7 @@ pub(super) struct Examination {
     pub(super) unordered: Option<Vec<Finding>>,
     /// Absent if readers are out of the question.
     pub(super) readers: Option<ReaderTest>,
+    pub(super) reuse: Reuse,
     /// The other services to which the app connected.
     pub(super) destinations: Vec<String>,
     /// The destinations that the replay could not reach.
@@ -102,6 +105,10 @@ pub(super) async fn examine(
     let progress = Progress::start(orphans, limit);
     let steps = Box::pin(examination.run(settings, &places, &progress));
     let result = tokio::time::timeout(limit, steps).await;
+    if matches!(result, Ok(Ok(()))) && !examination.differs(settings) {
+        let (pair, copy) = (examination.replicas(settings), copy("reuse"));
+        examination.reuse = Reuse::examine(settings, pair, &copy, &progress).await;
+    }
     examination.duration = progress.elapsed();
     match result {
         Ok(result) => result?,

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use memchr::memmem;
 
 /// Larger files are not read.
-const MAX_BYTES: u64 = 512 << 20;
+pub(super) const MAX_BYTES: u64 = 512 << 20;
 
 /// The names of files whose generators the library replaces begin with one of these.
 const REPLACED: [&str; 4] = ["libcrypto.so", "libstdc++.so", "libnode", "node"];

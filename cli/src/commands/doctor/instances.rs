@@ -4,6 +4,7 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use bytes::Bytes;
 use byzantine_consensus::Sequence;
 use byzantine_resource::Determinism;
 use byzantine_sidecar::executor::{Idleness, SoloApp};
@@ -294,6 +295,33 @@ impl<'a> Subject<'a> {
             return Ok(Outcome::Busy(settings.timeout));
         }
         Ok(outcome)
+    }
+
+    /// Makes the next request in the order for a caller that has its own connection, and puts its time
+    /// and randomness into force. `None` if it is left out.
+    pub(super) fn prepare(
+        &mut self,
+        exchange: &Exchange,
+    ) -> Result<Option<http::Request<Bytes>>, CliError> {
+        let (settings, time, ordinal) = (self.settings, self.next_time(), self.ordinal + 1);
+        self.ordinal = ordinal;
+        if settings.omits(exchange, ordinal).is_some() {
+            return Ok(None);
+        }
+        let seed = sidecar::seed(ordinal, self.salt);
+        self.solo.pass_time(time, seed);
+        let (scheme, host) = (&settings.scheme, &settings.host);
+        let mut request = exchange.customized(ordinal, scheme, host, &settings.fields)?;
+        let own = std::mem::take(request.headers_mut());
+        let (length, headers) = (request.body().len(), request.headers_mut());
+        // The preloaded library recognizes a request by its first field.
+        headers.insert("byzantine-time", time.into());
+        headers.extend(own);
+        let seed = seed.to_string().parse().expect("a digest is printable");
+        headers.insert("byzantine-seed", seed);
+        headers.insert("byzantine-ordinal", ordinal.into());
+        headers.insert(http::header::CONTENT_LENGTH, length.into());
+        Ok(Some(request))
     }
 
     /// Begins a request outside the order. The future yields the head of its response, if one comes.

@@ -1,6 +1,7 @@
 //! Runs two instances side by side, in different directories, as two replicas would run.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -58,6 +59,8 @@ pub(super) struct Pair {
     pub(super) warm_up: Option<WarmUp>,
     /// What the first one's listening process has executed.
     pub(super) code: Code,
+    /// That process's executable.
+    pub(super) program: Option<File>,
 }
 
 impl Pair {
@@ -161,7 +164,10 @@ async fn inspect(
         return Ok(pair);
     }
     pair.unreached = first.unreached();
-    pair.code = linkage::listener(first.port()).map_or_else(Code::default, |it| Code::of(&it));
+    if let Some(process) = linkage::listener(first.port()) {
+        pair.code = Code::of(&process);
+        pair.program = File::open(process.join("exe")).ok();
+    }
     pair.warm_up = warm_up::outlast(first, &pair.series[0]).await?;
     for (index, exchange) in settings.exchanges.iter().enumerate() {
         let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();

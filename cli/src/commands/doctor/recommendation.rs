@@ -42,6 +42,10 @@ fn service_settings(
     if settings.timing.agreed_timing {
         all.push(("spec.app.agreedTiming", json!(true)));
     }
+    // Only the user can accept its risk.
+    if settings.is_reuse_declared && diagnosis.reuse.is_advised() {
+        all.push(("spec.app.connections", json!("Reuse")));
+    }
     all.extend(arguments.opt_outs.enabled().map(|it| (it, json!(true))));
     // Replays are blocked even if no connection was seen: other requests may make one.
     if outbound::blocks_replays(settings) {

@@ -45,6 +45,8 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "crashSafe": diagnosis.is_crash_safe(),
         "crashSafeReason": diagnosis.crash_safety.as_ref().map(|it| &it.reason),
         "readers": diagnosis.readers.as_ref().map(ReaderTest::to_json),
+        "reuseConnections": diagnosis.reuse.is_advised(),
+        "reuseConnectionsReason": diagnosis.reuse.reason(),
         "command": recommended.and_then(|it| it.command.as_ref().ok()),
         "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
         "destinations": diagnosis.destinations,
@@ -87,6 +89,12 @@ pub(super) fn text(
     lines.extend(differing_files(diagnosis));
     if !diagnosis.is_cut_short {
         lines.extend(state(diagnosis));
+    }
+    if diagnosis.reuse.is_advised() {
+        lines.push(format!(
+            "optional   --connections reuse is faster under load: {}",
+            diagnosis.reuse.reason()
+        ));
     }
     let time = progress::share(diagnosis.duration, settings.time_limit);
     lines.push(format!("time       {time}"));

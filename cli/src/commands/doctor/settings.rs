@@ -17,7 +17,7 @@ use super::recording::Recording;
 use crate::client::request::parse_headers;
 use crate::error::CliError;
 use crate::host::app::command::Template;
-use crate::host::app::options::StateOption;
+use crate::host::app::options::{ConnectionsOption, StateOption};
 use crate::host::executable;
 use crate::local::exchange::{self, Exchange, GATEWAY};
 use crate::local::timing::TimingOption;
@@ -55,6 +55,7 @@ pub(super) struct Settings {
     pub(super) is_state_given: bool,
     /// Whether the user has declared that.
     pub(super) is_crash_safe: bool,
+    pub(super) is_reuse_declared: bool,
     /// What `byz run` would give the app.
     pub(super) determinism: Determinism,
     pub(super) timing: TimingOption,
@@ -167,6 +168,7 @@ impl Settings {
             state,
             is_state_given: arguments.state.is_some() || is_crash_safe,
             is_crash_safe,
+            is_reuse_declared: arguments.connections == Some(ConnectionsOption::Reuse),
             determinism,
             timing: arguments.timing,
             template: template.with(arguments.opt_outs),

@@ -58,6 +58,12 @@ fn requests(settings: &Settings) -> Vec<Added> {
     probes.chain(concurrent).collect()
 }
 
+/// The errors and the HEAD.
+pub(super) fn probes(settings: &Settings) -> impl Iterator<Item = Exchange> {
+    let all = requests(settings).into_iter();
+    all.filter_map(|it| it.probe.map(|_| it.exchange))
+}
+
 /// The outcomes end where the instance gets stuck or ends.
 pub(super) async fn send(subject: &mut Subject<'_>) -> Result<Vec<Outcome>, CliError> {
     let (settings, mut outcomes, mut batch_time) = (subject.settings(), Vec::new(), None);

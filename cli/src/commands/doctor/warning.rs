@@ -122,6 +122,13 @@ impl Warning {
         Self::new("agreed-timing", message.to_owned(), advice)
     }
 
+    pub(super) fn reused_connections(why: &str) -> Self {
+        let message = format!("the doctor cannot vouch for --connections reuse: {why}");
+        let advice = "remove the setting, here and in `byz run`. With it, surplus bytes that arrive \
+                      late can be certified as the next response";
+        Self::new("reused-connections", message, advice)
+    }
+
     pub(super) fn random_source(path: &Path, generator: Generator) -> Self {
         let (name, (what, advice)) = (path.display(), generator.explain());
         let message = format!("{name} has {what}; the value that differs may come from there");
