@@ -8,8 +8,8 @@ use tokio::runtime::Builder;
 use crate::measuring::Results;
 use crate::{
     audit, backup, client_cost, compare, determinism, endurance, failover, fairness, history,
-    ingress, large_bodies, packet_loss, pause, readers, reads, restarts, signatures, soak,
-    tentative, throughput,
+    ingress, large_bodies, overview, packet_loss, pause, readers, reads, restarts, signatures,
+    soak, tentative, throughput,
 };
 
 #[derive(Subcommand)]
@@ -25,7 +25,7 @@ pub(crate) enum Case {
     History(history::Arguments),
     Ingress(ingress::Arguments),
     LargeBodies(large_bodies::Arguments),
-    Overview(throughput::overview::Arguments),
+    Overview(overview::Arguments),
     PacketLoss(packet_loss::Arguments),
     Pause(pause::Arguments),
     Readers(readers::Arguments),
@@ -64,6 +64,7 @@ impl Case {
     pub(crate) fn fills_its_section(&self) -> bool {
         match self {
             Self::History(it) => it.is_complete(),
+            Self::Overview(it) => it.is_complete(),
             Self::Restarts(it) => it.is_complete(),
             Self::Throughput(it) => it.is_complete(),
             _ => !self.is_smoke(),
@@ -83,7 +84,7 @@ impl Case {
             Self::History(it) => history::run(it).await,
             Self::Ingress(it) => ingress::run(it).await,
             Self::LargeBodies(it) => large_bodies::run(it).await,
-            Self::Overview(it) => throughput::overview::run(it).await,
+            Self::Overview(it) => overview::run(it, baseline).await,
             Self::PacketLoss(it) => packet_loss::run(it).await,
             Self::Pause(it) => pause::run(it).await,
             Self::Readers(it) => readers::run(it).await,

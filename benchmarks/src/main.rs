@@ -13,6 +13,7 @@ mod history;
 mod ingress;
 mod large_bodies;
 mod measuring;
+mod overview;
 mod packet_loss;
 mod page;
 mod pause;
@@ -41,7 +42,8 @@ use crate::page::Section;
 const AFTER_HELP: &str = "\
 The default case is throughput, whose parts can be named directly: cargo xtask bench clients-200.
 With --programs DIR, the programs in DIR are used instead of a new build.
-With --against-release, the baseline is the last release, or f637b30f for throughput.";
+With --against-release, the baseline is the last release, but always 24ab53a1 for overview and
+f637b30f for throughput.";
 
 /// Measures Byzantine, and fails if it misses a target.
 #[derive(Parser)]
@@ -257,6 +259,9 @@ mod tests {
     fn a_part_of_a_case_is_not_recorded() {
         for line in [
             "throughput body",
+            "overview reuse",
+            "overview --table flask",
+            "overview --clients one",
             "endurance --smoke",
             "restarts pypiserver",
         ] {

@@ -12,9 +12,9 @@ pub(crate) mod workload;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use byzantine_harness::Launch;
 use byzantine_harness::installed::run;
 use byzantine_harness::programs::repository;
+use byzantine_harness::{Launch, Service};
 
 pub(crate) use results::{Results, Table, number};
 pub(crate) use statistics::{float, median, milliseconds, percentile, percentile_ms};
@@ -42,6 +42,15 @@ pub(crate) fn launch_counter(directory: &Path) -> Launch {
 /// The wallet with default settings. It has no files to copy either.
 pub(crate) fn launch_wallet() -> Launch {
     Launch::wallet().with_options(&["--no-project"])
+}
+
+/// Starts a service of 3f + 1 replicas.
+pub(crate) async fn start_replicas(launch: Launch, replicas: u8) -> Service {
+    let launch = launch.with_options(&["--faults", &((replicas - 1) / 3).to_string()]);
+    let mut service = launch.prepare().await;
+    service.expect_replicas(replicas);
+    service.start().await;
+    service
 }
 
 /// Runs a benchmark. Ctrl-C drops it, which ends its processes and removes its files.

@@ -2,7 +2,6 @@
 
 mod cases;
 mod floor;
-pub(crate) mod overview;
 mod plot;
 mod replay;
 mod report;
@@ -10,13 +9,12 @@ mod rounds;
 mod systems;
 
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use byzantine_harness::traffic::allow_connections;
 use clap::{Parser, value_parser};
 
-use crate::measuring::{Results, build_go_programs, machine};
+use crate::measuring::{Results, build_go_programs, processes};
 use cases::{CASES, Case, DECIDING_ROUNDS, Kind, ROUNDS};
 use floor::Costs;
 use report::Report;
@@ -132,7 +130,5 @@ fn etcd_version(cases: &[Case]) -> Result<String, String> {
     {
         return Ok(String::new());
     }
-    let version = machine::first_line(Command::new("etcd").arg("--version"));
-    let version = version.ok_or("etcd is not in PATH. On Debian: apt-get install etcd-server")?;
-    Ok(format!(" {}.", version.replace(" Version", "")))
+    Ok(format!(" {}.", processes::etcd_version()?))
 }

@@ -33,13 +33,13 @@ const CASES: [(&str, &str); 21] = [
 
 const DEFAULT: (&str, &str) = ("throughput", "release");
 
-/// The programs that are measured.
-const MEASURED: [&str; 2] = ["byz", "wallet"];
+/// The apps of the workspace that cases start besides the wallet.
+const APPS: [&str; 4] = ["--bin", "target", "--example", "counter"];
 
-/// Builds the benchmarks and their apps.
+/// Builds the benchmarks.
 const BUILD: &str = "cargo build --locked --package byz --package wallet \
      --package byzantine-acceptance --package byzantine-benchmarks \
-     --bin benchmark --bin target --example counter --profile";
+     --bin benchmark --profile";
 
 /// With it, a missed speed goal fails only if the last release does better.
 const AGAINST_RELEASE: &str = "--against-release";
@@ -48,14 +48,15 @@ const AGAINST_RELEASE: &str = "--against-release";
 pub(crate) fn run(arguments: &[String]) -> Done {
     let (given, arguments) = options::take(arguments, "--programs")?;
     let (profile, arguments) = with_case_first(arguments);
-    let given = given.as_deref().map(checked).transpose()?;
+    let (measured, apps) = needed(&arguments[0]);
+    let given = given.map(|it| checked(&it, measured)).transpose()?;
     let built = target().join(profile);
     let provided = given.as_ref().map(|directory| directory.join("benchmark"));
     let provided = provided.filter(|program| program.is_file());
     if provided.is_none() {
-        let missing = MEASURED.iter().filter(|_| given.is_none());
+        let missing = measured.iter().filter(|_| given.is_none());
         let missing = missing.flat_map(|program| ["--bin", program]);
-        run_command(command(BUILD).arg(profile).args(missing))?;
+        run_command(command(BUILD).arg(profile).args(apps).args(missing))?;
     }
     let mut benchmark = Command::new(provided.unwrap_or_else(|| built.join("benchmark")));
     benchmark.env("BYZANTINE_PROGRAMS", given.unwrap_or(built));
@@ -64,6 +65,14 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         benchmark.arg("--baseline").arg(release);
     }
     run_command(benchmark.args(arguments))
+}
+
+/// The programs that a case measures, and the options that build its other apps.
+fn needed(case: &str) -> (&'static [&'static str], &'static [&'static str]) {
+    match case {
+        "overview" => (&["byz"], &[]),
+        _ => (&["byz", "wallet"], &APPS),
+    }
 }
 
 /// The profile to build, and the arguments for the program.
@@ -85,9 +94,9 @@ fn with_case_first(mut arguments: Vec<String>) -> (&'static str, Vec<String>) {
 }
 
 /// A missing program would silently be replaced by one of another build.
-fn checked(directory: &str) -> Result<PathBuf, String> {
+fn checked(directory: &str, measured: &[&str]) -> Result<PathBuf, String> {
     let path = std::path::absolute(directory).map_err(|error| format!("{directory}: {error}"))?;
-    match MEASURED.iter().find(|name| !path.join(name).is_file()) {
+    match measured.iter().find(|name| !path.join(name).is_file()) {
         Some(name) => Err(format!(
             "{directory} has no program `{name}`: build it there, or omit --programs"
         )),

@@ -11,6 +11,9 @@ use crate::command::{BUILD_ALL, command, output, run as run_command, target};
 /// The commit of the last release.
 pub(crate) const LAST: &str = "24ab53a1";
 
+/// Release 0.3.0.
+const V0_3: &str = "24ab53a1";
+
 /// Release 0.2.0.
 const V0_2: &str = "234d1082";
 
@@ -76,13 +79,13 @@ fn inapplicable_tests(release: &str) -> Option<&'static str> {
     }
 }
 
-/// The release with which a benchmark is compared. The goals of `throughput` are multiples of one
-/// release's figures, so they do not rise with each later one.
+/// The release with which a benchmark is compared. The goals of `overview` and `throughput` are
+/// multiples of one release's figures, so they do not rise with each later one.
 pub(crate) fn baseline(benchmark: &str) -> &'static str {
-    if benchmark == "throughput" {
-        LAST_OF_0_1
-    } else {
-        LAST
+    match benchmark {
+        "overview" => V0_3,
+        "throughput" => LAST_OF_0_1,
+        _ => LAST,
     }
 }
 
@@ -229,7 +232,8 @@ mod tests {
     }
 
     #[test]
-    fn only_the_goals_of_throughput_keep_their_release() {
+    fn only_goals_that_are_multiples_keep_their_release() {
+        assert_eq!(baseline("overview"), "24ab53a1");
         assert_eq!(baseline("throughput"), "f637b30f");
         assert_eq!(baseline("compare"), LAST);
     }

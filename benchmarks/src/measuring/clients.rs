@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use http::header::CONNECTION;
 use http_body_util::BodyExt as _;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -47,6 +48,14 @@ struct Schedule {
     taken: AtomicU32,
     /// In an open loop, one permit for each request that is due.
     due: Semaphore,
+}
+
+impl Pace {
+    /// A closed loop that only time ends.
+    pub(crate) const fn lasting(duration: Duration) -> Self {
+        let requests = u32::MAX;
+        Self::Closed { duration, requests }
+    }
 }
 
 impl Clients {
@@ -149,7 +158,7 @@ impl Client {
         (self, tally)
     }
 
-    /// The connection is kept only if the exchange completes.
+    /// The connection is kept only if the exchange completes, and the server does not end it.
     async fn send(&mut self) -> Result<(), String> {
         let mut sender = match self.sender.take().filter(|it| !it.is_closed()) {
             Some(sender) => sender,
@@ -162,9 +171,11 @@ impl Client {
             Ok::<_, hyper::Error>((head, body.collect().await?))
         };
         let (head, body) = exchange.await.map_err(|error| error.to_string())?;
-        self.sender = Some(sender);
+        let ends = head.headers.get(CONNECTION).is_some_and(|it| it == "close");
+        self.sender = (!ends).then_some(sender);
         let fields = body.trailers().unwrap_or(&head.headers);
-        self.workload.judge(head.status, fields)
+        self.workload.judge(head.status, fields)?;
+        self.workload.judge_body(|| body.to_bytes())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The servers that `byz run` does not start: apps, the fan-out and etcd.
+//! The servers that `byz run` does not start: apps, the fan-out, etcd and other peers.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -13,6 +13,8 @@ use byzantine_harness::ports::free_block;
 use byzantine_harness::programs::program;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
+
+use super::machine::first_line;
 
 const ETCD_MEMBERS: u16 = 3;
 
@@ -31,6 +33,11 @@ impl Processes {
             groups: Vec::new(),
             home: tempfile::tempdir().expect("a temporary directory can be created"),
         }
+    }
+
+    /// A directory that lasts as long as the servers.
+    pub(crate) fn home(&self) -> &Path {
+        self.home.path()
     }
 
     /// Starts a program that listens on `PORT`, and waits until it does.
@@ -66,8 +73,9 @@ impl Processes {
         members
     }
 
-    /// Each server has its own working directory, and a guard that ends it if this program is killed.
-    async fn start(&mut self, server: &Path, arguments: &[String], address: SocketAddr) {
+    /// Starts a server, and waits until it listens at `address`. Each has its own working directory,
+    /// and a guard that ends it if this program is killed.
+    pub(crate) async fn start(&mut self, server: &Path, arguments: &[String], address: SocketAddr) {
         let directory = self.home.path().join(self.groups.len().to_string());
         std::fs::create_dir(&directory).expect("a temporary directory can be created");
         let console = Console::new(&directory.join("console"));
@@ -88,6 +96,17 @@ impl Processes {
     }
 }
 
+/// Such as `etcd: 3.4.23`.
+pub(crate) fn etcd_version() -> Result<String, String> {
+    let version = first_line(Command::new("etcd").arg("--version"));
+    let version = version.ok_or("etcd is not in PATH. On Debian: apt-get install etcd-server")?;
+    Ok(version.replace(" Version", ""))
+}
+
+pub(crate) fn local(port: u16) -> SocketAddr {
+    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
+}
+
 async fn leader(members: &[SocketAddr]) -> Option<usize> {
     let mut leader = None;
     for (number, member) in members.iter().enumerate() {
@@ -98,8 +117,4 @@ async fn leader(members: &[SocketAddr]) -> Option<usize> {
         }
     }
     leader
-}
-
-fn local(port: u16) -> SocketAddr {
-    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }

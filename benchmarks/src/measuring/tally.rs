@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{float, milliseconds, percentile};
+use super::{float, median, milliseconds, percentile};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
@@ -13,6 +13,16 @@ pub(crate) struct Tally {
     pub(crate) errors: BTreeMap<String, usize>,
     /// From the first request to the last response.
     pub(crate) elapsed: Duration,
+}
+
+/// The figures of one round, or their medians.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Figures {
+    pub(crate) rate: f64,
+    pub(crate) p50: f64,
+    pub(crate) p99: f64,
+    /// The sum over all rounds and the warm-up.
+    pub(crate) failed: usize,
 }
 
 impl Tally {
@@ -46,6 +56,28 @@ impl Tally {
         eprintln!("  {label} {rate:>7.0}/s  p50 {p50:>8.2} ms  p99 {p99:>8.2} ms");
         for (error, count) in &self.errors {
             eprintln!("    {count} failed: {error}");
+        }
+    }
+}
+
+impl Figures {
+    pub(crate) fn medians(rounds: &[Self]) -> Self {
+        Self {
+            rate: median(rounds.iter().map(|it| it.rate)),
+            p50: median(rounds.iter().map(|it| it.p50)),
+            p99: median(rounds.iter().map(|it| it.p99)),
+            failed: rounds.iter().map(|it| it.failed).sum(),
+        }
+    }
+}
+
+impl From<&Tally> for Figures {
+    fn from(tally: &Tally) -> Self {
+        Self {
+            rate: tally.rate(),
+            p50: tally.percentile(50),
+            p99: tally.percentile(99),
+            failed: tally.failed(),
         }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode, header};
 use http_body_util::Full;
+use serde::Deserialize;
 use serde_json::json;
 
 use byzantine_harness::eventually::DEADLINE;
@@ -18,6 +19,9 @@ pub(crate) const WRITE_EVERY: u32 = 10;
 const OPENING: u32 = u32::MAX;
 
 const PAYMENT: &[u8] = br#"{"from":"payer","to":"receiver","amount":1}"#;
+
+/// So many bytes at the start of a body are drawn anew for each request.
+const UNIQUE_BYTES: usize = 16;
 
 /// Keys that writes to etcd are spread over.
 const ETCD_KEYS: u16 = 1000;
@@ -33,6 +37,7 @@ pub(crate) struct Workload {
 #[derive(Debug, Clone)]
 enum Operation {
     Add,
+    Commit,
     MostlyRead,
     Pay,
     Put,
@@ -40,8 +45,27 @@ enum Operation {
     Prepared(Arc<Mutex<Vec<Request<Full<Bytes>>>>>),
 }
 
+/// What matters of `CometBFT`'s response to `broadcast_tx_commit`.
+#[derive(Deserialize)]
+struct Broadcast {
+    result: Commitment,
+}
+
+#[derive(Deserialize)]
+struct Commitment {
+    check_tx: Outcome,
+    tx_result: Outcome,
+    /// Of the transaction's block, or zero.
+    height: String,
+}
+
+#[derive(Deserialize)]
+struct Outcome {
+    code: u32,
+}
+
 impl Workload {
-    /// `POST /add` to the counter.
+    /// `POST /add` to the counter, or to Flask.
     pub(crate) fn add(bytes: usize) -> Self {
         Self::new(Operation::Add, random_text(bytes))
     }
@@ -70,6 +94,14 @@ impl Workload {
     /// A write to etcd over gRPC, its fastest interface.
     pub(crate) fn put(bytes: usize) -> Self {
         Self::new(Operation::Put, random_text(bytes))
+    }
+
+    /// A transaction `key=value` with a new key for `CometBFT`'s built-in store. Its response comes
+    /// when it is committed.
+    pub(crate) fn commit(bytes: usize) -> Self {
+        let mut transaction = random_text(bytes).to_vec();
+        transaction[UNIQUE_BYTES] = b'=';
+        Self::new(Operation::Commit, transaction.into())
     }
 
     /// Each of these once. Their targets have no host.
@@ -124,6 +156,12 @@ impl Workload {
                 return request;
             }
             Operation::Add => (post("/add"), self.unique_body().into()),
+            Operation::Commit => {
+                let builder = post("/broadcast_tx_commit")
+                    .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+                let form = [b"tx=\"", self.unique_body().as_slice(), b"\""].concat();
+                (builder, form.into())
+            }
             Operation::MostlyRead => {
                 let builder = read_or_write(fastrand::u32(..WRITE_EVERY));
                 (builder.header(header::HOST, host), Bytes::new())
@@ -140,10 +178,10 @@ impl Workload {
         builder.body(Full::new(body)).expect("the request is valid")
     }
 
-    /// The sidecar would store equal large bodies only once.
+    /// The sidecar would store equal large bodies only once, and `CometBFT` refuses a repetition.
     fn unique_body(&self) -> Vec<u8> {
         let mut body = self.body.to_vec();
-        for byte in body.iter_mut().take(16) {
+        for byte in body.iter_mut().take(UNIQUE_BYTES) {
             *byte = fastrand::u8(b'a'..=b'z');
         }
         body
@@ -162,6 +200,19 @@ impl Workload {
             return Err(format!("gRPC error {:?}", fields.get("grpc-message")));
         }
         Ok(())
+    }
+
+    /// `CometBFT` reports a refused transaction with status 200. No other body is looked at.
+    pub(super) fn judge_body(&self, body: impl FnOnce() -> Bytes) -> Result<(), String> {
+        if !matches!(self.operation, Operation::Commit) {
+            return Ok(());
+        }
+        let response = serde_json::from_slice(&body());
+        let Broadcast { result } = response.map_err(|_| "a response without a result")?;
+        match (result.check_tx.code, result.tx_result.code) {
+            (0, 0) if result.height != "0" => Ok(()),
+            codes => Err(format!("not committed, or with the codes {codes:?}")),
+        }
     }
 }
 
@@ -215,6 +266,23 @@ mod tests {
         };
         assert_eq!(writes().len(), 20);
         assert_eq!(writes(), writes());
+    }
+
+    #[test]
+    fn only_a_committed_transaction_is_a_success() {
+        let accepts = |body: serde_json::Value| {
+            let judged = Workload::commit(100).judge_body(|| body.to_string().into());
+            judged.is_ok()
+        };
+        let result = |checked: u32, executed: u32, height: &str| {
+            let [check_tx, tx_result] = [checked, executed].map(|code| json!({"code": code}));
+            json!({"result": {"check_tx": check_tx, "tx_result": tx_result, "height": height}})
+        };
+        assert!(accepts(result(0, 0, "7")));
+        assert!(!accepts(result(2, 0, "0")));
+        assert!(!accepts(result(0, 2, "7")));
+        assert!(!accepts(result(0, 0, "0")));
+        assert!(!accepts(json!({"error": {"code": -32603}})));
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! The results as Markdown and plots, and whether they meet the targets.
 
+use crate::measuring::tally::Figures;
 use crate::measuring::{Results, Target, machine, number};
 use crate::throughput::cases::{
     Kind, MANY_CLIENTS, MEDIUM_BODIES, ONE_CLIENT, REPLAY, Section, TEN_REPLICAS, VERIFYING,
 };
 use crate::throughput::floor::Costs;
 use crate::throughput::plot::Plot;
-use crate::throughput::rounds::{Figures, Measured};
+use crate::throughput::rounds::Measured;
 
 /// Byzantine's throughput with many clients, as a share of the fan-out's.
 const MIN_RATE_RATIO: f64 = 1.0;
@@ -54,12 +55,12 @@ const fn titles(section: Section) -> [&'static str; 3] {
 }
 
 impl Report {
-    pub(super) fn failed(&self) -> usize {
+    fn failed(&self) -> usize {
         let systems = self.measured.iter().flat_map(|it| &it.systems);
         systems.map(|(_, figures)| figures.failed).sum()
     }
 
-    pub(super) fn figures(&self, case: &str, kind: Kind) -> Option<Figures> {
+    fn figures(&self, case: &str, kind: Kind) -> Option<Figures> {
         self.measured
             .iter()
             .find(|it| it.case.name == case)?

@@ -6,8 +6,7 @@ use std::time::Duration;
 use byzantine_harness::large_bodies::sidecar_peaks;
 
 use crate::measuring::clients::{Clients, Pace};
-use crate::measuring::median;
-use crate::measuring::tally::Tally;
+use crate::measuring::tally::{Figures, Tally};
 use crate::throughput::cases::{Case, Kind, Section};
 use crate::throughput::replay;
 use crate::throughput::systems::Systems;
@@ -15,16 +14,6 @@ use crate::throughput::systems::Systems;
 /// The warm-up, and the pause in which the previous system finishes its writes, as parts of a round.
 const WARM_UP: u32 = 4;
 const PAUSE: u32 = 10;
-
-/// The figures of one round, or their medians.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Figures {
-    pub(crate) rate: f64,
-    pub(crate) p50: f64,
-    pub(crate) p99: f64,
-    /// The sum over all rounds and the warm-up.
-    pub(crate) failed: usize,
-}
 
 #[derive(Debug)]
 pub(crate) struct Measured {
@@ -64,10 +53,12 @@ pub(crate) async fn measure(
     for kind in systems.kinds() {
         contenders.push(Contender::warm_up(case, kind, &mut systems, duration).await?);
     }
-    let pace = case.rate.map_or(closed(duration), |per_second| Pace::Open {
-        per_second,
-        requests: u32::try_from((duration * per_second).as_secs()).unwrap_or(u32::MAX),
-    });
+    let pace = case
+        .rate
+        .map_or(Pace::lasting(duration), |per_second| Pace::Open {
+            per_second,
+            requests: u32::try_from((duration * per_second).as_secs()).unwrap_or(u32::MAX),
+        });
     for round in 1..=rounds {
         let name = format!("round {round}");
         for it in &mut contenders {
@@ -97,20 +88,10 @@ pub(crate) async fn measure(
     })
 }
 
-const fn closed(duration: Duration) -> Pace {
-    let requests = u32::MAX;
-    Pace::Closed { duration, requests }
-}
-
 /// Also prints them, as progress.
 fn figures(round: &str, kind: Kind, tally: &Tally) -> Figures {
     tally.print(&format!("{round:<8} {:<12}", kind.name()));
-    Figures {
-        rate: tally.rate(),
-        p50: tally.percentile(50),
-        p99: tally.percentile(99),
-        failed: tally.failed(),
-    }
+    tally.into()
 }
 
 /// A replay has no latencies.
@@ -135,7 +116,7 @@ impl Contender {
         let (addresses, workload) = systems.start(kind).await;
         workload.prepare(addresses[0]).await?;
         let mut clients = Clients::new(&addresses, case.clients, &workload).await;
-        let mut pace = closed(round / WARM_UP);
+        let mut pace = Pace::lasting(round / WARM_UP);
         if case.section == Section::Replay {
             let calls = (round * replay::CALLS_PER_SECOND).as_secs();
             let (duration, requests) = (Duration::MAX, calls.try_into().unwrap_or(u32::MAX));
@@ -155,12 +136,8 @@ impl Contender {
     }
 
     fn medians(&self) -> Figures {
-        let rounds = || self.rounds.iter();
-        Figures {
-            rate: median(rounds().map(|it| it.rate)),
-            p50: median(rounds().map(|it| it.p50)),
-            p99: median(rounds().map(|it| it.p99)),
-            failed: self.failed_in_warm_up + rounds().map(|it| it.failed).sum::<usize>(),
-        }
+        let mut medians = Figures::medians(&self.rounds);
+        medians.failed += self.failed_in_warm_up;
+        medians
     }
 }

@@ -7,9 +7,9 @@ use byzantine_harness::programs::program;
 use byzantine_harness::servers::Proxy;
 use byzantine_harness::{Launch, Service};
 
-use crate::measuring::launch_counter;
 use crate::measuring::processes::Processes;
 use crate::measuring::workload::Workload;
+use crate::measuring::{launch_counter, start_replicas};
 use crate::throughput::cases::{Case, Kind, Section};
 
 /// Dropping it ends all of them.
@@ -30,13 +30,7 @@ impl<'a> Systems<'a> {
             Section::Wallet => Launch::wallet_as_released().with_options(&["--no-project"]),
             _ => launch_counter(go_programs),
         };
-        let launch = launch.with_options(&["--faults", &((case.replicas - 1) / 3).to_string()]);
-        let start = async |launch: Launch| {
-            let mut service = launch.prepare().await;
-            service.expect_replicas(case.replicas);
-            service.start().await;
-            service
-        };
+        let start = async |launch| start_replicas(launch, case.replicas).await;
         let service = start(launch.clone()).await;
         let release = match baseline.filter(|_| case.section.systems().contains(&Kind::Release)) {
             Some(programs) => Some(start(launch.run_by(&programs.join("byz"))).await),
