@@ -12,6 +12,8 @@ spec:
     local: {command: [bank, --data, "{data}"]}
     port: 8080
     healthPath: /healthz
+    # The server is hyper, which enforces the framing of its responses.
+    connections: Reuse
     env:
       # Replace the value with the public key that `byz keygen --client FILE` prints.
       - name: BANK_ADMINISTRATOR

@@ -10,6 +10,8 @@ spec:
     local: {command: [index]}
     port: 8080
     healthPath: /healthz
+    # The server is hyper, which enforces the framing of its responses.
+    connections: Reuse
     env:
       # The public keys from `byz keygen --client`, separated by commas. Publish them with the policy:
       # a replay needs the same list, so it must never change. The index does not start without one.

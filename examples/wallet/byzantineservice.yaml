@@ -13,6 +13,8 @@ spec:
     local: {command: [wallet, --data, "{data}"]}
     port: 8080
     healthPath: /healthz
+    # The server is hyper, which enforces the framing of its responses.
+    connections: Reuse
     # GET changes nothing here, so clients may ask for these to be answered without ordering.
     readOnlyPaths: [/accounts, /balances, /statements, /total]
     state:

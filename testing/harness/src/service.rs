@@ -116,13 +116,13 @@ impl Launch {
         }
     }
 
-    /// The wallet without `readOnlyPaths` and `local`, which the released `byz` refuses as unknown
-    /// fields.
+    /// The wallet without the fields that the released `byz` refuses as unknown.
     pub fn wallet_as_released() -> Self {
         let mut launch = Self::wallet_with("");
         launch.manifest = launch.manifest.take().map(|text| {
             let lines = text.split_inclusive('\n');
-            let known = lines.filter(|it| !it.contains("readOnlyPaths:") && !it.contains("local:"));
+            let unknown = ["readOnlyPaths:", "local:", "connections:"];
+            let known = lines.filter(|it| !unknown.iter().any(|field| it.contains(field)));
             let command = "  annotations: {byzantine.dev/local-command: 'wallet --data {data}'}";
             let metadata = format!("\nmetadata:\n{command}\n");
             known

@@ -1,6 +1,7 @@
 //! `byz run --switch`: a new app version takes over the state, or the old one keeps serving.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod connections;
 mod conversion;
 
 use std::fs;
