@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_config::ReadPaths;
+use byzantine_config::{Connections, ReadPaths};
 use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
@@ -16,7 +16,8 @@ use byzantine_proof::{Digest, ResponseLeaf};
 use byzantine_sidecar::Honest;
 use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
 use byzantine_sidecar::executor::determinism::Inputs;
-use byzantine_sidecar::executor::{Executor, ExecutorParts};
+use byzantine_sidecar::executor::{Executor, ExecutorParts, SoloApp};
+use byzantine_sidecar::message::request::Hosts;
 use byzantine_sidecar::storage::blobs::BlobStore;
 use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::LedgerError;
@@ -200,6 +201,7 @@ struct Storage {
     snapshots: Arc<Snapshots>,
     snapshot_path: Option<String>,
     read_paths: ReadPaths,
+    connections: Connections,
     /// It measures whatever the link [`DISK`] points to.
     disk: Arc<DiskMonitor>,
 }
@@ -214,6 +216,7 @@ impl Storage {
             snapshots: Arc::new(Snapshots::open(directory.join("snapshots")).unwrap()),
             snapshot_path: None,
             read_paths: ReadPaths::default(),
+            connections: Connections::PerCall,
             disk: Arc::new(DiskMonitor::new(directory.join(DISK))),
         }
     }
@@ -287,6 +290,14 @@ impl Bench {
         bench
     }
 
+    /// The same, with the latest behavior version and reused connections.
+    pub(crate) fn reusing(kind: StateKind) -> Self {
+        let mut bench = Self::new(kind);
+        bench.storage.connections = Connections::Reuse;
+        bench.restart_executor();
+        bench
+    }
+
     /// Restarts the executor with this read path.
     pub(crate) fn declare_read(&mut self, pattern: &str) {
         self.storage.read_paths = ReadPaths::new(vec![pattern.to_owned()]);
@@ -327,13 +338,17 @@ impl Bench {
 
     /// Starts the app as `byz run` does: a fresh number first.
     pub(crate) async fn start_app(&mut self, state: &Shared) -> Process {
+        self.name_next_instance();
+        Process::start(self.address, state).await
+    }
+
+    pub(crate) fn name_next_instance(&mut self) {
         self.instances += 1;
         std::fs::write(
             self.directory.path().join("instance"),
             self.instances.to_string(),
         )
         .unwrap();
-        Process::start(self.address, state).await
     }
 
     /// As if the machine had lost power before the outcomes reached the disk.
@@ -540,7 +555,10 @@ fn start(
         blobs: Arc::new(BlobStore::open(directory.join("blobs"), |_| false).unwrap()),
         room: Arc::clone(&storage.disk),
         checkpoint_interval: 8,
-        responder: responder(),
+        responder: match storage.connections {
+            Connections::PerCall => responder(),
+            _ => SoloApp::rules(Hosts::local(&[]).unwrap(), MAX_BODY, &[]),
+        },
         inputs: Inputs::open(&app).unwrap(),
         app,
         host: "wallet.bank".into(),
@@ -555,6 +573,7 @@ fn start(
     });
     let executor = executor.starting_after(last).with_last_call(last_call);
     let executor = executor.reading_at(storage.read_paths.clone());
+    let executor = executor.connecting(storage.connections);
     let running = tokio::spawn(executor.checking_replays(replay).run());
     (executions, outcomes, diverged, announced, running)
 }

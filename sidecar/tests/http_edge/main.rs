@@ -11,6 +11,7 @@ mod heads;
 mod hostile;
 mod recovering;
 mod replaying;
+mod reusing;
 mod service;
 mod skipping;
 mod streams;

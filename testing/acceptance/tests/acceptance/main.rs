@@ -57,6 +57,7 @@ mod refusals;
 mod remedies;
 mod replay_risks;
 mod replays;
+mod reuse;
 mod run_switch;
 mod saving;
 mod schedules;

@@ -21,6 +21,8 @@ const ROUNDS: usize = 4;
 /// The last behavior version that reuses a connection to any server.
 const REUSING: u32 = 3;
 
+const DECLARED: [&str; 2] = ["--connections", "reuse"];
+
 /// A request after which a connection may be unusable: method, target and the expected status.
 type Spoiler = (&'static str, &'static str, u16);
 
@@ -81,6 +83,25 @@ async fn http_server_loses_no_write() {
 async fn http_server_loses_no_write_on_reused_connections() {
     let (launch, _manifest) = of_version(http_server(), REUSING);
     loses_no_write(launch, &UNANSWERED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fastapi_loses_no_write_if_reuse_is_wrongly_declared() {
+    if let Some(launch) = fastapi() {
+        let spoilers = [&ANSWERED[..], &[("POST", "/later", 200)]].concat();
+        loses_no_write(launch.with_options(&DECLARED), &spoilers).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn http_server_loses_no_write_if_reuse_is_wrongly_declared() {
+    loses_no_write(http_server().with_options(&DECLARED), &UNANSWERED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_overrunning_handler_loses_no_write_if_reuse_is_wrongly_declared() {
+    let launch = launch(&["node", &format!("{}/overrunning.cjs", apps())]);
+    loses_no_write(launch.with_options(&DECLARED), &[("GET", "/overrun", 200)]).await;
 }
 
 fn fastapi() -> Option<Launch> {

@@ -1,0 +1,79 @@
+//! `--connections reuse` with a server that enforces its framing, and an app that sees where its
+//! connections begin. `raising.rs` has the servers that do not.
+
+use std::process::Command;
+
+use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
+use byzantine_harness::installed::run;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::{Call, Launch, Service};
+use futures_util::future::join_all;
+use serde_json::json;
+
+const CLIENTS: usize = 24;
+
+/// Requests that are sent at once share a batch nearly always, so this is far more than it takes.
+const MAX_ROUNDS: usize = 200;
+
+const ENDED: &str = "closed a connection without notice";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_and_replays_share_the_same_connections_before_and_after_a_panic() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join("sessions");
+    let mut go = Command::new("go");
+    go.args(["build", "-o"]).arg(&program);
+    run(go.arg(repository().join("testing/acceptance/apps/sessions/main.go"))).unwrap();
+    let launch = Launch::command(&[program.to_str().unwrap()]);
+    let options = ["--no-project", "--connections", "reuse"];
+    let mut service = launch.with_options(&options).start().await;
+
+    let mut sent = 0;
+    while round(&service, &mut sent, false).await == 1 {}
+    service.kill_everything();
+    service.start().await;
+    while !status(&service).contains(ENDED) {
+        round(&service, &mut sent, true).await;
+    }
+    assert_eq!(round(&service, &mut sent, true).await, 1);
+
+    service.kill_everything();
+    service.start().await;
+    assert_eq!(round(&service, &mut sent, false).await, 1);
+    assert!(status(&service).contains(ENDED));
+    let last = Call::post("/", &json!({}), "last");
+    assert_eq!(
+        service.client().call(&last, 0).await.json()["total"],
+        sent + 1
+    );
+    for replica in service.replicas() {
+        caught_up(&mut service, replica).await;
+        let status = service.status(replica).await.unwrap();
+        assert!(status.divergences.is_empty(), "{:?}", status.divergences);
+        assert_eq!(status.app.replay_differences, None);
+    }
+    service.stop().await;
+    ledgers_are_equal(&service);
+}
+
+/// Sends requests at once, and returns the most calls that one connection has carried.
+async fn round(service: &Service, sent: &mut usize, panics: bool) -> u64 {
+    assert!(*sent < MAX_ROUNDS * CLIENTS, "no connection was reused");
+    let client = &service.client();
+    let calls = (*sent..*sent + CLIENTS).map(|number| async move {
+        let (target, status) = match number % 8 {
+            5 if panics => ("/panic", 502),
+            _ => ("/", 200),
+        };
+        let call = Call::post(target, &json!({}), format!("call-{number}"));
+        let response = client.call(&call, number).await;
+        assert_eq!(response.status(), status, "{}", response.json());
+        response.json()["position"].as_u64()
+    });
+    *sent += CLIENTS;
+    join_all(calls).await.into_iter().flatten().max().unwrap()
+}
+
+fn status(service: &Service) -> String {
+    byz(["status", "--data", &service.data().display().to_string()]).output
+}
