@@ -1,13 +1,17 @@
-//! Makes room for the response of an app that may close the connection with the body unread.
+//! Opens connections to the app, with room for the response of one that closes them with the body unread.
 //!
 //! That resets the connection, and discards what the app has written but its system has not sent.
 //! A response that fits into our receive buffer is sent as it is written, however late we read it.
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use hyper::body::Body as _;
-use tokio::net::{TcpSocket, TcpStream};
+use nix::libc::EINPROGRESS;
+use socket2::{Domain, Socket, Type};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::outgoing::CallBody;
 use crate::runtime::resolver::connect;
@@ -16,7 +20,10 @@ use crate::runtime::resolver::connect;
 const SHORT_BYTES: u64 = 1024;
 
 /// Linux grants at most `net.core.rmem_max`. Only the filled part takes memory.
-const WIDE_BUFFER_BYTES: u32 = 16 << 20;
+const WIDE_BUFFER_BYTES: usize = 16 << 20;
+
+/// How long the app's listener may take to accept.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The size of a new connection's receive buffer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,17 +41,30 @@ impl Buffer {
         }
     }
 
+    /// Opens a connection with this buffer.
     pub(in crate::executor) async fn connect(self, address: &str) -> io::Result<TcpStream> {
-        let Some(Ok(literal)) = (self == Self::Wide).then(|| address.parse()) else {
-            return connect(address).await;
+        let Ok(literal) = address.parse::<SocketAddr>() else {
+            return timeout(CONNECT_TIMEOUT, Box::pin(connect(address))).await?;
         };
-        let socket = match literal {
-            SocketAddr::V4(_) => TcpSocket::new_v4(),
-            SocketAddr::V6(_) => TcpSocket::new_v6(),
-        }?;
-        // The handshake fixes the largest window.
-        socket.set_recv_buffer_size(WIDE_BUFFER_BYTES)?;
-        socket.connect(literal).await
+        let kind = Type::STREAM.nonblocking();
+        let socket = Socket::new(Domain::for_address(literal), kind, None)?;
+        if self == Self::Wide {
+            // The handshake fixes the largest window.
+            socket.set_recv_buffer_size(WIDE_BUFFER_BYTES)?;
+        }
+        // The request then completes the handshake, and the app is woken once instead of twice.
+        let _ = socket.set_tcp_quickack(false);
+        match socket.connect(&literal.into()) {
+            Err(error) if error.raw_os_error() != Some(EINPROGRESS) => return Err(error),
+            _ => {}
+        }
+        let stream = TcpStream::from_std(socket.into())?;
+        // On loopback the app's kernel has usually answered already.
+        if stream.peer_addr().is_err() {
+            timeout(CONNECT_TIMEOUT, stream.writable()).await??;
+            stream.take_error()?.map_or(Ok(()), Err)?;
+        }
+        Ok(stream)
     }
 }
 

@@ -49,9 +49,6 @@ const MAX_IDLE: usize = 16;
 /// that meets a closing connection may or may not have been executed.
 const MAX_IDLE_TIME: Duration = Duration::from_millis(500);
 
-/// How long the app's listener may take to accept.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// How long a free local port is waited for: longer than Linux keeps that of a closed connection.
 const PORT_WAIT: Duration = Duration::from_secs(65);
 
@@ -470,9 +467,7 @@ impl AppClient {
             ),
             None => (self.connection(callee, Buffer::for_body(request.body()))).await?,
         };
-        if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain)
-            && (!matches!(earlier, Earlier::Nothing) || direct.stream().is_quiet())
-        {
+        if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain) {
             let [fields, close, framing] = head.parts(last && may_ask_to_close(&request));
             let limit = self.rules().responder.rules().max_body_bytes();
             let is_head = request.method() == Method::HEAD;
@@ -533,8 +528,8 @@ impl AppClient {
     }
 
     /// Tells the app that no further request follows on a connection.
-    fn close(&self, connection: PlainConnection, after: Option<Turn>) {
-        connection.stream().end_requests();
+    fn close(&self, mut connection: PlainConnection, after: Option<Turn>) {
+        connection.stream_mut().end_requests();
         self.await_close(connection.into_stream(), after);
     }
 
@@ -710,9 +705,8 @@ impl AppClient {
         self.close_kept();
         let began = Instant::now();
         loop {
-            let connecting = tokio::time::timeout(CONNECT_TIMEOUT, buffer.connect(&self.address));
-            match connecting.await {
-                Ok(Err(error))
+            match buffer.connect(&self.address).await {
+                Err(error)
                     if error.kind() == io::ErrorKind::AddrNotAvailable
                         && self.isolates_calls()
                         && began.elapsed() < PORT_WAIT =>
@@ -725,8 +719,7 @@ impl AppClient {
                     );
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
-                Ok(connected) => return connected.map_err(unreachable),
-                Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
+                connected => return connected.map_err(unreachable),
             }
         }
     }

@@ -14,7 +14,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::mem::MaybeUninit;
 use std::net::Shutdown;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Waker};
 
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -58,10 +58,10 @@ pub(in crate::executor) enum Unread {
 /// The stream. That it is broken is told by reading.
 pub(in crate::executor) struct AppStream {
     stream: TcpStream,
-    /// Whether anything was read since the last write.
-    answering: bool,
-    /// Whether an answer has come in several pieces.
-    in_pieces: bool,
+    /// Whether bytes were read that nothing has acknowledged since.
+    owes_acknowledgement: bool,
+    /// Whether nothing was written yet, so that Tokio may not know that a write would succeed.
+    is_new: bool,
     /// Gets the first bytes that are read.
     protocol: Option<Protocol>,
     /// Whether another handle keeps the connection open after this one.
@@ -73,8 +73,8 @@ impl AppStream {
     pub(in crate::executor) const fn new(stream: TcpStream, protocol: Protocol) -> Self {
         Self {
             stream,
-            answering: false,
-            in_pieces: false,
+            owes_acknowledgement: false,
+            is_new: true,
             protocol: Some(protocol),
             is_shared: false,
             reset: Reset::Ignored,
@@ -89,7 +89,8 @@ impl AppStream {
     }
 
     /// Tells the app that no further request follows.
-    pub(in crate::executor) fn end_requests(&self) {
+    pub(in crate::executor) fn end_requests(&mut self) {
+        self.owes_acknowledgement = false;
         // After an error the app has closed the connection already.
         let _ = SockRef::from(&self.stream).shutdown(Shutdown::Write);
     }
@@ -119,10 +120,9 @@ impl AppStream {
         }
     }
 
-    /// Acknowledges a piece at once, for an app that needs it: that costs a packet.
+    /// Acknowledges a piece while the next is waited for. That costs a packet, which a whole answer saves.
     fn acknowledge(&mut self) {
-        self.in_pieces |= std::mem::replace(&mut self.answering, true);
-        if self.in_pieces {
+        if std::mem::take(&mut self.owes_acknowledgement) {
             // Without it the answer comes all the same.
             let _ = SockRef::from(&self.stream).set_tcp_quickack(true);
         }
@@ -170,7 +170,11 @@ impl AsyncRead for AppStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let room = buffer.remaining();
-        let read = ready!(self.as_mut().inner().poll_read(context, buffer));
+        let Poll::Ready(read) = self.as_mut().inner().poll_read(context, buffer) else {
+            self.acknowledge();
+            return Poll::Pending;
+        };
+        self.owes_acknowledgement = true;
         if let Some(protocol) = self.protocol.take_if(|_| !buffer.filled().is_empty()) {
             protocol.observe(buffer.filled());
         }
@@ -180,19 +184,17 @@ impl AsyncRead for AppStream {
         if self.is_cut_off() && room > 0 && buffer.remaining() == room {
             return Poll::Ready(Err(io::Error::new(ErrorKind::ConnectionReset, CutOff)));
         }
-        Poll::Ready(read.map(|()| self.acknowledge()))
+        Poll::Ready(read)
     }
 }
 
 impl AsyncWrite for AppStream {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.answering = false;
-        let written = self.as_mut().inner().poll_write(context, bytes);
-        written.map(|written| self.or_hung_up(written, bytes.len()))
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }
 
     fn poll_write_vectored(
@@ -201,8 +203,15 @@ impl AsyncWrite for AppStream {
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
-        self.answering = false;
-        let written = self.as_mut().inner().poll_write_vectored(context, parts);
+        let is_new = std::mem::take(&mut self.is_new);
+        let at_once = is_new.then(|| SockRef::from(&self.stream).send_vectored(parts));
+        let is_done =
+            |it: &io::Result<_>| !matches!(it, Err(it) if it.kind() == ErrorKind::WouldBlock);
+        let written = match at_once.filter(is_done) {
+            Some(written) => Poll::Ready(written),
+            None => self.as_mut().inner().poll_write_vectored(context, parts),
+        };
+        self.owes_acknowledgement &= written.is_pending();
         written.map(|written| self.or_hung_up(written, length))
     }
 
