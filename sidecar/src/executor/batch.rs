@@ -1,7 +1,7 @@
 //! Runs the items of one committed batch, and notes their outcomes.
 
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome};
 use byzantine_proof::{RequestBase, ResponseLeaf};
@@ -26,9 +26,6 @@ use crate::storage::disk_space::when_it_fits;
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor";
 
-/// For how long small responses may follow one measurement of the free space.
-const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(5);
-
 /// The result of sending a call to an instance.
 type Attempt = (Instance, CallResult);
 
@@ -52,7 +49,7 @@ impl Executor {
         }
         let (mut prepared, mut failed) = (Prepared::default(), None);
         while let Some(item) = execution.items.get(outcomes.len()) {
-            if std::mem::take(&mut was_large) || measured.elapsed() >= DISK_CHECK_INTERVAL {
+            if std::mem::take(&mut was_large) || measured.elapsed() >= self.disk.call_interval() {
                 self.disk.until_call_fits().await;
                 measured = Instant::now();
             }
@@ -141,7 +138,7 @@ impl Executor {
         let last = self.recovery.last_unnoted_call(&self.app);
         let (disk, mut measured) = (&self.disk, Instant::now());
         let goes_on = |ordinal| {
-            let is_due = measured.elapsed() >= DISK_CHECK_INTERVAL;
+            let is_due = measured.elapsed() >= disk.call_interval();
             if is_due {
                 measured = Instant::now();
             }

@@ -21,11 +21,17 @@ const MAX_RESERVE: u64 = 256_000_000;
 /// Between two writes that one gateway lets into the reserve.
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
+/// No app fills this much in [`AMPLE_TIME`], so writes are admitted without a measurement meanwhile.
+const AMPLE_BYTES: u64 = 2_000_000_000;
+const AMPLE_TIME: Duration = Duration::from_millis(100);
+
 /// The directories of the app's state; none if the sidecar cannot see them.
 #[derive(Debug, Default)]
 pub(crate) struct AppVolume {
     roots: Vec<PathBuf>,
     admitted: Mutex<Option<Instant>>,
+    /// When the volumes were last found to have more than [`AMPLE_BYTES`] free.
+    ample: Mutex<Option<Instant>>,
 }
 
 impl AppVolume {
@@ -35,8 +41,10 @@ impl AppVolume {
         if config.app.state.kind == StateKind::Durable {
             roots.extend(durable_root());
         }
-        let admitted = Mutex::default();
-        Self { roots, admitted }
+        Self {
+            roots,
+            ..Self::default()
+        }
     }
 
     /// With less free space than this, writes are refused.
@@ -52,7 +60,14 @@ impl AppVolume {
 
     /// Whether less than the reserve is free.
     pub(crate) fn is_low(&self) -> bool {
-        self.space().is_some_and(|it| it.free < Self::reserve(it))
+        if lock(&self.ample).is_some_and(|it| it.elapsed() < AMPLE_TIME) {
+            return false;
+        }
+        let space = self.space();
+        *lock(&self.ample) = space
+            .filter(|it| it.free > AMPLE_BYTES)
+            .map(|_| Instant::now());
+        space.is_some_and(|it| it.free < Self::reserve(it))
     }
 
     /// Whether a request with an unsafe method may be ordered.

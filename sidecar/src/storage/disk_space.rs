@@ -238,6 +238,11 @@ impl DiskMonitor {
         self.has_part(CALLS)
     }
 
+    /// For how long small responses may follow one measurement of the free space.
+    pub(crate) fn call_interval(&self) -> Duration {
+        Duration::from_millis(if self.nears_low() { 5 } else { 100 })
+    }
+
     /// Waits until the app may get a call.
     pub(crate) async fn until_call_fits(&self) {
         if !self.has_part(CALLS) {

@@ -25,6 +25,9 @@ const LONGEST_MARK: usize = 4096;
 /// The pause after a short read of a pipe with marks. Otherwise every request would wake this process.
 const PAUSE: Duration = Duration::from_millis(2);
 
+/// The pause after a read of marks alone. An app that fills the pipe meanwhile waits for the rest of it.
+const SILENT_PAUSE: Duration = Duration::from_millis(20);
+
 /// A read of this size is not short. A pipe holds eight of them.
 const READ_BYTES: usize = 8 * 1024;
 
@@ -86,9 +89,13 @@ impl OutputPipe {
             match self.reader.read(&mut buffer) {
                 Ok(0) => break,
                 Ok(count) => {
-                    self.splitter.feed(&buffer[..count], &mut sink);
+                    let mut pause = SILENT_PAUSE;
+                    self.splitter.feed(&buffer[..count], &mut |mark, line| {
+                        pause = PAUSE;
+                        sink(mark, line);
+                    });
                     if has_marks && count < READ_BYTES {
-                        tokio::time::sleep(PAUSE).await;
+                        tokio::time::sleep(pause).await;
                     } else {
                         tokio::task::yield_now().await;
                     }

@@ -18,9 +18,9 @@ use crate::runtime::tasks::lock;
 const LOG_TARGET: &str = "byzantine_sidecar::executor::instance";
 
 /// The longest instance number in bytes.
-const MAX_INSTANCE_BYTES: u64 = 256;
+const MAX_INSTANCE_BYTES: usize = 256;
 
-/// How old a reading may be where a later one decides. That of the file takes five system calls,
+/// How old a reading may be where a later one decides. That of the file takes three system calls,
 /// that of the kernel's tables milliseconds.
 const RECENT: Duration = Duration::from_millis(100);
 
@@ -248,13 +248,9 @@ impl Instances {
 
 fn named_in(file: &std::path::Path) -> Option<Instance> {
     // A read of a few bytes, far shorter than handing it to another thread.
-    let mut content = Vec::new();
-    let opened = std::fs::File::open(file).ok()?;
-    opened
-        .take(MAX_INSTANCE_BYTES)
-        .read_to_end(&mut content)
-        .ok()?;
-    (!content.is_empty()).then_some(Instance::Named(content))
+    let mut content = [0; MAX_INSTANCE_BYTES];
+    let length = std::fs::File::open(file).ok()?.read(&mut content).ok()?;
+    (length > 0).then(|| Instance::Named(content[..length].to_vec()))
 }
 
 #[cfg(test)]
