@@ -3,7 +3,7 @@
 //! Fingerprints of different releases are compared with each other, so the value of a part must
 //! never change for the same input.
 
-use byzantine_config::Config;
+use byzantine_config::{Config, Connections};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
@@ -69,6 +69,9 @@ fn state(config: &Config) -> String {
     }
     if let Some(paths) = config.reader_paths() {
         settings = serde_json::json!({"readers": paths, "others": settings});
+    }
+    if config.connections != Connections::PerCall {
+        settings = serde_json::json!({"connections": config.connections, "others": settings});
     }
     settings.to_string()
 }
