@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read as _};
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use byzantine_sidecar::executor::NO_REQUEST_MARK;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -95,7 +95,7 @@ impl OutputPipe {
                         sink(mark, line);
                     });
                     if has_marks && count < READ_BYTES {
-                        tokio::time::sleep(pause).await;
+                        tokio::time::sleep(rest_of(pause)).await;
                     } else {
                         tokio::task::yield_now().await;
                     }
@@ -109,6 +109,12 @@ impl OutputPipe {
         }
         self.splitter.finish(&mut sink);
     }
+}
+
+/// The time until the clock's next multiple of `pause`, so that one wake serves the pipes of all apps.
+fn rest_of(pause: Duration) -> Duration {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    Duration::from_nanos_u128(pause.as_nanos() - now.as_nanos() % pause.as_nanos())
 }
 
 /// The pipe is registered only for this wait, so that a write during a pause wakes no thread.
