@@ -20,6 +20,7 @@ use tokio::sync::watch;
 
 use super::app::caller::{Caller, CallerParts};
 use super::app::client::AppClient;
+use super::app::failure::CallFailure;
 use super::app::health::Health;
 use super::app::instance::{Instance, Instances};
 use super::app::stamp::ordinal;
@@ -250,8 +251,8 @@ impl Rerun {
         answer.or_else(|failure| {
             // The app has executed the call and goes on. A certified 502 is compared with nothing.
             let position = batch.items.iter().position(|it| it.place == item.place);
-            let unchecked = position
-                .filter(|it| failure.is_lost_answer() && Expected::of(batch, *it).is_none());
+            let goes_on = failure.is_lost_answer() || matches!(failure, CallFailure::OnReuse);
+            let unchecked = position.filter(|it| goes_on && Expected::of(batch, *it).is_none());
             let certified = unchecked.and_then(|it| recorded(batch, it)).cloned();
             certified.ok_or_else(|| failure.to_string())
         })

@@ -54,6 +54,23 @@ async fn replicas_and_replays_share_the_same_connections_before_and_after_a_pani
     }
     service.stop().await;
     ledgers_are_equal(&service);
+    let data = service.data().display().to_string();
+    let audited = byz([
+        "audit",
+        "--data",
+        &data,
+        "--replay",
+        "--no-project",
+        "--",
+        program.to_str().unwrap(),
+    ]);
+    assert_eq!(
+        audited.code,
+        Some(0),
+        "{}{}",
+        audited.output,
+        audited.errors
+    );
 }
 
 /// Sends requests at once, and returns the most calls that one connection has carried.
