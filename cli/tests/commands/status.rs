@@ -315,7 +315,7 @@ fn a_replica_that_reports_other_ticks_gets_a_line_of_its_own() {
     }
 }
 
-const ENDED_REUSE: [&str; 2] = ["stray-bytes", "unannounced-close"];
+const ENDED_REUSE: [&str; 3] = ["stray-bytes", "unread-body", "unannounced-close"];
 
 /// The report of a replica that has this cause.
 fn having(sample: &Sample, status: &Status) -> Value {
@@ -331,7 +331,7 @@ fn the_verdict_and_the_exit_code_do_not_depend_on_words() {
             "votes-lost" => "votes-lost",
             "cut-off" | "awaits-body" | "awaits-restart-point" => "no-quorum",
             "disk-full" | "app-volume-full" => "disks-full",
-            "opposed" | "stray-bytes" | "unannounced-close" => "serving",
+            "opposed" | "stray-bytes" | "unread-body" | "unannounced-close" => "serving",
             _ => "apps-fail",
         };
         let code = i32::from(state != "serving");
@@ -397,9 +397,10 @@ fn a_cause_of_all_replicas_is_one_finding_with_one_step() {
 
 #[test]
 fn the_end_of_reuse_on_a_ready_replica_has_its_cause_request_and_step() {
-    for (kind, cause) in ENDED_REUSE
-        .into_iter()
-        .zip(["no valid response", "without notice"])
+    for (kind, cause) in
+        ENDED_REUSE
+            .into_iter()
+            .zip(["no valid response", "a body unread", "without notice"])
     {
         let sample = samples().into_iter().find(|it| it.kind() == kind).unwrap();
         let text = status_with(" --verbose", 0, |status| match status.replica {

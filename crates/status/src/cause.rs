@@ -76,6 +76,12 @@ pub enum Cause {
         /// The request whose response they followed.
         request: RequestPosition,
     },
+    /// The app's server has refused a request as malformed, as one does that has not discarded the body
+    /// before it. So connections are no longer reused. The replica stays ready.
+    UnreadBody {
+        /// The request with that body.
+        request: RequestPosition,
+    },
     /// The app's server has closed a reused connection without notice, so connections are no longer
     /// reused. The replica stays ready.
     UnannouncedClose {
@@ -103,6 +109,7 @@ impl Cause {
             | Self::Opposed
             | Self::NoReader
             | Self::StrayBytes { .. }
+            | Self::UnreadBody { .. }
             | Self::UnannouncedClose { .. } => false,
         }
     }
@@ -179,6 +186,10 @@ impl fmt::Display for Cause {
             Self::NoReader => NO_READER,
             Self::StrayBytes { request } => &format!(
                 "The app sent bytes that are no valid response, after request {request}. {NO_REUSE}"
+            ),
+            Self::UnreadBody { request } => &format!(
+                "The app seems to have left the body of request {request} unread, and refused the \
+                 next. {NO_REUSE}"
             ),
             Self::UnannouncedClose { request } => &format!(
                 "The app closed a reused connection without notice, at request {request}. {NO_REUSE}"

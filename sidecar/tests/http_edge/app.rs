@@ -291,8 +291,8 @@ impl Bench {
     }
 
     /// The same, with the latest behavior version and reused connections.
-    pub(crate) fn reusing(kind: StateKind) -> Self {
-        let mut bench = Self::new(kind);
+    pub(crate) fn reusing(kind: StateKind, concurrent_reads: bool) -> Self {
+        let mut bench = Self::reading(kind, concurrent_reads);
         bench.storage.connections = Connections::Reuse;
         bench.restart_executor();
         bench

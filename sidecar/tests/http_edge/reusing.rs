@@ -16,6 +16,14 @@ const STRAY: &str = "HTTP/1.1 402 Payment Required\r\ncontent-length: 8\r\n\r\nd
 /// The executor reads so much at once, so what follows stays unread.
 const FULL_READ: usize = 8 << 10;
 
+/// Calls that spoil their connection, which shows only once the next is sent.
+const LATE_FAULTS: [&str; 4] = [
+    "GET /ignores-next",
+    "GET /drops-next",
+    "GET /garbles-next",
+    "POST /leaves-body",
+];
+
 /// The calls that one process has executed, each with its position on its connection.
 type Calls = Arc<Mutex<Vec<(u64, u32)>>>;
 
@@ -79,6 +87,10 @@ fn response(status: &str, body: &str) -> String {
     format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}")
 }
 
+fn announcing_close(response: &str) -> String {
+    response.replacen("\r\n", "\r\nconnection: close\r\n", 1)
+}
+
 /// Responds with the number of calls that it has executed. Like a durable app, it recognizes a
 /// second attempt at the last one only if that is asked for with `/once`.
 async fn serve(mut stream: BufReader<TcpStream>, calls: Calls) -> Option<()> {
@@ -87,6 +99,10 @@ async fn serve(mut stream: BufReader<TcpStream>, calls: Calls) -> Option<()> {
         let (target, ordinal) = next_request(&mut stream).await?;
         if before == "/ignores-next" {
             return None;
+        }
+        if before == "/leaves-body" {
+            let refusal = announcing_close(&response("501", ""));
+            return stream.write_all(refusal.as_bytes()).await.ok();
         }
         let total = {
             let mut calls = calls.lock().unwrap();
@@ -101,7 +117,7 @@ async fn serve(mut stream: BufReader<TcpStream>, calls: Calls) -> Option<()> {
             (_, "/applied") => response("200", &format!("{{\"ordinal\":{total}}}")),
             (_, "/500") => response("500", &total),
             (_, "/204") => response("204", ""),
-            (_, "/announces") => usual.replacen("\r\n", "\r\nconnection: close\r\n", 1),
+            (_, "/announces") => announcing_close(&usual),
             (_, "/surplus") => usual + STRAY,
             (_, "/unread") => {
                 let padding = "x".repeat(FULL_READ - usual.len() - "\r\nx: ".len());
@@ -119,7 +135,7 @@ async fn serve(mut stream: BufReader<TcpStream>, calls: Calls) -> Option<()> {
 }
 
 async fn reusing(kind: StateKind) -> (Bench, Server) {
-    let mut bench = Bench::reusing(kind);
+    let mut bench = Bench::reusing(kind, false);
     let server = Server::start(&mut bench).await;
     (bench, server)
 }
@@ -143,6 +159,20 @@ async fn a_connection_ends_with_its_batch_or_an_unusual_response_also_in_a_repla
     eventually_async("the replay", || server.ordinals().len() == positions.len()).await;
     assert_eq!(server.positions(), positions);
     bench.until(|it| it.healthy && it.detail.is_empty()).await;
+}
+
+#[tokio::test]
+async fn reads_that_may_run_at_once_share_no_connection_in_a_replay_either() {
+    let mut bench = Bench::reusing(StateKind::Memory, true);
+    let server = Server::start(&mut bench).await;
+    bench
+        .run(&["POST /", "GET /", "GET /", "POST /", "POST /"])
+        .await;
+    assert_eq!(server.positions(), [1, 1, 1, 1, 2]);
+    drop(server);
+    let server = Server::start(&mut bench).await;
+    eventually_async("the replay", || server.ordinals().len() == 5).await;
+    assert_eq!(server.positions(), [1, 1, 1, 1, 2]);
 }
 
 #[tokio::test]
@@ -174,7 +204,7 @@ async fn stray_bytes_behind_the_last_call_of_a_batch_end_the_reuse_too() {
 
 #[tokio::test]
 async fn a_call_that_fails_on_a_reused_connection_runs_once_in_a_rebuilt_app() {
-    for fault in ["GET /ignores-next", "GET /drops-next", "GET /garbles-next"] {
+    for fault in LATE_FAULTS {
         let (mut bench, server) = reusing(StateKind::Memory).await;
         let batch = bench.batch(&["POST /", fault, "POST /", "POST /"]);
         bench.send(batch).await;
@@ -199,7 +229,7 @@ async fn a_call_that_fails_on_a_reused_connection_runs_once_in_a_rebuilt_app() {
 
 #[tokio::test]
 async fn a_durable_app_gets_such_a_call_again_without_a_restart() {
-    for fault in ["GET /ignores-next", "GET /drops-next", "GET /garbles-next"] {
+    for fault in LATE_FAULTS {
         let (mut bench, server) = reusing(StateKind::Durable).await;
         let outcomes = bench.run(&[fault, "POST /once", "POST /"]).await;
         assert_eq!(outcomes, ["200 1", "200 2", "200 3"], "{fault}");

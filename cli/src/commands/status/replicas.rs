@@ -69,6 +69,10 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
             "The app sent bytes that are no valid response, so its connections are no longer reused.",
             Some(AFTER_REUSE),
         ),
+        Cause::UnreadBody { .. } => (
+            "The app seems to have left a body unread, so its connections are no longer reused.",
+            Some(AFTER_REUSE),
+        ),
         Cause::UnannouncedClose { .. } => (
             "The app closed a connection without notice, so its connections are no longer reused.",
             Some(AFTER_REUSE),
@@ -116,7 +120,9 @@ fn value(cause: &Cause) -> Option<String> {
         Cause::NotListening { address } => Some(output::quoted(address)),
         Cause::VotesLost { until } => until.map(|it| format!("until sequence {it} is certified")),
         Cause::StrayBytes { request } => Some(format!("after request {request}")),
-        Cause::UnannouncedClose { request } => Some(format!("at request {request}")),
+        Cause::UnannouncedClose { request } | Cause::UnreadBody { request } => {
+            Some(format!("at request {request}"))
+        }
         _ => None,
     }
 }

@@ -600,7 +600,7 @@ fn the_conditions_do_not_depend_on_the_words_of_sidecars() {
             "app-down" => "+3600 s: Stalled=True AppUnhealthy",
             "not-listening" | "path-not-found" => "+200 s: Stalled=True AppUnhealthy",
             "stopped-at-write" => "+0 s: Stalled=True ReplayMismatch",
-            "stray-bytes" | "unannounced-close" => "+3600 s: Degraded=False",
+            "stray-bytes" | "unread-body" | "unannounced-close" => "+3600 s: Degraded=False",
             _ => continue,
         };
         let all = conditions_with(&serving, &sample, &ALL, Wording::Reversed);

@@ -25,19 +25,23 @@ const WIDE_BUFFER_BYTES: usize = 16 << 20;
 /// How long the app's listener may take to accept.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The size of a new connection's receive buffer.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The size of a new connection's receive buffer, and when it acknowledges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::executor) enum Buffer {
+    /// The usual size, and the request completes the handshake, so that the app is woken only once. The
+    /// response's first piece is then acknowledged late too, which makes a reset discard the next.
+    Deferring,
     Usual,
     Wide,
 }
 
 impl Buffer {
-    pub(in crate::executor) fn for_body(body: &CallBody) -> Self {
-        if body.size_hint().lower() > SHORT_BYTES {
-            Self::Wide
-        } else {
-            Self::Usual
+    /// `has_cut` says whether a reset has cut off a response of this app before.
+    pub(in crate::executor) fn for_body(body: &CallBody, has_cut: bool) -> Self {
+        match body.size_hint().lower() {
+            0..=SHORT_BYTES if has_cut => Self::Usual,
+            0..=SHORT_BYTES => Self::Deferring,
+            _ => Self::Wide,
         }
     }
 
@@ -48,12 +52,13 @@ impl Buffer {
         };
         let kind = Type::STREAM.nonblocking();
         let socket = Socket::new(Domain::for_address(literal), kind, None)?;
-        if self == Self::Wide {
+        match self {
+            // Without it the connection works all the same.
+            Self::Deferring => drop(socket.set_tcp_quickack(false)),
+            Self::Usual => {}
             // The handshake fixes the largest window.
-            socket.set_recv_buffer_size(WIDE_BUFFER_BYTES)?;
+            Self::Wide => socket.set_recv_buffer_size(WIDE_BUFFER_BYTES)?,
         }
-        // The request then completes the handshake, and the app is woken once instead of twice.
-        let _ = socket.set_tcp_quickack(false);
         match socket.connect(&literal.into()) {
             Err(error) if error.raw_os_error() != Some(EINPROGRESS) => return Err(error),
             _ => {}
@@ -70,7 +75,10 @@ impl Buffer {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read as _, Write as _};
+
     use socket2::SockRef;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
     use super::*;
@@ -81,9 +89,32 @@ mod tests {
         let (address, mut sizes) = (listener.local_addr().unwrap().to_string(), Vec::new());
         for length in [0, 1024, 1025] {
             let body = CallBody::Left(vec![0; length].into());
-            let stream = Buffer::for_body(&body).connect(&address).await.unwrap();
+            let stream = Buffer::for_body(&body, false)
+                .connect(&address)
+                .await
+                .unwrap();
             sizes.push(SockRef::from(&stream).recv_buffer_size().unwrap());
         }
         assert!(sizes[0] == sizes[1] && sizes[1] < sizes[2], "{sizes:?}");
+    }
+
+    /// The server holds back its second piece until the first is acknowledged, and then resets.
+    #[tokio::test]
+    async fn a_response_in_pieces_survives_a_body_that_is_left_unread() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        for (length, has_cut) in [(1025, false), (2, true)] {
+            let buffer = Buffer::for_body(&CallBody::Left(vec![0; length].into()), has_cut);
+            let mut ours = buffer.connect(&address).await.unwrap();
+            ours.write_all(&vec![0; length]).await.unwrap();
+            let (mut theirs, _) = listener.accept().unwrap();
+            theirs.read_exact(&mut [0]).unwrap();
+            theirs.write_all(b"head").unwrap();
+            theirs.write_all(b"body").unwrap();
+            drop(theirs);
+            let mut response = [0; 8];
+            ours.read_exact(&mut response).await.unwrap();
+            assert_eq!(&response, b"headbody");
+        }
     }
 }

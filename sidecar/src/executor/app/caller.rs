@@ -436,19 +436,22 @@ impl Caller {
         };
         let request = http::Request::from_parts(head, body);
         let mut outgoing = Outgoing::in_memory(request);
-        outgoing.turn = self.turn(execution, item.place, ordinal);
+        outgoing.turn = self.turn(execution, item, ordinal);
         Ok(Some(outgoing))
     }
 
-    /// `None` if the call has a connection of its own in any case.
-    fn turn(&self, batch: &Execution, place: Place, number: u64) -> Option<Turn> {
-        self.client.reuse().applies_to(number).then(|| {
-            let later = (batch.items).partition_point(|it| it.place.index <= place.index);
+    /// `None` if the call has a connection of its own in any case. That includes a read that may run
+    /// beside others, even in a replay, where it does not.
+    fn turn(&self, batch: &Execution, item: &ExecutionItem, number: u64) -> Option<Turn> {
+        let is_apart = self.overlaps_reads() && is_safe(&item.request.method);
+        (!is_apart && self.client.reuse().applies_to(number)).then(|| {
+            let later = (batch.items).partition_point(|it| it.place.index <= item.place.index);
             let next = batch.items[later..].iter().find(|it| ordinal(it).is_some());
             Turn {
                 ordinal: number,
-                place,
+                place: item.place,
                 is_followed: next.is_some_and(|it| !self.is_for_reader(it)),
+                has_body: item.request.body.length() > 0,
             }
         })
     }
@@ -514,11 +517,16 @@ impl Caller {
         self.has_failed_on_reuse
     }
 
-    /// How many items at the front may run at once: reads, if the app declares that they change
-    /// nothing. Durable apps store the ordinal of every call, so they get one at a time.
+    /// Whether the app declares that reads change nothing. Durable apps store the ordinal of every call,
+    /// so they get one at a time.
+    fn overlaps_reads(&self) -> bool {
+        let is_durable = self.kind() == StateKind::Durable;
+        self.app.concurrent_reads && !is_durable && !self.inputs.are_provided()
+    }
+
+    /// How many items at the front may run at once.
     pub(in crate::executor) fn concurrent(&self, items: &[ExecutionItem]) -> usize {
-        let durable = self.kind() == StateKind::Durable;
-        if !self.app.concurrent_reads || durable || self.inputs.are_provided() {
+        if !self.overlaps_reads() {
             return 1;
         }
         let safe = |item: &&ExecutionItem| {
@@ -549,8 +557,7 @@ impl Caller {
         let mut calls = JoinSet::new();
         for (position, item) in items.iter().enumerate() {
             let request = ordinal(item).and_then(|it| self.request(execution, item, it).ok()?);
-            let Some(mut request) = request else { continue };
-            request.turn = request.turn.filter(|_| items.len() == 1);
+            let Some(request) = request else { continue };
             let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
             let (instance, limit) = (instance.clone(), self.app.timeout);
             let progress = CallProgress::new(&self.blobs, items.len() > 1);

@@ -99,6 +99,8 @@ pub(in crate::executor) struct AppClient {
     reuse: Reuse,
     /// False once a call has failed on a connection that an earlier call had used.
     reuses: AtomicBool,
+    /// Whether a reset has cut off a response.
+    has_cut: AtomicBool,
     /// The start of the app that was found to skip what it did not read of a body, and how much.
     skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
@@ -139,6 +141,7 @@ impl AppClient {
             closing: Closing::new(app_timeout),
             reuse: Reuse::default(),
             reuses: AtomicBool::new(true),
+            has_cut: AtomicBool::new(false),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
         }
@@ -307,6 +310,7 @@ impl AppClient {
     ) -> CallFailure {
         let failure = match failure {
             CallFailure::Cut(error) => {
+                self.has_cut.store(true, Relaxed);
                 let survives = self.survives(callee.instances, callee.instance, EXIT_GRACE);
                 let is_running = survives.await;
                 return if is_running {
@@ -351,7 +355,7 @@ impl AppClient {
         callee: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
-        let buffer = Buffer::for_body(request.body());
+        let buffer = self.buffer_for(request.body());
         let (connection, _) = self.connection(callee, buffer).await.ok()?;
         let (mut sender, _) = self.with_library(connection).await.ok()?;
         let is_head = request.method() == Method::HEAD;
@@ -465,7 +469,7 @@ impl AppClient {
                 Connection::Plain(kept.connection),
                 Earlier::Turn(kept.after),
             ),
-            None => (self.connection(callee, Buffer::for_body(request.body()))).await?,
+            None => (self.connection(callee, self.buffer_for(request.body()))).await?,
         };
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain) {
             let [fields, close, framing] = head.parts(last && may_ask_to_close(&request));
@@ -473,6 +477,12 @@ impl AppClient {
             let is_head = request.method() == Method::HEAD;
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
+                if let Earlier::Turn(before) = *earlier
+                    && before.may_have_spoiled(&plain)
+                {
+                    self.reuse.note_unread_body(before);
+                    return Err(CallFailure::OnReuse);
+                }
                 let is_open = plain.is_open && !last && ends_cleanly(&plain.response, is_head);
                 match connection {
                     Connection::Plain(it) if self.isolates_calls() => {
@@ -603,7 +613,7 @@ impl AppClient {
                     }
                 },
             }
-            let buffer = Buffer::for_body(request.body());
+            let buffer = self.buffer_for(request.body());
             (connection, *earlier) = self.connection(callee, buffer).await?;
         }
     }
@@ -646,7 +656,13 @@ impl AppClient {
         }
     }
 
-    /// A connection to this instance of the app, and whether it was used before.
+    /// Earlier behavior versions do not notice a cut, and so must not risk one.
+    fn buffer_for(&self, body: &CallBody) -> Buffer {
+        let notices_cuts = self.behavior().has(Feature::CutResponses);
+        Buffer::for_body(body, !notices_cuts || self.has_cut.load(Relaxed))
+    }
+
+    /// A connection to this instance of the app, and what it has carried before.
     async fn connection(
         &self,
         callee: Callee<'_>,

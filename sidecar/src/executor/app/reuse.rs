@@ -13,6 +13,7 @@ use byzantine_status::{Cause, RequestPosition};
 use serde::{Deserialize, Serialize};
 
 use super::instance::Instance;
+use super::plain::Plain;
 use super::plain_connection::PlainConnection;
 use crate::runtime::tasks::lock;
 
@@ -25,6 +26,7 @@ pub(in crate::executor) struct Turn {
     pub(super) place: Place,
     /// Whether the next call is in the same batch, and goes to the same process.
     pub(super) is_followed: bool,
+    pub(super) has_body: bool,
 }
 
 /// A connection that waits for the next call.
@@ -57,6 +59,13 @@ struct End {
 }
 
 impl Turn {
+    /// Whether this response to the next call is that of a server which has taken this call's unread
+    /// body for the beginning of the next request.
+    pub(super) fn may_have_spoiled(self, next: &Plain) -> bool {
+        let is_refusal = matches!(next.response.status.as_u16(), 400 | 501 | 505);
+        self.has_body && is_refusal && !next.is_open
+    }
+
     const fn request(self) -> RequestPosition {
         RequestPosition::new(self.place.sequence.0, self.place.index)
     }
@@ -97,6 +106,12 @@ impl Reuse {
     pub(super) fn note_stray_bytes(&self, after: Turn) {
         let request = after.request();
         self.end(after.ordinal + 1, Cause::StrayBytes { request });
+    }
+
+    /// The server has refused the call after this one, which had a body.
+    pub(super) fn note_unread_body(&self, of: Turn) {
+        let request = of.request();
+        self.end(of.ordinal + 1, Cause::UnreadBody { request });
     }
 
     /// The server has closed the connection that this call was to get, or had got.

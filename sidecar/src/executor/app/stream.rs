@@ -276,6 +276,7 @@ mod tests {
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
         let mut stream = AppStream::new(stream.unwrap(), Protocol::default());
         let (mut app, _) = listener.accept().await.unwrap();
+        let mut waits = 0;
         for round in 0..10 {
             stream.write_u8(0).await.unwrap();
             app.read_u8().await.unwrap();
@@ -283,10 +284,15 @@ mod tests {
             app.write_u8(2).await.unwrap();
             stream.read_u8().await.unwrap();
             // The app's second piece waits for the acknowledgement of its first.
-            let is_prompt = SockRef::from(&stream.stream).tcp_quickack().unwrap();
-            // The first answer only shows that this app responds in pieces.
-            assert!(is_prompt || round == 0, "round {round}");
-            stream.read_u8().await.unwrap();
+            let mut context = Context::from_waker(Waker::noop());
+            let second = Pin::new(&mut stream).poll_read(&mut context, &mut ReadBuf::new(&mut [0]));
+            if second.is_pending() {
+                let is_prompt = SockRef::from(&stream.stream).tcp_quickack().unwrap();
+                assert!(is_prompt, "round {round}");
+                stream.read_u8().await.unwrap();
+                waits += 1;
+            }
         }
+        assert!(waits > 0);
     }
 }
