@@ -254,7 +254,13 @@ impl Rerun {
             let goes_on = failure.is_lost_answer() || matches!(failure, CallFailure::OnReuse);
             let unchecked = position.filter(|it| goes_on && Expected::of(batch, *it).is_none());
             let certified = unchecked.and_then(|it| recorded(batch, it)).cloned();
-            certified.ok_or_else(|| failure.to_string())
+            certified.ok_or_else(|| match failure {
+                CallFailure::OnReuse => format!(
+                    "{failure}; audit with `--connections {}=per-call`",
+                    self.chain.at(batch.sequence.0).app()
+                ),
+                _ => failure.to_string(),
+            })
         })
     }
 

@@ -17,11 +17,12 @@ const STRAY: &str = "HTTP/1.1 402 Payment Required\r\ncontent-length: 8\r\n\r\nd
 const FULL_READ: usize = 8 << 10;
 
 /// Calls that spoil their connection, which shows only once the next is sent.
-const LATE_FAULTS: [&str; 4] = [
-    "GET /ignores-next",
-    "GET /drops-next",
-    "GET /garbles-next",
+const LATE_FAULTS: [&str; 5] = [
+    "POST /ignores-next",
+    "POST /drops-next",
+    "POST /garbles-next",
     "POST /leaves-body",
+    "POST /leaves-long-body",
 ];
 
 /// The calls that one process has executed, each with its position on its connection.
@@ -100,8 +101,13 @@ async fn serve(mut stream: BufReader<TcpStream>, calls: Calls) -> Option<()> {
         if before == "/ignores-next" {
             return None;
         }
-        if before == "/leaves-body" {
-            let refusal = announcing_close(&response("501", ""));
+        if before.starts_with("/leaves-") {
+            let length = if before.contains("long") {
+                FULL_READ
+            } else {
+                1
+            };
+            let refusal = announcing_close(&response("501", &"x".repeat(length)));
             return stream.write_all(refusal.as_bytes()).await.ok();
         }
         let total = {
@@ -147,8 +153,8 @@ fn trimmed(outcomes: &[String]) -> Vec<&str> {
 #[tokio::test]
 async fn a_connection_ends_with_its_batch_or_an_unusual_response_also_in_a_replay() {
     let (mut bench, server) = reusing(StateKind::Memory).await;
-    bench.run(&["POST /", "GET /", "POST /"]).await;
-    let unusual = ["GET /500", "GET /204", "GET /announces"];
+    bench.run(&["POST /"; 3]).await;
+    let unusual = ["POST /500", "POST /204", "POST /announces"];
     let calls: Vec<_> = unusual.iter().flat_map(|it| ["POST /", it]).collect();
     bench.run(&[&calls[..], &["POST /"]].concat()).await;
     let positions = [1, 2, 3, 1, 2, 1, 2, 1, 2, 1];
@@ -162,27 +168,32 @@ async fn a_connection_ends_with_its_batch_or_an_unusual_response_also_in_a_repla
 }
 
 #[tokio::test]
-async fn reads_that_may_run_at_once_share_no_connection_in_a_replay_either() {
-    let mut bench = Bench::reusing(StateKind::Memory, true);
-    let server = Server::start(&mut bench).await;
-    bench
-        .run(&["POST /", "GET /", "GET /", "POST /", "POST /"])
-        .await;
-    assert_eq!(server.positions(), [1, 1, 1, 1, 2]);
-    drop(server);
-    let server = Server::start(&mut bench).await;
-    eventually_async("the replay", || server.ordinals().len() == 5).await;
-    assert_eq!(server.positions(), [1, 1, 1, 1, 2]);
+async fn a_read_that_could_run_beside_others_shares_no_connection_whether_it_does_or_not() {
+    for concurrent_reads in [false, true] {
+        let mut bench = Bench::reusing(StateKind::Memory, concurrent_reads);
+        let server = Server::start(&mut bench).await;
+        bench
+            .run(&["POST /", "GET /", "GET /", "POST /", "POST /"])
+            .await;
+        assert_eq!(server.positions(), [1, 1, 1, 1, 2]);
+    }
+}
+
+#[tokio::test]
+async fn a_body_after_head_is_not_the_next_response() {
+    let (mut bench, server) = reusing(StateKind::Durable).await;
+    let outcomes = bench.run(&["GET /", "HEAD /", "POST /", "POST /"]).await;
+    assert_eq!(outcomes, ["200 1", "200 ", "200 3", "200 4"]);
+    assert_eq!(server.positions(), [1, 2, 1, 1]);
 }
 
 #[tokio::test]
 async fn what_arrives_before_the_next_request_ends_the_reuse_and_costs_no_restart() {
     let stray = "no valid response, after request 1.1";
     for (fault, why) in [
-        ("GET /surplus", stray),
-        ("GET /unread", stray),
-        ("HEAD /", stray),
-        ("GET /closes", "without notice, at request 1.2"),
+        ("POST /surplus", stray),
+        ("POST /unread", stray),
+        ("POST /closes", "without notice, at request 1.2"),
     ] {
         let (mut bench, server) = reusing(StateKind::Memory).await;
         let outcomes = bench.run(&["POST /", fault, "POST /", "POST /"]).await;
@@ -197,7 +208,7 @@ async fn what_arrives_before_the_next_request_ends_the_reuse_and_costs_no_restar
 #[tokio::test]
 async fn stray_bytes_behind_the_last_call_of_a_batch_end_the_reuse_too() {
     let (mut bench, server) = reusing(StateKind::Memory).await;
-    bench.run(&["GET /unread"]).await;
+    bench.run(&["POST /unread"]).await;
     assert_eq!(bench.run(&["POST /", "POST /"]).await, ["200 2", "200 3"]);
     assert_eq!(server.positions(), [1, 1, 1]);
 }
@@ -240,7 +251,7 @@ async fn a_durable_app_gets_such_a_call_again_without_a_restart() {
 #[tokio::test]
 async fn a_stateless_app_does_not_get_such_a_write_again() {
     let (mut bench, server) = reusing(StateKind::None).await;
-    let outcomes = bench.run(&["GET /drops-next", "POST /", "POST /"]).await;
+    let outcomes = bench.run(&["POST /drops-next", "POST /", "POST /"]).await;
     assert_eq!(outcomes, ["200 1", "lost", "200 3"]);
     assert_eq!(server.ordinals(), [1, 2, 3]);
 }

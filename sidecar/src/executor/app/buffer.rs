@@ -36,11 +36,11 @@ pub(in crate::executor) enum Buffer {
 }
 
 impl Buffer {
-    /// `has_cut` says whether a reset has cut off a response of this app before.
-    pub(in crate::executor) fn for_body(body: &CallBody, has_cut: bool) -> Self {
+    /// `discards` says whether the app's server is declared to read what its handler has left of a body.
+    pub(in crate::executor) fn for_body(body: &CallBody, discards: bool) -> Self {
         match body.size_hint().lower() {
-            0..=SHORT_BYTES if has_cut => Self::Usual,
-            0..=SHORT_BYTES => Self::Deferring,
+            0..=SHORT_BYTES if discards => Self::Deferring,
+            0..=SHORT_BYTES => Self::Usual,
             _ => Self::Wide,
         }
     }
@@ -103,8 +103,8 @@ mod tests {
     async fn a_response_in_pieces_survives_a_body_that_is_left_unread() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        for (length, has_cut) in [(1025, false), (2, true)] {
-            let buffer = Buffer::for_body(&CallBody::Left(vec![0; length].into()), has_cut);
+        for (length, discards) in [(1025, true), (2, false)] {
+            let buffer = Buffer::for_body(&CallBody::Left(vec![0; length].into()), discards);
             let mut ours = buffer.connect(&address).await.unwrap();
             ours.write_all(&vec![0; length]).await.unwrap();
             let (mut theirs, _) = listener.accept().unwrap();

@@ -440,10 +440,10 @@ impl Caller {
         Ok(Some(outgoing))
     }
 
-    /// `None` if the call has a connection of its own in any case. That includes a read that may run
-    /// beside others, even in a replay, where it does not.
+    /// `None` if the call has a connection of its own in any case. That includes a read which could run
+    /// beside others, whether it does or not: replays and audits must give it the same connection.
     fn turn(&self, batch: &Execution, item: &ExecutionItem, number: u64) -> Option<Turn> {
-        let is_apart = self.overlaps_reads() && is_safe(&item.request.method);
+        let is_apart = self.can_overlap_reads() && is_safe(&item.request.method);
         (!is_apart && self.client.reuse().applies_to(number)).then(|| {
             let later = (batch.items).partition_point(|it| it.place.index <= item.place.index);
             let next = batch.items[later..].iter().find(|it| ordinal(it).is_some());
@@ -517,16 +517,14 @@ impl Caller {
         self.has_failed_on_reuse
     }
 
-    /// Whether the app declares that reads change nothing. Durable apps store the ordinal of every call,
-    /// so they get one at a time.
-    fn overlaps_reads(&self) -> bool {
-        let is_durable = self.kind() == StateKind::Durable;
-        self.app.concurrent_reads && !is_durable && !self.inputs.are_provided()
+    /// Durable apps store the ordinal of every call, so they get one at a time.
+    fn can_overlap_reads(&self) -> bool {
+        self.kind() != StateKind::Durable && !self.inputs.are_provided()
     }
 
-    /// How many items at the front may run at once.
+    /// How many items at the front may run at once: reads, if the app declares that they change nothing.
     pub(in crate::executor) fn concurrent(&self, items: &[ExecutionItem]) -> usize {
-        if !self.overlaps_reads() {
+        if !self.app.concurrent_reads || !self.can_overlap_reads() {
             return 1;
         }
         let safe = |item: &&ExecutionItem| {

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use byzantine_behavior::Feature;
 use byzantine_consensus::Sequence;
-use http::{HeaderValue, Method, header};
+use http::{HeaderValue, Method, StatusCode, Version, header};
 use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
@@ -99,8 +99,6 @@ pub(in crate::executor) struct AppClient {
     reuse: Reuse,
     /// False once a call has failed on a connection that an earlier call had used.
     reuses: AtomicBool,
-    /// Whether a reset has cut off a response.
-    has_cut: AtomicBool,
     /// The start of the app that was found to skip what it did not read of a body, and how much.
     skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
@@ -141,7 +139,6 @@ impl AppClient {
             closing: Closing::new(app_timeout),
             reuse: Reuse::default(),
             reuses: AtomicBool::new(true),
-            has_cut: AtomicBool::new(false),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
         }
@@ -310,7 +307,6 @@ impl AppClient {
     ) -> CallFailure {
         let failure = match failure {
             CallFailure::Cut(error) => {
-                self.has_cut.store(true, Relaxed);
                 let survives = self.survives(callee.instances, callee.instance, EXIT_GRACE);
                 let is_running = survives.await;
                 return if is_running {
@@ -355,7 +351,7 @@ impl AppClient {
         callee: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
-        let buffer = self.buffer_for(request.body());
+        let buffer = Buffer::for_body(request.body(), false);
         let (connection, _) = self.connection(callee, buffer).await.ok()?;
         let (mut sender, _) = self.with_library(connection).await.ok()?;
         let is_head = request.method() == Method::HEAD;
@@ -421,7 +417,7 @@ impl AppClient {
     pub(in crate::executor) async fn probe(
         &self,
         path: &str,
-    ) -> Result<(http::StatusCode, Bytes), CallFailure> {
+    ) -> Result<(StatusCode, Bytes), CallFailure> {
         let asked = tokio::time::timeout(PROBE_TIMEOUT, self.ask(path));
         let response = asked.await.map_err(|_| CallFailure::TimedOut)??;
         match response.body {
@@ -463,13 +459,14 @@ impl AppClient {
         };
         let is_short = matches!(request.body().size_hint().exact(), Some(..=SKIPPED_BYTES));
         let turn = (outgoing.turn).filter(|_| is_short && !last && self.isolates_calls());
+        let buffer = Buffer::for_body(request.body(), turn.is_some());
         let mut connection;
         (connection, *earlier) = match self.take_kept(turn, callee).await {
             Some(kept) => (
                 Connection::Plain(kept.connection),
                 Earlier::Turn(kept.after),
             ),
-            None => (self.connection(callee, self.buffer_for(request.body()))).await?,
+            None => self.connection(callee, buffer).await?,
         };
         if let (Connection::Plain(direct), Some((head, body))) = (&mut connection, &plain) {
             let [fields, close, framing] = head.parts(last && may_ask_to_close(&request));
@@ -477,12 +474,7 @@ impl AppClient {
             let is_head = request.method() == Method::HEAD;
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
-                if let Earlier::Turn(before) = *earlier
-                    && before.may_have_spoiled(&plain)
-                {
-                    self.reuse.note_unread_body(before);
-                    return Err(CallFailure::OnReuse);
-                }
+                self.check_refusal(*earlier, plain.response.status, !plain.is_open)?;
                 let is_open = plain.is_open && !last && ends_cleanly(&plain.response, is_head);
                 match connection {
                     Connection::Plain(it) if self.isolates_calls() => {
@@ -500,6 +492,23 @@ impl AppClient {
         }
         let first = (connection, earlier);
         Box::pin(self.exchange_with_library(request, first, callee, (last, turn), call)).await
+    }
+
+    /// Fails if a response may be that of a server which has taken the unread body of the call before
+    /// for the beginning of this request.
+    fn check_refusal(
+        &self,
+        earlier: Earlier,
+        status: StatusCode,
+        closes: bool,
+    ) -> Result<(), CallFailure> {
+        match (earlier, status.as_u16()) {
+            (Earlier::Turn(before), 400 | 501 | 505) if before.has_body && closes => {
+                self.reuse.note_unread_body(before);
+                Err(CallFailure::OnReuse)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The connection of the call before this one, if it is to be reused and still can be.
@@ -589,6 +598,7 @@ impl AppClient {
             let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
             match sender.try_send_request(request).await {
                 Ok(response) => {
+                    self.check_refusal(*earlier, response.status(), announces_close(&response))?;
                     let is_stream = self.is_stream(&response);
                     let response = self.read_response(response, is_get, git, call).await?;
                     if let Some(ended) = shared
@@ -613,7 +623,7 @@ impl AppClient {
                     }
                 },
             }
-            let buffer = self.buffer_for(request.body());
+            let buffer = Buffer::for_body(request.body(), false);
             (connection, *earlier) = self.connection(callee, buffer).await?;
         }
     }
@@ -654,12 +664,6 @@ impl AppClient {
             Err(_) if self.behavior().has(Feature::CutResponses) => Err(CallFailure::SlowStream),
             Err(_) => Err(CallFailure::EventStream),
         }
-    }
-
-    /// Earlier behavior versions do not notice a cut, and so must not risk one.
-    fn buffer_for(&self, body: &CallBody) -> Buffer {
-        let notices_cuts = self.behavior().has(Feature::CutResponses);
-        Buffer::for_body(body, !notices_cuts || self.has_cut.load(Relaxed))
     }
 
     /// A connection to this instance of the app, and what it has carried before.
@@ -825,6 +829,15 @@ fn ends_cleanly(response: &AppResponse, is_head: bool) -> bool {
     matches!(response.body, AppBody::Whole(_)) && !is_bodiless && !has_failed
 }
 
+fn announces_close(response: &hyper::Response<Incoming>) -> bool {
+    let fields = response.headers().get_all(header::CONNECTION);
+    let mut options = fields
+        .iter()
+        .flat_map(|it| it.as_bytes().split(|byte| *byte == b','));
+    response.version() == Version::HTTP_10
+        || options.any(|it| it.trim_ascii().eq_ignore_ascii_case(b"close"))
+}
+
 /// Release `ab6b100` never sent `Connection: close`, and a replay must not add it.
 fn may_ask_to_close<B>(request: &http::Request<B>) -> bool {
     request.extensions().get::<MigratedCall>().is_none()
@@ -837,9 +850,7 @@ fn is_event_stream(response: &hyper::Response<Incoming>) -> bool {
     let media_type = stated.and_then(|it| it.as_bytes().split(|byte| *byte == b';').next());
     let events =
         media_type.is_some_and(|it| it.trim_ascii().eq_ignore_ascii_case(b"text/event-stream"));
-    events
-        && response.status() == http::StatusCode::OK
-        && response.body().size_hint().exact().is_none()
+    events && response.status() == StatusCode::OK && response.body().size_hint().exact().is_none()
 }
 
 async fn read(response: hyper::Response<Incoming>, limit: usize) -> hyper::Result<AppResponse> {

@@ -13,7 +13,6 @@ use byzantine_status::{Cause, RequestPosition};
 use serde::{Deserialize, Serialize};
 
 use super::instance::Instance;
-use super::plain::Plain;
 use super::plain_connection::PlainConnection;
 use crate::runtime::tasks::lock;
 
@@ -59,13 +58,6 @@ struct End {
 }
 
 impl Turn {
-    /// Whether this response to the next call is that of a server which has taken this call's unread
-    /// body for the beginning of the next request.
-    pub(super) fn may_have_spoiled(self, next: &Plain) -> bool {
-        let is_refusal = matches!(next.response.status.as_u16(), 400 | 501 | 505);
-        self.has_body && is_refusal && !next.is_open
-    }
-
     const fn request(self) -> RequestPosition {
         RequestPosition::new(self.place.sequence.0, self.place.index)
     }
