@@ -106,7 +106,10 @@ pub enum Connections {
 }
 
 impl Connections {
-    #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    #[allow(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "serde passes a reference"
+    )]
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }

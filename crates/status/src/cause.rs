@@ -11,6 +11,14 @@ pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the o
 const OPPOSED: &str = "Other replicas gave another response than this app. It keeps serving, and is \
                        repaired if that is safe.";
 
+const ONLY_HTTP2: &str = "The app speaks only HTTP/2, as gRPC servers do, but replicas call it with \
+    HTTP/1.1, so every request fails. Enable HTTP/1.1 in the app, or put a translating proxy in front \
+    of it.";
+const BLOCKED: &str = "The app is blocked by a call that has exceeded app.timeout, so later requests \
+    wait. It is restarted if that lasts; see its log for the cause.";
+const AWAITS_RESTART_POINT: &str = "The app did not stop cleanly at a restart point. Requests wait \
+    until the replicas agree to skip it, or a quorum has a snapshot of it. Check the app's log, and \
+    start any replica that is down.";
 const NO_REUSE: &str = "Each call now gets a new connection, until the next version of the app.";
 const NO_READER: &str = "No reader runs, so this replica answers no read that is meant for one";
 
@@ -154,25 +162,14 @@ impl fmt::Display for Cause {
             Self::AppDown => "the app does not answer",
             Self::NotListening { address } => &format!("nothing accepts connections at {address}"),
             Self::PathNotFound => "404 Not Found",
-            Self::OnlyHttp2 => {
-                "The app speaks only HTTP/2, as gRPC servers do, but replicas call it with HTTP/1.1, \
-                 so every request fails. Enable HTTP/1.1 in the app, or put a translating proxy in \
-                 front of it."
-            }
-            Self::Blocked => {
-                "The app is blocked by a call that has exceeded app.timeout, so later requests \
-                 wait. It is restarted if that lasts; see its log for the cause."
-            }
+            Self::OnlyHttp2 => ONLY_HTTP2,
+            Self::Blocked => BLOCKED,
             Self::Outvoted => OUTVOTED_IN_MEMORY,
             Self::AwaitsBody { request } => &format!(
                 "Waiting for the body of request {request}, or a later snapshot, from the other \
                  replicas"
             ),
-            Self::AwaitsRestartPoint => {
-                "The app did not stop cleanly at a restart point. Requests wait until the replicas \
-                 agree to skip it, or a quorum has a snapshot of it. Check the app's log, and start \
-                 any replica that is down."
-            }
+            Self::AwaitsRestartPoint => AWAITS_RESTART_POINT,
             Self::StoppedAtWrite { request, directory } => {
                 &if *directory {
                     format!("No replay gets past the write `{request}`.")

@@ -9,8 +9,8 @@ use crate::output;
 use crate::service::admin::{claimed, mismatch, points};
 use crate::service::last_copies;
 
-const AFTER_REUSE: &str = "correct the app's server or handler, and switch to that version; or switch \
-    to spec.app.connections: PerCall (byz run --connections per-call --switch)";
+const AFTER_REUSE: &str = "correct the app's server or handler, and switch to that version; or set \
+    spec.app.connections: PerCall, or repeat your `byz run` command with --connections per-call --switch";
 
 /// The replicas that hold the only copies of the state, and must keep running.
 pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
@@ -74,7 +74,8 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
             Some(AFTER_REUSE),
         ),
         Cause::UnannouncedClose { .. } => (
-            "The app closed a connection without notice, so its connections are no longer reused.",
+            "The app closed a connection without notice, as after a panic in Go, so its connections are \
+             no longer reused.",
             Some(AFTER_REUSE),
         ),
         _ => return None,

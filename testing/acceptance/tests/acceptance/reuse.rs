@@ -88,7 +88,12 @@ async fn round(service: &Service, sent: &mut usize, panics: bool) -> u64 {
         response.json()["position"].as_u64()
     });
     *sent += CLIENTS;
-    join_all(calls).await.into_iter().flatten().max().unwrap()
+    join_all(calls)
+        .await
+        .into_iter()
+        .flatten()
+        .max()
+        .expect("most succeed")
 }
 
 fn status(service: &Service) -> String {
