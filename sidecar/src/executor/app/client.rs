@@ -3,6 +3,8 @@
 //!
 //! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
+mod sharing;
+
 use std::io;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -29,8 +31,8 @@ use super::outgoing::{CallBody, Outgoing};
 use super::plain_connection::PlainConnection;
 use super::protocol::Protocol;
 use super::response_body::{CallProgress, receive};
-use super::reuse::{Kept, Reuse, Turn};
-use super::stream::{AppStream, Unread};
+use super::reuse::{Reuse, Turn};
+use super::stream::AppStream;
 use super::unread_body::{self, SKIPPED_BYTES};
 use crate::config::Behavior;
 use crate::message::git_packets::GitRequest;
@@ -284,19 +286,6 @@ impl AppClient {
         }
     }
 
-    /// Ends the reuse if it may have caused this failure of a running app. Nothing shows whether the
-    /// server took the request, so the failure is no result of the call.
-    async fn doubt(&self, failure: CallFailure, before: Turn, turn: Turn) -> CallFailure {
-        match failure {
-            CallFailure::Unreadable(_) => self.reuse.note_stray_bytes(before),
-            CallFailure::Dropped | CallFailure::Cut(_) => self.reuse.note_close(turn),
-            other => return other,
-        }
-        // A handler may still run, and must not meet a second attempt.
-        self.closing.wait().await;
-        CallFailure::OnReuse
-    }
-
     /// Tells a dropped connection from an app that has exited, and ends the reuse of connections if
     /// that may be the cause of the failure.
     async fn examine(
@@ -492,79 +481,6 @@ impl AppClient {
         }
         let first = (connection, earlier);
         Box::pin(self.exchange_with_library(request, first, callee, (last, turn), call)).await
-    }
-
-    /// Fails if a response may be that of a server which has taken the unread body of the call before
-    /// for the beginning of this request.
-    fn check_refusal(
-        &self,
-        earlier: Earlier,
-        status: StatusCode,
-        closes: bool,
-    ) -> Result<(), CallFailure> {
-        match (earlier, status.as_u16()) {
-            (Earlier::Turn(before), 400 | 501 | 505) if before.has_body && closes => {
-                self.reuse.note_unread_body(before);
-                Err(CallFailure::OnReuse)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// The connection of the call before this one, if it is to be reused and still can be.
-    async fn take_kept(&self, turn: Option<Turn>, callee: Callee<'_>) -> Option<Kept> {
-        let kept = self.reuse.take()?;
-        let is_next = |it: &Turn| it.ordinal == kept.after.ordinal + 1;
-        if let Some(turn) = turn.filter(|it| is_next(it) && kept.instance == *callee.instance) {
-            match kept.connection.stream().unread() {
-                Unread::Nothing => return Some(kept),
-                // A server may close a connection that is idle, or all of them when it exits.
-                Unread::End if kept.since.elapsed() < MAX_IDLE_TIME => {
-                    if Box::pin(self.survives(callee.instances, callee.instance, EXIT_GRACE)).await
-                    {
-                        self.reuse.note_close(turn);
-                    }
-                }
-                Unread::End | Unread::Bytes => {}
-            }
-        }
-        self.close(kept.connection, Some(kept.after));
-        self.closing.wait().await;
-        None
-    }
-
-    /// Keeps a connection for the next call of the batch, or else closes it.
-    fn pass_on(&self, connection: PlainConnection, to: &Instance, turn: Option<Turn>, open: bool) {
-        match turn.filter(|it| open && it.is_followed && self.reuse.applies_to(it.ordinal + 1)) {
-            Some(after) => self.reuse.keep(Kept {
-                connection,
-                instance: to.clone(),
-                after,
-                since: Instant::now(),
-            }),
-            None => self.close(connection, turn),
-        }
-    }
-
-    /// Tells the app that no further request follows on a connection.
-    fn close(&self, mut connection: PlainConnection, after: Option<Turn>) {
-        connection.stream_mut().end_requests();
-        self.await_close(connection.into_stream(), after);
-    }
-
-    /// Whatever follows the response to the call `after` ends the reuse.
-    fn await_close(&self, stream: impl AsyncRead + Unpin + Send + 'static, after: Option<Turn>) {
-        let watched = after.map(|it| (it, self.reuse.clone()));
-        self.closing.add(stream, move || {
-            watched.inspect(|(after, reuse)| reuse.note_stray_bytes(*after));
-        });
-    }
-
-    /// Closes the connection that waits for the next call, if there is one.
-    pub(in crate::executor) fn close_kept(&self) {
-        if let Some(kept) = self.reuse.take() {
-            self.close(kept.connection, Some(kept.after));
-        }
     }
 
     /// Makes a call, or completes the one that was begun on a plain connection.
