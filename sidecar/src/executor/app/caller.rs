@@ -440,8 +440,8 @@ impl Caller {
         Ok(Some(outgoing))
     }
 
-    /// `None` if the call has a connection of its own in any case. That includes a read which could run
-    /// beside others, whether it does or not: replays and audits must give it the same connection.
+    /// The call's position in its batch, if it may share a connection. A read that could run beside
+    /// others may not, whether it does or not: replays and audits must give it the same connection.
     fn turn(&self, batch: &Execution, item: &ExecutionItem, number: u64) -> Option<Turn> {
         let is_apart = self.can_overlap_reads() && is_safe(&item.request.method);
         (!is_apart && self.client.reuse().applies_to(number)).then(|| {
@@ -517,7 +517,8 @@ impl Caller {
         self.has_failed_on_reuse
     }
 
-    /// Durable apps store the ordinal of every call, so they get one at a time.
+    /// Whether `concurrentReads` can apply. Durable apps store the ordinal of every call, so they get one
+    /// at a time.
     fn can_overlap_reads(&self) -> bool {
         self.kind() != StateKind::Durable && !self.inputs.are_provided()
     }

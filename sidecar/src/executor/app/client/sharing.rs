@@ -96,7 +96,8 @@ impl AppClient {
         self.await_close(connection.into_stream(), after);
     }
 
-    /// Whatever follows the response to the call `after` ends the reuse.
+    /// Has the next call wait until the app closes this connection. Any bytes that follow the response
+    /// to the call `after` end the reuse.
     pub(super) fn await_close(
         &self,
         stream: impl AsyncRead + Unpin + Send + 'static,
