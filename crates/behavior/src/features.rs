@@ -150,6 +150,8 @@ features! {
     HashSeeds: 8, Library;
     /// A copy of OpenSSL that the app loads while it runs, as from a Python wheel, draws agreed bytes.
     AllOpenssl: 8, Library;
+    /// The app can call other services through a relay.
+    Outcalls: 8, Adoptable;
 }
 
 impl Feature {

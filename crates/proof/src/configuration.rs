@@ -1,5 +1,6 @@
 //! Everything that the replicas of a service agree on, apart from the log: its members, the version
-//! of its app, its HTTP settings and its schedules. Each configuration is ordered by the one before it.
+//! of its app, its HTTP settings, its schedules and its outcalls. Each configuration is ordered by the
+//! one before it.
 
 mod http_settings;
 mod succession;
@@ -9,6 +10,7 @@ use std::fmt::Write as _;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::membership::{Member, Membership};
+use crate::outcalls::Outcalls;
 use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
 use crate::schedule::Schedules;
@@ -41,6 +43,7 @@ pub struct Configuration {
     initial_http: Option<HttpSettings>,
     recovery: Option<Recovery>,
     schedules: Schedules,
+    outcalls: Option<Outcalls>,
     seats: Vec<Seat>,
     membership: Membership,
 }
@@ -100,6 +103,7 @@ impl Configuration {
             initial_http: None,
             recovery: None,
             schedules: Schedules::default(),
+            outcalls: None,
             seats: vec![Seat::default(); membership.n()],
             membership,
         }
@@ -132,6 +136,7 @@ impl Configuration {
         let recovery = is_recovered.then(|| lines.parsed("recovered", Recovery::parse));
         let recovery = recovery.transpose()?;
         let schedules = Schedules::read(&mut lines)?;
+        let outcalls = Outcalls::read(&mut lines)?;
         let mut seats = Vec::new();
         while lines.rest().starts_with("member ") {
             seats.push(lines.parsed("member", |it| Seat::parse(it, seats.len()))?);
@@ -150,6 +155,7 @@ impl Configuration {
             initial_http,
             recovery,
             schedules,
+            outcalls,
             seats,
             membership,
         })
@@ -180,6 +186,7 @@ impl Configuration {
         for schedule in self.schedules.iter() {
             let _ = writeln!(text, "schedule {schedule}");
         }
+        text.extend(self.outcalls.iter().map(ToString::to_string));
         for (id, seat) in self.seats.iter().enumerate() {
             let address = seat.address.as_deref().unwrap_or("-");
             let _ = writeln!(text, "member {id} {} {address}", seat.incarnation);
@@ -238,6 +245,11 @@ impl Configuration {
     /// The schedules. Configuration 0 has none.
     pub const fn schedules(&self) -> &Schedules {
         &self.schedules
+    }
+
+    /// The settings for outcalls, if the app may make any. Configuration 0 has none.
+    pub const fn outcalls(&self) -> Option<&Outcalls> {
+        self.outcalls.as_ref()
     }
 
     /// In a configuration that began with a recovery: where it continues the log.

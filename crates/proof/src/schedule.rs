@@ -2,7 +2,7 @@
 
 mod cron;
 mod error;
-mod path;
+pub(crate) mod path;
 mod set;
 mod tick;
 
@@ -14,6 +14,7 @@ use crate::text::decimal;
 pub use cron::Cron;
 pub use error::ScheduleError;
 pub use set::{MAX_SCHEDULES, Schedules};
+pub(crate) use tick::is_name;
 pub use tick::{SCHEDULE_HEADER, Tick};
 
 /// How long after its time a tick becomes due. A primary's clock may be this far ahead.

@@ -1,9 +1,12 @@
 //! Which configuration may follow which.
 
+use byzantine_behavior::Feature;
+
 use super::{Configuration, Handover, HttpSettings, Seat, Switch};
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::membership::{Member, Membership};
+use crate::outcalls::Outcalls;
 use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
 use crate::schedule::Schedules;
@@ -32,6 +35,8 @@ pub enum Change {
     Abort,
     /// Replaces all schedules.
     Schedules(Schedules),
+    /// Replaces or removes the settings for outcalls.
+    Outcalls(Option<Box<Outcalls>>),
 }
 
 /// Why a configuration cannot follow another.
@@ -49,8 +54,8 @@ pub enum SuccessionError {
     #[error("it changes nothing")]
     Unchanged,
     #[error(
-        "it changes more than one of the members, the app version, the HTTP settings and the \
-         schedules; make one change at a time"
+        "it changes more than one of the members, the app version, the HTTP settings, the \
+         schedules and the outcalls; make one change at a time"
     )]
     Mixed,
     #[error("the service is paused for an app switch; wait until that has ended")]
@@ -79,6 +84,8 @@ pub enum SuccessionError {
     TooMany,
     #[error("the behavior version cannot be lowered")]
     Behavior,
+    #[error("outcalls need behavior version {needed}; adopt that version first")]
+    OutcallsUnsupported { needed: u32 },
 }
 
 impl Configuration {
@@ -105,6 +112,7 @@ impl Configuration {
             }
             Change::Abort => {}
             Change::Schedules(schedules) => next.schedules = schedules,
+            Change::Outcalls(outcalls) => next.outcalls = outcalls.map(|it| *it),
         }
         // The parser knows the grammar of labels, addresses and settings.
         let next = Self::parse(&next.to_text())?;
@@ -170,6 +178,9 @@ impl Configuration {
             _ if next.seats != self.seats => Change::Addresses(next.seats.clone()),
             _ if next.http != self.http => Change::Http(next.http.clone()),
             _ if next.schedules != self.schedules => Change::Schedules(next.schedules.clone()),
+            _ if next.outcalls != self.outcalls => {
+                Change::Outcalls(next.outcalls.clone().map(Box::new))
+            }
             Some(switch) => Change::Pause(switch.clone()),
             None if next.app != self.app => Change::Resume(next.snapshot),
             None if self.switch.is_some() => Change::Abort,
@@ -205,6 +216,12 @@ impl Configuration {
                 ensure(settings.clone().normalized() != self.http, Error::Unchanged)
             }
             (Change::Schedules(all), None) => ensure(*all != self.schedules, Error::Unchanged),
+            (Change::Outcalls(outcalls), None) => {
+                ensure(outcalls.as_deref() != self.outcalls(), Error::Unchanged)?;
+                let needed = Feature::Outcalls.since();
+                let is_supported = self.http.has(Feature::Outcalls);
+                ensure(is_supported, Error::OutcallsUnsupported { needed })
+            }
             (Change::Pause(switch), None) => ensure(switch.version != self.app, Error::Unchanged),
         }
     }

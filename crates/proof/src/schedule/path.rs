@@ -10,7 +10,7 @@ const MAX_BYTES: usize = 200;
 const GATEWAY: &str = "/.well-known/byzantine";
 
 /// Accepts only paths that every server reads in the same way.
-pub(super) fn check(path: &str) -> Result<(), ScheduleError> {
+pub(crate) fn check(path: &str) -> Result<(), ScheduleError> {
     let unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
     let mut segments = path.split_terminator('/').skip(1);
     let reason = match path {
@@ -27,7 +27,7 @@ pub(super) fn check(path: &str) -> Result<(), ScheduleError> {
 }
 
 /// Rule 80: whether `path` may be read as `own`, or as `own` with a suffix such as `/1` or `.json`.
-pub(super) fn covers(own: &str, path: &str) -> bool {
+pub(crate) fn covers(own: &str, path: &str) -> bool {
     let own = own.trim_end_matches('/').to_ascii_lowercase();
     let goes_on = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let decoded = decoded(path.as_bytes());

@@ -57,7 +57,7 @@ impl fmt::Display for Tick {
     }
 }
 
-pub(super) fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
     text.len() <= 63
         && text.starts_with(|first: char| first.is_ascii_lowercase())

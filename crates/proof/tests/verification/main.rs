@@ -19,6 +19,7 @@ mod history;
 mod hostile;
 mod legacy;
 mod mutations;
+mod outcalls;
 mod policies;
 mod reads;
 mod recovery;
