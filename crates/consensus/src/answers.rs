@@ -143,10 +143,15 @@ impl Answers {
 
     /// Rule 15: cosigns each settled sequence above the last one cosigned. The order alone decides
     /// a tree's size, so no size is cosigned twice, whatever a RESOLVE changes.
+    /// Rule 102: it leaves out those that end within a calling request.
     fn attest(&mut self, cx: &Context) {
-        while cx.votes && self.attested.max(cx.certified) < self.settled {
-            self.attested = self.attested.max(cx.certified).next();
-            self.slot(self.attested).attest(cx);
+        let first = self.attested.max(cx.certified).next();
+        for sequence in (first.0..=self.settled.0).map(Sequence) {
+            let run = self.slot(sequence).run.as_ref();
+            if cx.votes && !run.is_some_and(|it| it.is_unfinished) {
+                self.attested = sequence;
+                self.slot(sequence).attest(cx);
+            }
         }
     }
 

@@ -46,6 +46,11 @@ pub const TICK_RETRY: Duration = Duration::from_secs(1);
 /// The most ticks of one schedule that one gap in the agreed time counts as missed.
 pub const MISSED_TICKS: usize = 1440;
 
+/// The most outcalls of one request that can get a response.
+pub const OUTCALLS: u8 = 16;
+/// How long a relay holds a vote that has no quorum.
+pub const VOTE_LIFETIME: Duration = Duration::from_secs(2);
+
 /// The most requests in one batch.
 pub const BATCH_REQUESTS: usize = 256;
 /// The most request bytes in one batch, long bodies apart. A single request always makes a batch.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::role::Role;
 use crate::{
     BatchId, Content, Context, Demands, Frame, Give, Notice, Prepared, Record, Rejection,
     ReplicaId, Result, Sequence, Signed, Time, Vote, Votes, WholeBatch, ensure,
@@ -164,6 +165,23 @@ impl Order {
 
     pub(crate) fn committed(&self, sequence: Sequence) -> Option<BatchId> {
         self.slots.get(&sequence)?.committed
+    }
+
+    /// The batch that has committed at a sequence, or else the one that this replica has voted for in
+    /// this view.
+    pub(crate) fn expected(&self, sequence: Sequence) -> Option<BatchId> {
+        let voted = self.proposal(sequence).filter(|it| it.voted.is_some());
+        let voted = voted.map(|it| it.signed.body.batch());
+        self.committed(sequence).or(voted)
+    }
+
+    /// Whether the journal has the proof behind an own COMMIT for a batch.
+    pub(crate) fn has_sent_commit(&self, id: BatchId) -> bool {
+        let proof = self
+            .slots
+            .get(&id.sequence)
+            .and_then(|it| it.prepared.as_ref());
+        proof.is_some_and(|it| it.vote.batch() == id)
     }
 
     /// Rule 25: up to where all is certified, or committed in this view.
@@ -368,10 +386,12 @@ fn is_current(cx: &Context, vote: Vote) -> Result<bool> {
 /// Rule 23: signs a PRE-PREPARE or PREPARE, which waits for the disk only if it relies on a
 /// certificate that is not there yet. Were that lost, the batch could stand in the window's last
 /// place with a dispute before it, and no RESOLVE would fit any more. Rule 37: the members that
-/// prepare a RECONFIGURE have the whole log before it on disk.
+/// prepare a RECONFIGURE have the whole log before it on disk. Rule 97: so do those that prepare a
+/// calling request, whose records need the whole window.
 fn vote_for(cx: &Context, whole: &WholeBatch) -> Signed<Vote> {
     cx.out.sync_certificate(match whole.batch.content {
         Content::Resolve(_) | Content::Reconfigure(_) => cx.certified,
+        _ if Role::alone_in(cx, whole) == Role::Calling => cx.certified,
         _ => Sequence(whole.id.sequence.next().0.saturating_sub(cx.config.window)),
     });
     cx.sign(Vote {

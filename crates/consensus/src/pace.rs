@@ -11,6 +11,7 @@ use crate::limits::{
     FEW_DELAYS, MEASURED_REQUESTS, RECENT_DELAYS, SLOWNESS, SLOWNESS_DECAY, SLOWNESS_DOUBLINGS,
     SLOWNESS_FLOOR,
 };
+use crate::role::Role;
 use crate::{Context, KnownRequest, ReplicaId, RequestId, Sequence, Stopwatch};
 
 #[derive(Debug, Default)]
@@ -33,10 +34,13 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Starts to measure a request, unless it has a long body, which takes its time on the way.
+    /// Starts to measure a request, unless it has a long body, which takes its time on the way, or
+    /// waits for outcalls.
     pub(crate) fn give(&mut self, cx: &Context, request: &KnownRequest) -> bool {
-        let measured =
-            !cx.is_primary() && request.blob.is_none() && self.given.len() < MEASURED_REQUESTS;
+        let measured = !cx.is_primary()
+            && request.blob.is_none()
+            && self.given.len() < MEASURED_REQUESTS
+            && Role::of(cx, request) == Role::Ordinary;
         if measured {
             let now = self.owed.read(cx.now());
             self.given.entry(request.id).or_insert(now);

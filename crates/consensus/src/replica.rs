@@ -4,6 +4,7 @@
 //! to the machines, and `advance` does what they made possible.
 
 mod advance;
+mod calling;
 mod reading;
 mod receive;
 mod scheduling;
@@ -20,6 +21,7 @@ use crate::lull::Lull;
 use crate::order::Order;
 use crate::pace::Pace;
 use crate::peers::Peers;
+use crate::permits::Permits;
 use crate::reads::Reads;
 use crate::repair::Repair;
 use crate::requests::Requests;
@@ -30,8 +32,8 @@ use crate::timeouts::Timeouts;
 use crate::views::Views;
 use crate::{
     Abstention, Approvals, Authority, BatchId, Blob, Config, Context, Demands, Ending, Event,
-    Follower, Members, Prepared, Record, Recovered, Sequence, Standing, Status, Statuses, Stopped,
-    Time, UnixMillis, World,
+    Follower, Members, Outcall, Prepared, Record, Recovered, Sequence, Standing, Status, Statuses,
+    Stopped, Time, UnixMillis, World,
 };
 
 /// One member of the group. All methods are synchronous and deterministic.
@@ -49,6 +51,9 @@ pub struct Replica {
     reads: Reads,
     lull: Lull,
     ticks: Ticks,
+    permits: Permits,
+    /// The outcall that the log awaits, if the sidecar has given it up.
+    given_up: Option<Outcall>,
 
     // Leaving a primary.
     views: Views,
@@ -90,6 +95,8 @@ impl Replica {
             reads: Reads::default(),
             lull: Lull::new(recovered.ledger.sequence, now.monotonic),
             ticks: Ticks::default(),
+            permits: Permits::default(),
+            given_up: None,
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),
@@ -167,6 +174,8 @@ impl Replica {
                 self.restore(record);
             }
         }
+        let committed = self.order.proofs().map(|it| it.vote.batch());
+        self.permits = Permits::barring(committed.chain(self.cx.members.carried()));
         self.cx.votes = self.has_vote();
         self.views.journal(&self.cx);
     }

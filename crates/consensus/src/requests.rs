@@ -7,9 +7,10 @@ use crate::limits::{
     BATCH_REQUESTS, BATCH_TIMEOUT, EXTENDED_REQUEST_BYTES, HELD_BYTES, HELD_REQUESTS, NAMES,
     PIPELINE, REQUEST_LIFETIME,
 };
+use crate::role::Role;
 use crate::{
-    Batch, BatchLength, Blob, Context, Digest, Dropped, Frame, KnownRequest, Notice, Rejection,
-    ReplicaId, RequestId, Result, Sequence, Stopwatch, Submitted, UnixMillis, ensure,
+    Batch, BatchLength, Blob, Context, Digest, Dropped, Frame, KnownRequest, Notice, Outcall,
+    Rejection, ReplicaId, RequestId, Result, Sequence, Stopwatch, Submitted, UnixMillis, ensure,
 };
 
 /// Whose share of memory and of batches a request uses.
@@ -29,6 +30,10 @@ pub(crate) struct Requests {
     arrived: BTreeMap<u64, RequestId>,
     /// The held requests that are not proposed yet, by arrival.
     waiting: BTreeMap<u64, RequestId>,
+    /// The same for calling requests, which are not among those.
+    calling: BTreeMap<u64, RequestId>,
+    /// Whether the last requests that this replica proposed were a calling one.
+    has_called: bool,
     /// What the proposals of this view name, until their sequences start.
     proposed: BTreeMap<RequestId, Sequence>,
     shares: BTreeMap<Source, Share>,
@@ -42,6 +47,7 @@ pub(crate) struct Requests {
 #[derive(Debug)]
 struct Held {
     request: KnownRequest,
+    role: Role,
     source: Source,
     /// Whether this replica's gateway waits for it.
     own: bool,
@@ -77,6 +83,7 @@ impl Requests {
             self.check_share(source)?;
             self.arrivals += 1;
             self.insert(Held {
+                role: Role::of(cx, &request),
                 request,
                 source,
                 own,
@@ -101,12 +108,19 @@ impl Requests {
         share.requests += 1;
         share.bytes += held.request.bytes.len();
         if !self.proposed.contains_key(&held.request.id) {
-            self.waiting.insert(held.arrival, held.request.id);
+            self.line(held.role).insert(held.arrival, held.request.id);
         }
         self.arrived.insert(held.arrival, held.request.id);
         self.identities
             .insert((held.request.identity, held.request.id));
         self.held.insert(held.request.id, held);
+    }
+
+    fn line(&mut self, role: Role) -> &mut BTreeMap<u64, RequestId> {
+        match role {
+            Role::Calling => &mut self.calling,
+            Role::Ordinary | Role::Record(_) => &mut self.waiting,
+        }
     }
 
     /// Removes a request, and tells the own gateway `why`, if it waits for it in vain.
@@ -116,7 +130,7 @@ impl Requests {
         };
         self.identities.remove(&(held.request.identity, id));
         self.arrived.remove(&held.arrival);
-        self.waiting.remove(&held.arrival);
+        self.line(held.role).remove(&held.arrival);
         let share = self.shares.entry(held.source).or_default();
         share.requests -= 1;
         share.bytes -= held.request.bytes.len();
@@ -128,14 +142,27 @@ impl Requests {
     /// Rule 3: drops the waiting requests whose minute is over.
     pub(crate) fn drop_lapsed(&mut self, cx: &Context) {
         let over = |held: &&Held| held.since.after(REQUEST_LIFETIME) < cx.time.unix;
-        let lapsed: Vec<_> = self.queue().filter(over).map(|it| it.request.id).collect();
+        let calling = self.calling.values().map(|id| &self.held[id]);
+        let lapsed = self.queue().chain(calling).filter(over);
+        let lapsed: Vec<_> = lapsed.map(|it| it.request.id).collect();
         for id in lapsed {
             self.remove(cx, id, Some(Dropped::Lapsed));
         }
     }
 
     /// Rule 6: the next batch, if one is due while `pending` batches wait for the primary's app.
-    pub(crate) fn next_batch(&self, cx: &Context, pending: u64) -> Option<Vec<RequestId>> {
+    /// Rule 97: the oldest calling request and the other requests take turns.
+    pub(crate) fn next_batch(&mut self, cx: &Context, pending: u64) -> Option<Vec<RequestId>> {
+        let may_call = !self.has_called || self.waiting.is_empty();
+        let calling = self.calling.values().next().filter(|_| may_call);
+        let calling = calling.map(|id| vec![*id]);
+        let is_calling = calling.is_some();
+        let ids = calling.or_else(|| self.next_ordinary(cx, pending))?;
+        self.has_called = is_calling;
+        Some(ids)
+    }
+
+    fn next_ordinary(&self, cx: &Context, pending: u64) -> Option<Vec<RequestId>> {
         let came = self.queue().next()?.came;
         let full = || {
             let mut length = BatchLength::default();
@@ -176,8 +203,8 @@ impl Requests {
     pub(crate) fn proposed(&mut self, batch: &Batch) {
         for id in batch.requests() {
             self.proposed.insert(*id, batch.sequence);
-            if let Some(held) = self.held.get(id) {
-                self.waiting.remove(&held.arrival);
+            if let Some(&Held { role, arrival, .. }) = self.held.get(id) {
+                self.line(role).remove(&arrival);
             }
         }
     }
@@ -205,9 +232,11 @@ impl Requests {
 
     /// Lets requests wait again that were proposed up to `sequence` in vain.
     fn release(&mut self, sequence: Sequence) {
-        for (id, _) in self.proposed.extract_if(.., |_, at| *at <= sequence) {
-            self.waiting
-                .extend(self.held.get(&id).map(|held| (held.arrival, id)));
+        let released = self.proposed.extract_if(.., |_, at| *at <= sequence);
+        for (id, _) in released.collect::<Vec<_>>() {
+            if let Some(&Held { role, arrival, .. }) = self.held.get(&id) {
+                self.line(role).insert(arrival, id);
+            }
         }
     }
 
@@ -250,6 +279,19 @@ impl Requests {
     pub(crate) fn sample(&self) -> Option<(&KnownRequest, Duration)> {
         let since = self.queue().next()?.came;
         Some((&self.queue().next_back()?.request, since))
+    }
+
+    pub(crate) fn has_calling(&self) -> bool {
+        !self.calling.is_empty()
+    }
+
+    /// The held record of an outcall.
+    pub(crate) fn record_of(&self, outcall: Outcall) -> Option<RequestId> {
+        let record = self
+            .held
+            .values()
+            .find(|it| it.role == Role::Record(outcall));
+        record.map(|it| it.request.id)
     }
 
     pub(crate) fn is_waiting(&self, id: &RequestId) -> bool {

@@ -15,6 +15,8 @@ pub(crate) struct Run {
     /// The indices of those that get a 408 or a 422.
     pub(crate) refused: Vec<u32>,
     pub(crate) leaf: BatchLeaf,
+    /// Whether the log awaits an outcall after it.
+    pub(crate) is_unfinished: bool,
 }
 
 /// The outcomes of a run, with the hashes of their leaves.

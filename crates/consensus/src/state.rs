@@ -6,11 +6,12 @@ use byzantine_behavior::Feature;
 use byzantine_proof::{BatchLeaf, TICK_MEMORY_MS};
 
 use crate::limits::KEY_GRACE;
+use crate::role::{Role, awaited_after, is_forged_record};
 use crate::sender::{Sender, key_hash};
 use crate::{
     Content, Context, Digest, Execution, ExecutionItem, Found, Judgement, KnownRequest,
-    LedgerState, Place, Remembered, RequestId, Sequence, Settled, Stopped, UnixMillis, WholeBatch,
-    World,
+    LedgerState, Outcall, Place, Remembered, RequestId, Sequence, Settled, Stopped, UnixMillis,
+    WholeBatch, World,
 };
 
 #[derive(Debug, Default, Clone)]
@@ -26,6 +27,10 @@ pub(crate) struct State {
     running: VecDeque<Sequence>,
     /// The last agreed time at which a leaf that the ledger lacks may be remembered.
     lacks_keys_until: Option<UnixMillis>,
+    /// The outcall whose outcome the next sequence decides. There is none after a certificate.
+    awaited: Option<Outcall>,
+    /// How many records this process has judged to be calls.
+    records: u64,
 }
 
 impl State {
@@ -58,11 +63,12 @@ impl State {
         if let Content::Requests { time, .. } = whole.batch.content {
             self.time = self.time.max(time);
         }
+        self.awaited = awaited_after(cx, self.awaited, whole);
         let mut items = Vec::with_capacity(whole.requests.len());
         for request in &whole.requests {
             let sender = Sender::of(cx, request, world);
             // Rule 11: a forgery makes no leaf, so it cannot take the key of the true request.
-            if sender == Sender::Forger {
+            if sender == Sender::Forger || is_forged_record(cx, request) {
                 continue;
             }
             if let Some(judgement) = self.judge(cx, request, self.find(cx, request, world)?) {
@@ -74,6 +80,7 @@ impl State {
                 });
             }
         }
+        self.records += u64::from(self.awaited.is_some_and(|it| it.number > 1));
         Ok(Execution {
             sequence: self.started,
             batch: whole.id.digest,
@@ -93,6 +100,10 @@ impl State {
             let schedule = cx.members.schedule_of(request, &tick)?;
             let runs = schedule.due(time.0) == Some(tick) && found.call.is_none();
             return runs.then_some(Judgement::Call(ordinal));
+        }
+        // Rule 100: so is a record, by its position alone.
+        if let Role::Record(outcall) = Role::of(cx, request) {
+            return (self.awaited == Some(outcall.next())).then_some(Judgement::Call(ordinal));
         }
         let horizon = time.after(cx.config.key_retention + KEY_GRACE);
         let call = found.call.filter(|it| it.until >= time);
@@ -155,6 +166,7 @@ impl State {
     /// Rule 12: takes the next sequence from its certified leaves, without judging it.
     pub(crate) fn follow(&mut self, settled: &Settled) {
         (self.started, self.time, self.calls) = (settled.sequence, settled.time, settled.ordinal);
+        self.awaited = None;
         for (index, it) in (0..).zip(&settled.answers) {
             self.remember(it.call.map(|_| it.key_hash), it.request_id, index, it.until);
         }
@@ -212,6 +224,14 @@ impl State {
 
     pub(crate) const fn started(&self) -> Sequence {
         self.started
+    }
+
+    pub(crate) const fn awaited(&self) -> Option<Outcall> {
+        self.awaited
+    }
+
+    pub(crate) const fn records(&self) -> u64 {
+        self.records
     }
 
     pub(crate) const fn calls(&self) -> u64 {

@@ -15,18 +15,21 @@ pub(crate) struct Timeouts {
     oldest: Option<Oldest>,
 }
 
-/// The oldest request, since when it is the oldest, and what was closed in the first half of its wait.
+/// The oldest request, since when it is the oldest, and how far the order got in the first half of its
+/// wait.
 #[derive(Debug)]
 struct Oldest {
     id: RequestId,
     since: Duration,
-    closed: Sequence,
+    progress: u64,
 }
 
 /// What a replica waits for from its primary.
 pub(crate) struct Owed {
     pub(crate) new_view: bool,
     pub(crate) closed: Sequence,
+    /// The closed sequences without the records, which overtake no request.
+    pub(crate) progress: u64,
     pub(crate) open: bool,
     pub(crate) room: bool,
     /// The oldest request, and for how long there was room for it.
@@ -89,14 +92,18 @@ impl Timeouts {
         let Some((id, with_room)) = owed.request else {
             return false;
         };
-        let (since, closed) = (cx.now(), owed.closed);
-        let oldest = self.oldest.get_or_insert(Oldest { id, since, closed });
+        let (since, progress) = (cx.now(), owed.progress);
+        let oldest = self.oldest.get_or_insert(Oldest {
+            id,
+            since,
+            progress,
+        });
         let waited = since.saturating_sub(oldest.since);
         let limit = cx.config.request_timeout * STARVATION;
         if waited < limit / 2 {
-            oldest.closed = closed;
+            oldest.progress = progress;
         }
-        with_room >= limit || (waited >= limit && closed >= oldest.closed + OVERTAKEN)
+        with_room >= limit || (waited >= limit && progress >= oldest.progress + OVERTAKEN)
     }
 
     fn is_unresolved(&mut self, cx: &Context, owed: &Owed) -> bool {

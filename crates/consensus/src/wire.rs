@@ -9,6 +9,7 @@ mod evidence;
 mod findings;
 mod frame;
 mod message;
+mod outcall;
 mod read;
 mod request;
 mod signed;
@@ -22,7 +23,7 @@ pub(crate) use counted::at_most;
 pub(crate) use view_change::Demands;
 pub use {
     batch::*, blob::*, certificate::*, ending::*, evidence::*, findings::*, frame::*, message::*,
-    read::*, request::*, signed::*,
+    outcall::*, read::*, request::*, signed::*,
 };
 
 /// The one encoding of a value, in no more memory than it needs.

@@ -6,8 +6,8 @@ use byzantine_proof::ClientSignature;
 
 use crate::limits::APP_TIMEOUT;
 use crate::{
-    Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, ReadCall, ReadEnd,
-    ReadTicket, Record, ReplicaId, Request, RequestId, Sequence, UnixMillis,
+    Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcall, Outcome, Permit, ReadCall,
+    ReadEnd, ReadTicket, Record, ReplicaId, Request, RequestId, Sequence, UnixMillis,
 };
 
 /// One input of [`Replica::turn`](crate::Replica::turn).
@@ -166,6 +166,13 @@ pub trait World {
         false
     }
 
+    /// Rule 98: lets the sidecar vote on an outcall. It replaces the permit before it.
+    fn permit(&mut self, _: Permit) {}
+    /// Rule 101: whether the app waits for this outcall, and the sidecar expects no record of it any
+    /// more. A turn must follow when that changes.
+    fn has_given_up(&self, _: Outcall) -> bool {
+        false
+    }
     /// Answers clients and appends to the ledger, all or nothing. It need not be durable before
     /// [`World::renew`], since the journal has it.
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped>;

@@ -7,6 +7,7 @@
 mod answers;
 mod catalogue;
 mod false_entries;
+mod false_records;
 mod false_ticks;
 mod forge_client;
 mod forged_views;

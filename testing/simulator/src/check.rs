@@ -14,6 +14,7 @@ mod horizons;
 mod judgements;
 mod linearizability;
 mod order;
+pub mod outcalls;
 mod reads;
 mod recovery;
 mod restart_points;

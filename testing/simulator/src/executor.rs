@@ -205,6 +205,12 @@ impl Executor {
         self.queue.front().cloned()
     }
 
+    /// What this process was given for a sequence.
+    pub fn batch_at(&self, sequence: Sequence) -> Option<Rc<Execution>> {
+        let mut newest_first = self.history.iter().rev();
+        newest_first.find(|it| it.sequence == sequence).cloned()
+    }
+
     /// Whether a batch waits to be run.
     pub fn has_work(&self) -> bool {
         !self.rebuild.is_waiting && (!self.queue.is_empty() || self.tentative.offer.is_some())

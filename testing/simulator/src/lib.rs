@@ -27,6 +27,7 @@ pub mod log;
 pub mod member;
 pub mod network;
 pub mod node;
+pub mod outcalls;
 pub mod pages;
 pub mod plan;
 pub mod random;

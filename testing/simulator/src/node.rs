@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use byzantine_consensus::{
-    Config, Digest, Event, Members, Record, Recovered, Replica, ReplicaId, Request, RequestId,
-    Sequence, Time, UnixMillis,
+    Config, Digest, Event, Members, Outcall, Permit, Record, Recovered, Replica, ReplicaId,
+    Request, RequestId, Sequence, Time, UnixMillis,
 };
 
 use crate::app::Bank;
@@ -87,6 +87,9 @@ pub struct Node {
     pub reading: BTreeMap<RequestId, usize>,
     /// The members that say that their apps do not vote.
     pub idle: Vec<ReplicaId>,
+    /// What its process may still vote on, and the last outcall that it has given up.
+    pub permit: Option<Permit>,
+    pub given_up: Option<Outcall>,
     app_timeout: Duration,
     /// Whether the service orders extended requests, and its gateway adds a context.
     extended: bool,
@@ -135,6 +138,8 @@ impl Node {
             submitted: BTreeMap::new(),
             reading: BTreeMap::new(),
             idle: Vec::new(),
+            permit: None,
+            given_up: None,
             app_timeout: Duration::from_micros(plan.app_timeout),
             extended: plan.faults.has(Fault::Context),
             puts_reads_first: plan.options.seed % 4 == 3,
@@ -299,6 +304,7 @@ impl Node {
     /// The process ends at once; `power` when the machine does too.
     pub fn crash(&mut self, power: bool) {
         (self.process, self.fuse) = (None, None);
+        (self.permit, self.given_up) = (None, None);
         self.abandon();
         self.disk.set_fuse(None);
         if power {

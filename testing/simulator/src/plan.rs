@@ -40,6 +40,10 @@ const ATTACKED_PER_MILLE: u32 = 500;
 const TICKS_PER_MILLE: u32 = 100;
 const FALSE_TICKS_PER_MILLE: u32 = 500;
 
+/// How many of the runs that can have outcalls have them, and how many of those with liars attack them.
+const OUTCALLS_PER_MILLE: u32 = 200;
+const FALSE_RECORDS_PER_MILLE: u32 = 400;
+
 /// How many runs in a thousand begin with an earlier behavior version, and how many of those adopt
 /// the latest one if liars copy late requests.
 const EARLIER_PER_MILLE: u32 = 300;
@@ -68,6 +72,7 @@ const NOT_WITH_DIRECTORY: Faults = Faults::NONE
 
 /// What a run is asked to be.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
     pub seed: u64,
     pub members: usize,
@@ -89,6 +94,8 @@ pub struct Options {
     pub bounded: bool,
     /// Whether the service gets schedules, by one more change.
     pub ticks: bool,
+    /// Whether the app makes outcalls, after one more change. The service has the latest behavior version.
+    pub outcalls: bool,
     /// The behavior version that the service has, or that a change of its settings adopts.
     pub behavior: u32,
     /// The state type of an app with pages that differ. It excludes changes and schedules.
@@ -108,13 +115,15 @@ impl Options {
             State::Directory,
             State::Directory,
         ]);
+        let has_pages = has_quorums && rules.chance(PAGES_PER_MILLE);
         Self {
             behavior: if has_quorums {
                 QUORUM_BEHAVIOR
             } else {
                 RECORDED_BEHAVIOR
             },
-            pages: (has_quorums && rules.chance(PAGES_PER_MILLE)).then_some(state),
+            pages: has_pages.then_some(state),
+            outcalls: has_quorums && !has_pages && rules.chance(OUTCALLS_PER_MILLE),
             seed,
             members,
             requests: if long { LONG_REQUESTS } else { REQUESTS },
@@ -173,6 +182,9 @@ impl Options {
         }
         if self.ticks {
             add("--ticks".to_owned());
+        }
+        if self.outcalls {
+            add("--outcalls".to_owned());
         }
         if self.behavior != RECORDED_BEHAVIOR {
             add(format!("--behavior {}", self.behavior));
@@ -262,6 +274,8 @@ pub struct Plan {
     pub is_bounded: bool,
     /// Whether the first change sets schedules, and later ones may edit them.
     pub has_ticks: bool,
+    /// Whether the first change allows outcalls.
+    pub has_outcalls: bool,
     pub key_retention: Duration,
     /// The behavior version of configuration 0.
     pub behavior: u32,
@@ -289,11 +303,16 @@ impl Plan {
         let attack = attack(options, faults, &mut random);
         let needs_changes = attack.is_some_and(|it| AttackKind::ON_CHANGES.contains(&it));
         let has_ticks = options.ticks || attack == Some(AttackKind::FalseTicks);
-        let (behavior, adopts) = behavior(options, attack);
-        let added = usize::from(has_ticks) + usize::from(adopts);
+        let has_outcalls = options.outcalls || attack == Some(AttackKind::FalseRecords);
+        let (behavior, adopts) = if has_outcalls {
+            (QUORUM_BEHAVIOR, false)
+        } else {
+            behavior(options, attack)
+        };
+        let added = usize::from(has_ticks) + usize::from(has_outcalls) + usize::from(adopts);
         let low = 2 * tolerated + 1;
         let reply_quorum = random.between(low as u64, (options.members - tolerated) as u64);
-        let chaos = random.between(500, 6000) + 2000 * u64::from(has_ticks);
+        let chaos = random.between(500, 6000) + 2000 * u64::from(has_ticks || has_outcalls);
         let slow = faults.has(Fault::SlowApp);
         let latency = random.pick(&[1, 3, 10, 40, 40, 250]) * MILLISECOND;
         let request_timeout = random.pick(&[300, 500, 1000, 2000]) * MILLISECOND;
@@ -326,6 +345,7 @@ impl Plan {
             snapshots: None,
             is_bounded: false,
             has_ticks,
+            has_outcalls,
             key_retention: KEY_RETENTION,
             behavior,
             adopts,
@@ -371,6 +391,7 @@ impl Plan {
             behavior: options.behavior,
             changes: 0,
             has_ticks: false,
+            has_outcalls: false,
             adopts: false,
             ..self
         }
@@ -386,6 +407,7 @@ impl Plan {
             behavior: self.behavior.min(QUORUM_BEHAVIOR - 1),
             changes: 0,
             has_ticks: false,
+            has_outcalls: false,
             adopts: false,
             ..self
         }
@@ -589,6 +611,10 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     }
     if options.ticks && Random::new(options.seed, "tick attack").chance(FALSE_TICKS_PER_MILLE) {
         drawn = AttackKind::FalseTicks;
+    }
+    let mut on_outcalls = Random::new(options.seed, "outcall attack");
+    if options.outcalls && on_outcalls.chance(FALSE_RECORDS_PER_MILLE) {
+        drawn = AttackKind::FalseRecords;
     }
     match options.attack {
         Some(chosen) => Some(chosen),

@@ -7,6 +7,7 @@ use byzantine_consensus::ReplicaId;
 use byzantine_proof::{Change, Configuration, Handover, HttpSettings, Membership, Seat, Switch};
 
 use crate::member::member;
+use crate::outcalls::other_outcalls;
 use crate::random::Random;
 use crate::schedules::other_schedules;
 use crate::world::replica_id;
@@ -42,6 +43,7 @@ pub enum Edit {
     Http(Duration, u32),
     Pause(Handover),
     Schedules,
+    Outcalls,
 }
 
 /// The first slot and the first key that nothing has used yet.
@@ -102,6 +104,10 @@ impl Roster {
             Edit::Schedules => {
                 let others = other_schedules(self.configuration.schedules(), random);
                 return self.changed(Change::Schedules(others));
+            }
+            Edit::Outcalls => {
+                let others = other_outcalls(self.configuration.outcalls());
+                return self.changed(Change::Outcalls(Some(others.into())));
             }
             Edit::Replace(number) => {
                 (next.slots[number], next.keys[number]) = (unused.slot(), unused.key());

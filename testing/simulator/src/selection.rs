@@ -10,6 +10,7 @@ use crate::plan::{Options, RECORDED_BEHAVIOR, REQUESTS};
 /// The arguments of one run.
 #[derive(Debug, Clone, Parser)]
 #[command(no_binary_name = true)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Selection {
     /// The seed: everything that chance decides
     #[arg(long, default_value_t = 0)]
@@ -47,6 +48,9 @@ pub struct Selection {
     /// The service has schedules
     #[arg(long)]
     pub ticks: bool,
+    /// The app makes outcalls
+    #[arg(long)]
+    pub outcalls: bool,
     /// The behavior version that the service has or adopts
     #[arg(long, default_value_t = RECORDED_BEHAVIOR, value_parser = clap::value_parser!(u32).range(4..=8))]
     pub behavior: u32,
@@ -74,6 +78,7 @@ impl Selection {
             changes: usize::from(self.changes),
             bounded: self.bounded,
             ticks: self.ticks,
+            outcalls: self.outcalls,
             behavior: self.behavior,
             pages: self.pages,
         }

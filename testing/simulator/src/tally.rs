@@ -10,7 +10,10 @@ use crate::check::EXPIRED_KEY_REUSED;
 use crate::executor::{DISCARDED, USED};
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
-use crate::world::{ADOPTED, AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, CUTS, Report, TICKS};
+use crate::world::{
+    ADOPTED, AROUND_HORIZONS, AROUND_OUTCALLS, AROUND_TICKS, BOUNDED, CHANGES, CUTS, OUTCALLS,
+    Report, TICKS,
+};
 
 /// Every kind of message.
 pub const MESSAGES: [&str; 16] = [
@@ -138,7 +141,7 @@ impl Tally {
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
         let all = all
-            .chain(["reconfigured", BOUNDED, TICKS, EXPIRED_KEY_REUSED])
+            .chain(["reconfigured", BOUNDED, TICKS, OUTCALLS, EXPIRED_KEY_REUSED])
             .filter(|it| rare(it, self.runs));
         let held = [USED, DISCARDED].into_iter();
         let forgeries = ["forgery ordered"].into_iter();
@@ -167,6 +170,11 @@ impl Tally {
                     .filter(|it| rare(it, runs(BOUNDED))),
             )
             .chain(AROUND_TICKS.into_iter().filter(|it| rare(it, runs(TICKS))))
+            .chain(
+                AROUND_OUTCALLS
+                    .into_iter()
+                    .filter(|it| rare(it, runs(OUTCALLS))),
+            )
             .map(|name| (name.to_owned(), runs(name)))
             .collect()
     }

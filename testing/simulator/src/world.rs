@@ -6,6 +6,7 @@
 mod administer;
 mod aging;
 mod anchoring;
+mod calling;
 mod carry;
 mod differing;
 mod disturb;
@@ -51,6 +52,7 @@ use crate::trace::Trace;
 use crate::transfer::Transfer;
 use administer::Administration;
 use aging::Aging;
+use calling::Calling;
 use differing::Differing;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
@@ -62,6 +64,7 @@ use voting::Voting;
 
 pub use administer::{ADOPTED, CHANGES};
 pub use aging::{AROUND_HORIZONS, BOUNDED};
+pub use calling::{AROUND_OUTCALLS, OUTCALLS};
 pub use recovering::COPIED;
 pub use scheduling::{AROUND_TICKS, TICKS};
 pub use transition::CUTS;
@@ -148,6 +151,8 @@ struct Place {
     attempt: Option<Attempt>,
     /// Since when it waits for a snapshot that its correct peers cannot give it.
     helpless_since: Option<u64>,
+    /// The calling request in which its app waits.
+    calling: Option<calling::Attempt>,
 }
 
 struct World {
@@ -197,6 +202,7 @@ struct World {
     voting: Option<Voting>,
     repairing: Option<Box<Repairing>>,
     differing: Option<Box<Differing>>,
+    calling: Option<Box<Calling>>,
     aging: Aging,
     scheduling: Scheduling,
 }
@@ -243,6 +249,7 @@ impl World {
             voting: Voting::of(&plan),
             repairing: Repairing::of(&plan),
             differing: Differing::of(&plan),
+            calling: Calling::of(&plan),
             aging: Aging::new(&plan),
             scheduling: Scheduling::new(&plan),
             witnesses: BTreeMap::new(),
@@ -357,6 +364,7 @@ impl World {
             Happening::Administer => self.administer()?,
             Happening::Heal => self.heal()?,
             Happening::Tick => self.tick()?,
+            Happening::Outcall(step) => self.take_step(*step)?,
             Happening::Transfer(parcel) => self.receive(*parcel)?,
         }
         Ok(())
@@ -488,7 +496,7 @@ impl World {
             return;
         }
         place.node.crash(power);
-        place.helpless_since = None;
+        (place.helpless_since, place.calling) = (None, None);
         (place.running, place.accident, self.wakes[slot]) = (false, None, NEVER);
         let (id, how) = (
             place.node.id(),
@@ -526,6 +534,7 @@ impl Place {
             transfer: None,
             attempt: None,
             helpless_since: None,
+            calling: None,
         }
     }
 }

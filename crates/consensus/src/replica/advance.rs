@@ -57,6 +57,7 @@ impl Replica {
         }
         self.follow_ending();
         self.start_committed(world)?;
+        self.follow_outcall(world);
         let quiet_time = world.quiet_time(self.state.calls());
         self.lull.set_quiet_time(quiet_time);
         match (self.takes_part(), self.cx.is_primary()) {
@@ -129,6 +130,9 @@ impl Replica {
     /// Rule 21: a RESOLVE once it is due, and no requests while it is wanted. Rule 36: likewise a
     /// RECONFIGURE, once everything before it is certified.
     fn fresh_content(&mut self, sequence: Sequence) -> Option<Content> {
+        if let Some(content) = self.continuation(sequence) {
+            return Some(content);
+        }
         let (cx, time) = (&self.cx, self.cx.time.unix);
         let idle = sequence == cx.certified.next();
         if let Some(text) = self.succession.wanted(cx).filter(|_| idle) {
@@ -164,6 +168,7 @@ impl Replica {
             && !self.answers.wants_resolve(&self.cx)
             && !self.answers.is_resolving(&self.cx)
             && self.answer_bytes_before(next) < UNCERTIFIED_BYTES
+            && self.is_free_at(next)
     }
 
     /// What the answers to earlier proposals take of memory, or may take once they have run.
@@ -214,7 +219,7 @@ impl Replica {
                 self.succession.approves(text) && id.sequence == cx.certified.next()
             }
         };
-        Ok(now.then(|| Arc::clone(whole)))
+        Ok((now && self.fits_outcalls(whole)?).then(|| Arc::clone(whole)))
     }
 
     fn commit(&mut self) {
@@ -269,6 +274,7 @@ impl Replica {
                 items,
                 refused,
                 leaf,
+                is_unfinished: self.state.awaited().is_some(),
             };
             self.answers.start(&self.cx, run);
             self.start_reads();
@@ -411,7 +417,8 @@ impl Replica {
         Owed {
             new_view: self.views.is_changing(),
             closed,
-            open: closed < self.order.last(&self.cx),
+            progress: closed.0.saturating_sub(self.state.records()),
+            open: closed < self.order.last(&self.cx) || self.continuation(closed.next()).is_some(),
             room: self.has_room(closed.next()) && self.takes_requests(),
             request: self.requests.oldest(&self.cx),
             resolve: self.answers.resolve_is_due(&self.cx),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::Replica;
 use crate::limits::WINDOW;
 use crate::requests::Source;
+use crate::role::is_forged_record;
 use crate::{
     Ask, Batch, BatchId, BatchLength, Blob, Dropped, Entries, Entry, Event, Frame, Give,
     KnownRequest, Notice, Ran, Rejection, ReplicaId, Request, RequestId, Result, Sequence, Status,
@@ -125,12 +126,14 @@ impl Replica {
     }
 
     /// Rule 1: decodes a request, if it has a form that this service orders. Rule 77: what claims to
-    /// be a tick must be one, though it need not be due.
+    /// be a tick must be one, though it need not be due. Rule 99: likewise a record.
     pub(super) fn admitted(&self, bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
         let request = KnownRequest::parse(bytes)?;
         let is_derived = |tick| self.cx.members.schedule_of(&request, &tick).is_some();
         let has_form = !request.extended || world.takes_extended_requests();
-        (has_form && request.tick().is_none_or(is_derived)).then_some(request)
+        let is_genuine =
+            request.tick().is_none_or(is_derived) && !is_forged_record(&self.cx, &request);
+        (has_form && is_genuine).then_some(request)
     }
 
     /// Rule 3: sends the own gateway's requests to all members.

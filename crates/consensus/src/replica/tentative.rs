@@ -1,6 +1,7 @@
 //! Which batch the app may execute before it commits.
 
 use super::Replica;
+use crate::role::Role;
 use crate::{Judgement, Stopped, World};
 
 impl Replica {
@@ -19,7 +20,8 @@ impl Replica {
         };
         self.tentative = Some(whole.id);
         let mut requests = whole.requests.iter();
-        if !requests.all(|it| world.has_no_effect(&it.decoded())) {
+        let is_ordinary = Role::alone_in(&self.cx, whole) == Role::Ordinary;
+        if !is_ordinary || !requests.all(|it| world.has_no_effect(&it.decoded())) {
             return Ok(());
         }
         // A batch that does not commit must not take a key, an ordinal or the time.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_behavior::Feature;
 use byzantine_proof::{
-    BatchLeaf, Chain, Checkpoint, Configuration, Cosignature, Origin, Schedule, Schedules,
-    SecretKey, Signature, Tick, read_statement,
+    BatchLeaf, Chain, Checkpoint, Configuration, Cosignature, Origin, Outcalls, Schedule,
+    Schedules, SecretKey, Signature, Tick, read_statement,
 };
 
 use crate::{
@@ -74,6 +74,7 @@ pub struct Members {
     /// The version of the configuration's HTTP rules.
     pub(crate) behavior: u32,
     pub(crate) schedules: Schedules,
+    pub(crate) outcalls: Option<Arc<Outcalls>>,
     /// The digests of the batches that the configuration's recovery carries.
     carried: Vec<Digest>,
     origin: Origin,
@@ -98,6 +99,7 @@ impl Members {
             client_signatures: false,
             behavior: 1,
             schedules: Schedules::default(),
+            outcalls: None,
             carried: Vec::new(),
             origin: membership.origin().clone(),
             configuration: Digest::of(membership.origin().as_str().as_bytes()),
@@ -135,13 +137,14 @@ impl Members {
     ) -> Self {
         let mut earlier = std::mem::take(&mut self.earlier);
         // Only certificates are checked by earlier members.
-        self.schedules = Schedules::default();
+        (self.schedules, self.outcalls) = Default::default();
         earlier.push(Arc::new((self, ending)));
         Self {
             paused: next.switch().is_some(),
             client_signatures: next.http().client_signatures,
             behavior: next.http().behavior,
             schedules: next.schedules().clone(),
+            outcalls: next.outcalls().cloned().map(Arc::new),
             carried: next
                 .recovery()
                 .map_or_else(Vec::new, |it| it.carried.clone()),

@@ -16,6 +16,7 @@ mod following;
 mod group;
 mod marks;
 mod ordering;
+mod outcalls;
 mod proofs;
 mod reads;
 mod reconfiguring;

@@ -1,6 +1,7 @@
 //! All attacks by name.
 
 use super::false_entries::false_entries;
+use super::false_records::false_records;
 use super::false_ticks::false_ticks;
 use super::forge_client::forge_client;
 use super::forged_views::forged_views;
@@ -122,6 +123,7 @@ catalogue! {
     LateResults "late-results" sides::LateResults;
     FalseFiles "false-files" answers::FalseFiles;
     FalseTicks "false-ticks" false_ticks();
+    FalseRecords "false-records" false_records();
     LateCopies "late-copies" late_copies();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();

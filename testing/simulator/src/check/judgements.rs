@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use byzantine_consensus::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, KEY_GRACE};
 use byzantine_consensus::{
-    Digest, KnownRequest, Request, RequestId, Settled, SettledAnswer, UnixMillis,
+    Digest, KnownRequest, OutcallVote, Request, RequestId, Settled, SettledAnswer, UnixMillis,
 };
-use byzantine_proof::{Chain, LeafKind, Schedules};
+use byzantine_proof::{Chain, Configuration, LeafKind};
 
 use super::Violation;
+use super::outcalls::Positions;
 use super::ticks::Ticks;
 use crate::client::Call;
 use crate::executor::LATE;
@@ -37,18 +38,20 @@ pub fn judged_rightly(
     log: &[Rc<Settled>],
     chain: &Chain,
     calls: &[Call],
+    outcalls: Positions,
 ) -> Result<(Signed, Ticks, BTreeSet<&'static str>), Violation> {
     let signed = calls.iter().filter(|call| looks_signed(&call.request));
     let mut table = Table {
         signed_keys: signed.map(|call| (call.id, call.key)).collect(),
         sent: calls.iter().map(|call| call.id).collect(),
+        outcalls,
         ..Table::default()
     };
     for settled in log {
         let configuration = chain.at(settled.sequence.0);
         table.retention = Duration::from_millis(configuration.http().key_retention_ms);
         table.behavior = configuration.http().behavior;
-        table.follow(settled, configuration.schedules())?;
+        table.follow(settled, configuration)?;
     }
     Ok((table.signed, table.ticks, table.expired))
 }
@@ -81,10 +84,11 @@ struct Table {
     signed_keys: BTreeMap<RequestId, Digest>,
     signed: Signed,
     ticks: Ticks,
+    outcalls: Positions,
 }
 
 impl Table {
-    fn follow(&mut self, settled: &Settled, schedules: &Schedules) -> Result<(), Violation> {
+    fn follow(&mut self, settled: &Settled, rules: &Configuration) -> Result<(), Violation> {
         let (sequence, mut answers) = (settled.sequence, settled.answers.iter().peekable());
         let requests: Vec<_> = settled
             .requests
@@ -101,8 +105,17 @@ impl Table {
                 .map(judged);
             let due = match Request::decode(&request.bytes).filter(Ticks::is_marked) {
                 Some(tick) => {
-                    let until = self.ticks.judge(&tick, schedules, settled.time);
+                    let until = self.ticks.judge(&tick, rules.schedules(), settled.time);
                     until.map(|until| (LeafKind::App, until))
+                }
+                None if rules.outcalls().is_some() && claims_to_be_record(&request) => {
+                    let is_due = self.outcalls.recorded.get(&sequence) == Some(&request.id);
+                    is_due.then(|| {
+                        (
+                            LeafKind::App,
+                            settled.time.after(self.retention + KEY_GRACE),
+                        )
+                    })
                 }
                 None => self.judge(&request, settled.time).filter(|_| !forged),
             };
@@ -203,6 +216,10 @@ impl Table {
         self.ids.insert(id, until);
         Ok(())
     }
+}
+
+fn claims_to_be_record(request: &KnownRequest) -> bool {
+    Request::decode(&request.bytes).is_some_and(|it| OutcallVote::claimed_by(&it).is_some())
 }
 
 fn fit_a_batch(requests: &[KnownRequest]) -> bool {

@@ -17,7 +17,10 @@ use crate::plan::{Options, QUORUM_BEHAVIOR};
 use crate::say::say;
 use crate::selection::allowed;
 use crate::tally::{AROUND_SNAPSHOTS, Tally};
-use crate::world::{ADOPTED, AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, COPIED, CUTS, TICKS};
+use crate::world::{
+    ADOPTED, AROUND_HORIZONS, AROUND_OUTCALLS, AROUND_TICKS, BOUNDED, CHANGES, COPIED, CUTS,
+    OUTCALLS, TICKS,
+};
 
 /// Arguments of `sim swarm`.
 #[derive(Debug, Args)]
@@ -65,6 +68,9 @@ pub(super) struct Swarm {
     /// Give the service schedules in every run, and not only in some
     #[arg(long)]
     ticks: bool,
+    /// Let the app make outcalls in every run, and not only in some
+    #[arg(long)]
+    outcalls: bool,
     /// The behavior version that services have or adopt, if not the seed's choice
     #[arg(long, value_parser = clap::value_parser!(u32).range(4..=8))]
     behavior: Option<u32>,
@@ -98,6 +104,7 @@ impl Swarm {
             || self.chaos.is_some()
             || self.behavior.is_some()
             || !self.pages.is_empty()
+            || self.outcalls
             || self.n.iter().all(|members| *members < 4);
         let seconds = started.elapsed().as_secs_f64();
         let cores = u32::try_from(self.jobs.max(1)).unwrap_or(1);
@@ -113,9 +120,15 @@ impl Swarm {
         let members = in_turn(&self.n, number).unwrap_or(4);
         let drawn = Options::swarm(first.wrapping_add(number), members);
         let pages = in_turn(&self.pages, number / self.n.len() as u64);
-        let usual = pages.map_or(drawn.behavior, |_| QUORUM_BEHAVIOR);
+        let needs_quorums = pages.is_some() || self.outcalls;
+        let usual = if needs_quorums {
+            QUORUM_BEHAVIOR
+        } else {
+            drawn.behavior
+        };
         let behavior = self.behavior.unwrap_or(usual);
-        let needs_bank = self.reconfigure || self.bounded || self.ticks || self.with.is_some();
+        let needs_bank =
+            self.reconfigure || self.bounded || self.ticks || self.outcalls || self.with.is_some();
         let may_differ = behavior >= QUORUM_BEHAVIOR && !needs_bank;
         Options {
             behavior,
@@ -133,6 +146,7 @@ impl Swarm {
             },
             bounded: self.bounded || drawn.bounded,
             ticks: self.ticks || drawn.ticks,
+            outcalls: self.outcalls || (drawn.outcalls && behavior >= QUORUM_BEHAVIOR),
             ..drawn
         }
     }
@@ -186,6 +200,8 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(AROUND_HORIZONS)
         .chain([TICKS])
         .chain(AROUND_TICKS)
+        .chain([OUTCALLS])
+        .chain(AROUND_OUTCALLS)
         .chain(["directory"])
         .chain(AROUND_DIRECTORIES)
         .chain([PAGES])

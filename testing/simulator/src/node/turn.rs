@@ -6,8 +6,8 @@ use std::time::Duration;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
-    Outcome, ReadCall, ReadEnd, Recipients, Record, ReplicaId, Request, RequestId, Sequence,
-    Stopped, World,
+    Outcall, Outcome, Permit, ReadCall, ReadEnd, Recipients, Record, ReplicaId, Request, RequestId,
+    Sequence, Stopped, World,
 };
 use byzantine_proof::ClientSignature;
 
@@ -207,6 +207,14 @@ impl World for Surroundings<'_> {
 
     fn is_idle(&self, member: ReplicaId) -> bool {
         self.node.idle.contains(&member)
+    }
+
+    fn permit(&mut self, permit: Permit) {
+        self.node.permit = Some(permit);
+    }
+
+    fn has_given_up(&self, outcall: Outcall) -> bool {
+        self.node.given_up == Some(outcall)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {

@@ -86,7 +86,11 @@ impl Administration {
         let next_at = random.below(plan.chaos / if plan.is_bounded { 1 } else { 3 });
         Self {
             left: plan.changes,
-            next_at: if plan.has_ticks { 0 } else { next_at },
+            next_at: if plan.has_ticks || plan.has_outcalls {
+                0
+            } else {
+                next_at
+            },
             unused: Unused {
                 slot: places,
                 key: plan.options.members,
@@ -218,11 +222,16 @@ impl World {
 
     /// A group that has grown mostly shrinks again, and a broken member is often the one replaced.
     fn draw_edit(&mut self) -> (Edit, &'static str) {
-        if self.plan.has_ticks && (self.stages.len() == 1 || self.admin.random.chance(500)) {
+        let lacks_outcalls = self.newest().chain.current().outcalls().is_none();
+        if self.plan.has_outcalls && (lacks_outcalls || self.admin.random.chance(100)) {
+            return (Edit::Outcalls, "relay key set");
+        }
+        let is_first = self.stages.len() == 1 + usize::from(self.plan.has_outcalls);
+        if self.plan.has_ticks && (is_first || self.admin.random.chance(500)) {
             return (Edit::Schedules, SCHEDULES_CHANGED);
         }
         let (slots, whole) = (self.newest().roster.slots.clone(), self.whole());
-        let latest = self.plan.options.behavior;
+        let latest = self.plan.options.behavior.max(self.plan.behavior);
         let is_outdated = self.newest().chain.current().http().behavior < latest;
         let random = &mut self.admin.random;
         let broken = slots.iter().position(|slot| !whole.contains(slot));

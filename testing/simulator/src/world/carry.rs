@@ -140,6 +140,9 @@ impl World {
             self.start_app(slot);
             return Ok(());
         }
+        let Some(is_lost) = self.run_outcalls(slot)? else {
+            return Ok(());
+        };
         if !self.run_pages(slot) {
             return Ok(());
         }
@@ -154,6 +157,9 @@ impl World {
         };
         let (id, sequence, calls) = (place.node.id(), ran.execution.sequence, ran.calls.len());
         let outcomes = ran.outcomes.as_deref_mut().unwrap_or_default();
+        if is_lost {
+            outcomes.fill(None);
+        }
         self.run_on_files(slot, &ran.execution, outcomes);
         self.show_pages(slot, &ran.execution, outcomes);
         self.trace.line(self.now, || {

@@ -224,8 +224,9 @@ impl World {
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
         log.iter().try_for_each(|it| self.checks.has_quorums(it))?;
+        let outcalls = self.outcalls_are_right()?;
         let (signed, ticks, expired) =
-            judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
+            judged_rightly(&log, &self.newest().chain, &self.clients.calls, outcalls)?;
         for event in ticks
             .fates
             .into_iter()

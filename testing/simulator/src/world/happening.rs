@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use byzantine_consensus::Frame;
 
+use super::calling::Step;
 use crate::client::{ReadReply, Reply};
 use crate::transfer::Message;
 
@@ -26,6 +27,7 @@ pub(super) enum Happening {
     Heal,
     Tick,
     Transfer(Box<Parcel>),
+    Outcall(Box<Step>),
 }
 
 /// A message of state transfer on its way.
@@ -65,6 +67,7 @@ impl Happening {
             Self::Administer => [12, 0],
             Self::Tick => [13, 0],
             Self::Transfer(it) => [14, it.from * 64 + it.to],
+            Self::Outcall(_) => [21, 0],
             Self::ReadReply(reply) => [20, reply.call],
         }
     }

@@ -84,6 +84,9 @@ impl World {
         self.checks.signed((by, epoch), frame, is_genuine)?;
         self.witness(slot, frame);
         self.watch_result(slot, frame);
+        if let (Some(calling), Frame::Attest(says)) = (&mut self.calling, frame) {
+            calling.checks.cosigned(says.sequence);
+        }
         Ok(())
     }
 
@@ -104,7 +107,10 @@ impl World {
     fn notices(&mut self, slot: usize, notice: &Notice, turn: &Turn) -> Result<(), Violation> {
         let place = &self.places[slot];
         match notice {
-            Notice::ViewChangeStarted(view, _) => self.needs_few_views(*view),
+            Notice::ViewChangeStarted(view, _) => {
+                self.note_view_change(slot);
+                self.needs_few_views(*view)
+            }
             Notice::Dropped(id, Dropped::Gone) => self.is_long_over(slot, *id),
             Notice::Proposed(sequence, _) => self.proposes_news(slot, *sequence, turn),
             Notice::VotesAgain(_) => {
@@ -162,7 +168,8 @@ impl World {
         let over = end.is_some_and(|end| Some(end.after(KEY_GRACE)) < time);
         let latest = |it: &Stage| call.map(|call| call.clock.after(it.plan.key_retention));
         let early = self.plan.is_bounded && self.stages.iter().any(|it| end > latest(it));
-        Violation::unless(over || early, "judgement", || {
+        let is_record = self.calling.iter().any(|it| it.checks.is_record(id));
+        Violation::unless(over || early || is_record, "judgement", || {
             format!("a 410 at {time:?} for the end {end:?}")
         })
     }

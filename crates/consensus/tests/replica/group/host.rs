@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcome, ReadCall, ReadEnd,
-    Recipients, Record, Recovered, ReplicaId, Request, RequestId, Sequence, Stopped, World,
+    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcall, Outcome, Permit,
+    ReadCall, ReadEnd, Recipients, Record, Recovered, ReplicaId, Request, RequestId, Sequence,
+    Stopped, World,
 };
 
 use super::app::App;
@@ -34,6 +35,9 @@ pub struct Host {
     pub remembered: Option<Vec<Outcome>>,
     /// How its gateway's unordered reads have ended.
     pub reads: Vec<ReadEnd>,
+    /// All permits of all its processes, and the outcall that it has given up.
+    pub permits: Vec<Outcall>,
+    pub given_up: Option<Outcall>,
     /// How far its turn has got in time. Only a sync takes any.
     pub(super) clock: Duration,
     pub(super) outbox: Vec<(Duration, Recipients, Frame)>,
@@ -136,6 +140,20 @@ impl World for Host {
 
     fn is_idle(&self, member: ReplicaId) -> bool {
         self.idle.contains(&member)
+    }
+
+    fn permit(&mut self, permit: Permit) {
+        let is_proof = |it: &Bytes| match Record::decode(it) {
+            Some(Record::Prepared(proof)) => proof.vote.batch() == permit.outcall().batch,
+            _ => false,
+        };
+        let is_synced = self.journal[..self.synced].iter().any(is_proof);
+        assert!(is_synced, "the next process would vote again");
+        self.permits.push(permit.outcall());
+    }
+
+    fn has_given_up(&self, outcall: Outcall) -> bool {
+        self.given_up == Some(outcall)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
