@@ -35,7 +35,7 @@ pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
 pub use ledger::{History, Ledger};
 pub use operation::Operation;
-pub use outbound::Outbound;
+pub use outbound::{Outbound, Upstream};
 pub use read_paths::ReadPaths;
 pub use readers::{Reader, ReaderPaths, Readers};
 pub use seal::{Seal, SecretName};

@@ -1,8 +1,11 @@
 //! The app's connections to other services.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::app::{App, ReplayCheck};
+use crate::app::{App, ReplayCheck, StateKind};
 use crate::error::{ConfigError, refused};
 
 /// The section `outbound`.
@@ -15,6 +18,53 @@ pub struct Outbound {
     /// The ports of the replica's own database, on any host.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub database_ports: Vec<u16>,
+    /// `HOST:PORT` of the relay. Without one, every outcall gets a 504.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay: Option<String>,
+    /// The services that the app may call through the relay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub upstreams: Vec<Upstream>,
+}
+
+/// Where the sidecar takes the app's outcalls to one service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Upstream {
+    /// Its name in the configuration, and in the relay's manifest.
+    pub name: String,
+    /// The port on 127.0.0.1 at which the sidecar listens.
+    pub port: u16,
+    /// The port in the app's URL, if that is another. The preloaded library or the launcher redirects
+    /// connections from it, so that replicas on one host have the same URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_port: Option<u16>,
+    /// How long the relay waits for its response.
+    #[serde(with = "crate::duration_text")]
+    pub timeout: Duration,
+}
+
+impl Upstream {
+    /// The port in the URL of a service's first upstream. The others follow it.
+    pub const FIRST_PORT: u16 = 15_100;
+
+    /// The most upstreams of one service.
+    pub const MAX: usize = 16;
+
+    /// An upstream whose port the app sees as it is.
+    pub const fn new(name: String, port: u16, timeout: Duration) -> Self {
+        Self {
+            name,
+            port,
+            seen_port: None,
+            timeout,
+        }
+    }
+
+    /// The value of the app's variable.
+    pub fn url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.seen_port.unwrap_or(self.port))
+    }
 }
 
 impl Outbound {
@@ -38,6 +88,25 @@ impl Outbound {
         if ports.len() > Self::MAX_DATABASE_PORTS || ports.contains(&0) {
             let (given, rule) = (format!("{ports:?}"), "list up to 16 ports from 1 to 65535");
             return Err(refused("outbound.databasePorts", &given, rule));
+        }
+        self.check_upstreams(app)
+    }
+
+    fn check_upstreams(&self, app: &App) -> Result<(), ConfigError> {
+        let (mut names, mut ports) = (BTreeSet::new(), BTreeSet::from([0]));
+        for upstream in &self.upstreams {
+            let rule = if app.state.kind == StateKind::Durable {
+                "a Durable app cannot make outcalls; use another state type"
+            } else if !names.insert(&upstream.name) || !ports.insert(upstream.port) {
+                "each upstream needs a name and a port of its own"
+            } else if names.len() > Upstream::MAX {
+                "list at most 16 upstreams"
+            } else if upstream.seen_port.is_some() && app.determinism.is_none() {
+                "only the preloaded library can redirect a port; remove seenPort"
+            } else {
+                continue;
+            };
+            return Err(refused("outbound.upstreams", &upstream.name, rule));
         }
         Ok(())
     }

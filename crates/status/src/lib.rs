@@ -18,6 +18,7 @@ mod ledger;
 pub mod legacy;
 mod message;
 mod outbound;
+mod outcalls;
 mod points;
 mod recovery;
 mod remedies;
@@ -46,6 +47,7 @@ pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use message::inert;
 pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};
+pub use outcalls::{OutcallCount, OutcallOutcome};
 pub use points::{
     FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
 };
@@ -73,6 +75,9 @@ pub struct WholeStatus {
     /// Its app's connections to other services; absent if the app has its own determinism.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outbound: Option<OutboundStatus>,
+    /// What has become of the app's outcalls.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outcalls: Vec<OutcallCount>,
     /// The schedules of its configuration.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<ScheduleStatus>,
