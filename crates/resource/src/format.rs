@@ -19,6 +19,10 @@ const MAX_ITEMS: u32 = 64;
 const INVALID_PORT: &str =
     ":(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$";
 
+const HOST_AND_PORT: &str = r"^([a-z0-9]([-a-z0-9.]*[a-z0-9])?|\[[0-9a-f:]+\]):[0-9]{1,5}$";
+
+const KEY: &str = "^[A-Za-z0-9+/]{43}=$";
+
 /// What a text looks like.
 #[derive(Debug)]
 pub struct Format {
@@ -41,10 +45,19 @@ static FORMATS: &[Format] = &[
     Format {
         name: "address",
         longest: 260,
-        pattern: r"^([a-z0-9]([-a-z0-9.]*[a-z0-9])?|\[[0-9a-f:]+\]):[0-9]{1,5}$",
+        pattern: HOST_AND_PORT,
         except: Some(INVALID_PORT),
         why: "it is not a lower-case host with a port",
         next_step: "write an address such as `wallet-2.bank.example:15081`",
+    },
+    Format {
+        name: "calling",
+        longest: 200,
+        pattern: "^(/|(/[-A-Za-z0-9._~]+)+/?)$",
+        except: Some("/[.][.]?(/|$)"),
+        why: "the path must be absolute, and have only letters, digits and `/-._~`, without dot \
+            segments",
+        next_step: "write a path such as `/api/topups`, which also covers everything below it",
     },
     Format {
         name: "claim",
@@ -53,6 +66,17 @@ static FORMATS: &[Format] = &[
         except: None,
         why: "it is not the name of a PersistentVolumeClaim",
         next_step: "write a name such as `wallet-archive`",
+    },
+    Format {
+        name: "credential-header",
+        longest: 100,
+        pattern: "^[A-Za-z0-9!#$%&*+.^_`|~-]+$",
+        // Those that frame or route a message.
+        except: Some(
+            "(?i)^(host|connection|content-length|keep-alive|te|trailer|transfer-encoding|upgrade)$",
+        ),
+        why: "it is not the name of a header that can hold a credential",
+        next_step: "write only the name, such as `Authorization` or `X-Api-Key`",
     },
     Format {
         name: "cron",
@@ -79,6 +103,14 @@ static FORMATS: &[Format] = &[
         except: None,
         why: "it is not a lower-case DNS name",
         next_step: "write a DNS name such as `cluster.local` or `bank.example`",
+    },
+    Format {
+        name: "file",
+        longest: 1024,
+        pattern: r"^[^\x00-\x1f]*[^\x00-\x1f/]$",
+        except: None,
+        why: "it is not the path of a file",
+        next_step: "write a path such as `/run/secrets/payments`",
     },
     Format {
         name: "header",
@@ -117,7 +149,7 @@ static FORMATS: &[Format] = &[
     Format {
         name: "key",
         longest: 44,
-        pattern: "^[A-Za-z0-9+/]{43}=$",
+        pattern: KEY,
         except: None,
         why: "it is not a public key of 32 bytes in base64",
         next_step: "copy it from status.localMembers in the other cluster, or from `byz keygen`",
@@ -190,6 +222,22 @@ static FORMATS: &[Format] = &[
                     below it",
     },
     Format {
+        name: "relay",
+        longest: 260,
+        pattern: HOST_AND_PORT,
+        except: Some(INVALID_PORT),
+        why: "it is not a lower-case host with a port",
+        next_step: "write an address such as `relay.payments:15084`",
+    },
+    Format {
+        name: "relay-key",
+        longest: 44,
+        pattern: KEY,
+        except: None,
+        why: "it is not a public key of 32 bytes in base64",
+        next_step: "copy it from the output of `byz keygen --relay`",
+    },
+    Format {
         name: "route",
         longest: 256,
         pattern: "^/[!-~]*$",
@@ -202,6 +250,23 @@ static FORMATS: &[Format] = &[
             segments, and not only wildcards",
         next_step: "write a path such as `/graphql`, `/indexes/*/search` or `/**/git-upload-pack`, \
                     where `*` matches within a segment and `**` any number of whole segments",
+    },
+    Format {
+        name: "upstream",
+        longest: 1024,
+        pattern: concat!(
+            r"^https?://([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]{1,5})?",
+            "(/([-A-Za-z0-9._~!$&()*+,;=:@]|%[0-9A-Fa-f]{2})+)*/?$",
+        ),
+        // A dot segment, or a port outside 1 to 65535.
+        except: Some(concat!(
+            "/([.]|%2[Ee]){1,2}(/|$)|^https?://[^/]*",
+            ":(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})(/|$)",
+        )),
+        why: "the URL must have http or https and a lower-case host, and no user, password, query, \
+            fragment or dot segment",
+        next_step: "write a URL such as `https://pay.example` or `https://pay.example/v1`, and put \
+                    secrets into the file of `credential`",
     },
     Format {
         name: "variable",
@@ -282,6 +347,11 @@ pub(crate) fn prefixes(_: &mut SchemaGenerator) -> Schema {
 /// The schema of paths with wildcards, each listed once.
 pub(crate) fn routes(_: &mut SchemaGenerator) -> Schema {
     list("route", "set")
+}
+
+/// The schema of the paths of calling requests, each listed once.
+pub(crate) fn calling_paths(_: &mut SchemaGenerator) -> Schema {
+    list("calling", "set")
 }
 
 /// The schema of file patterns.

@@ -63,7 +63,7 @@ pub use legacy::annotations::{
 pub use local::LocalApp;
 pub use members::{MemberKeys, PeerService, RemoteMember};
 pub use operation::{Exec, Purge, TICKET_CONDITION};
-pub use outbound::{Outbound, OutboundReplays};
+pub use outbound::{Credential, Outbound, OutboundReplays, Relay, Upstream};
 pub use problem::Problem;
 pub use proofs::{Proofs, Transport};
 pub use reading::{MAX_MANIFEST_BYTES, read, read_named};

@@ -1,7 +1,10 @@
 //! `spec.outbound`: the app's connections to other services.
 
+use byzantine_proof::{Outcalls, OutcallsError, PublicKey};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::text::DurationText;
 
 /// `spec.outbound`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -17,6 +20,72 @@ pub struct Outbound {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(range(min = 1, max = 65535)))]
     pub database_ports: Vec<u16>,
+    /// Paths at and below which a POST, PUT, PATCH or DELETE may make outcalls. Each such request is
+    /// ordered alone, and all others wait for it. Requires `upstreams`. A change is applied by a
+    /// reconfiguration.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::format::calling_paths")]
+    pub paths: Vec<String>,
+    /// The relay that sends the outcalls. Required with `upstreams`, except by `byz run`, which starts
+    /// its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay: Option<Relay>,
+    /// The services that the app may call through the relay. Requires `paths`, and is not allowed with
+    /// `Durable` state. Each one's position decides its port, so add new ones at the end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub upstreams: Vec<Upstream>,
+}
+
+/// `spec.outbound.relay`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Relay {
+    /// `host:port` at which the sidecars reach the relay.
+    #[schemars(extend("format" = "relay"))]
+    pub address: String,
+    /// The relay's public key, as `byz keygen --relay` prints it. A change is applied by a
+    /// reconfiguration.
+    #[schemars(extend("format" = "relay-key"))]
+    pub public_key: String,
+}
+
+/// An element of `spec.outbound.upstreams`: a service that the app may call through the relay.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Upstream {
+    /// Its name in outcall records, the status and metrics.
+    #[schemars(extend("format" = "name"))]
+    pub name: String,
+    /// The variable in which the app gets the URL to call. It is part of the app's environment, and
+    /// changes like `app.env`.
+    #[schemars(extend("format" = "variable"))]
+    pub env: String,
+    /// Where the relay sends the outcalls. A path in it is put before the app's. Only the relay uses it.
+    #[schemars(extend("format" = "upstream"))]
+    pub url: String,
+    /// How long the relay waits for a response. All other requests wait too.
+    #[serde(default = "default_timeout")]
+    #[schemars(extend("format" = "duration from 100ms to 30s"))]
+    pub timeout: DurationText,
+    /// The secret that the relay adds to each outcall. Only the relay uses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credential: Option<Credential>,
+}
+
+/// The `credential` of an upstream.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Credential {
+    /// The header that the relay sets or replaces, such as `Authorization`.
+    #[schemars(extend("format" = "credential-header"))]
+    pub header: String,
+    /// The relay's file with the header's whole value, such as `Bearer sk_live_1`.
+    #[schemars(extend("format" = "file"))]
+    pub file: String,
 }
 
 /// Whether a replay can reach other services.
@@ -30,11 +99,86 @@ pub enum OutboundReplays {
     Block,
 }
 
+impl Outbound {
+    /// What a configuration says for these paths and upstreams, with that relay. `None` without any.
+    ///
+    /// # Errors
+    /// The first thing that is wrong with them.
+    pub fn agreed(&self, relay: PublicKey) -> Result<Option<Outcalls>, OutcallsError> {
+        if self.paths.is_empty() && self.upstreams.is_empty() {
+            return Ok(None);
+        }
+        let names = self.upstreams.iter().map(|it| it.name.clone());
+        Outcalls::new(relay, self.paths.clone(), names.collect()).map(Some)
+    }
+
+    /// The name and value of the app's variable for each upstream.
+    pub fn variables(&self) -> Vec<(String, String)> {
+        let all = self.upstreams.iter().zip(self.ports());
+        all.map(|(it, port)| (it.env.clone(), port.url())).collect()
+    }
+
+    /// Where a sidecar in a pod takes the outcalls to each upstream.
+    pub(crate) fn ports(&self) -> impl Iterator<Item = byzantine_config::Upstream> {
+        let numbers = byzantine_config::Upstream::FIRST_PORT..=u16::MAX;
+        self.upstreams.iter().zip(numbers).map(|(it, port)| {
+            // Validation has refused a text that is no duration.
+            let timeout = it.timeout.duration().unwrap_or_default();
+            byzantine_config::Upstream::new(it.name.clone(), port, timeout)
+        })
+    }
+}
+
+impl Relay {
+    /// Takes any texts; validation checks them.
+    pub fn new(address: impl Into<String>, public_key: impl Into<String>) -> Self {
+        Self {
+            address: address.into(),
+            public_key: public_key.into(),
+        }
+    }
+
+    /// The key, if the text is one.
+    pub fn key(&self) -> Option<PublicKey> {
+        PublicKey::from_base64(&self.public_key).ok()
+    }
+}
+
+impl Upstream {
+    /// One with the default timeout and no credential. Takes any texts; validation checks them.
+    pub fn new(name: impl Into<String>, env: impl Into<String>, url: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            env: env.into(),
+            url: url.into(),
+            timeout: default_timeout(),
+            credential: None,
+        }
+    }
+}
+
+impl Credential {
+    /// Takes any texts; validation checks them.
+    pub fn new(header: impl Into<String>, file: impl Into<String>) -> Self {
+        Self {
+            header: header.into(),
+            file: file.into(),
+        }
+    }
+}
+
 impl From<&Outbound> for byzantine_config::Outbound {
     fn from(outbound: &Outbound) -> Self {
         let mut section = Self::default();
         section.block_replays = outbound.replays == OutboundReplays::Block;
         section.database_ports.clone_from(&outbound.database_ports);
+        section.upstreams = outbound.ports().collect();
+        let relay = outbound.relay.as_ref();
+        section.relay = relay.map(|it| it.address.clone());
         section
     }
+}
+
+fn default_timeout() -> DurationText {
+    DurationText::new("3s")
 }

@@ -346,7 +346,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::outbound::OutboundReplays;
+    use crate::outbound::{OutboundReplays, Relay, Upstream};
 
     #[test]
     fn additions_are_read_from_their_sections_and_written_back_there() {
@@ -365,7 +365,11 @@ mod tests {
             "purge": {"ticket": "t2"},
             "http": {"readPaths": ["/graphql"]},
             "rollout": {"comparePaths": ["/rows"]},
-            "outbound": {"replays": "Block", "databasePorts": [5433]},
+            "outbound": {
+                "replays": "Block", "databasePorts": [5433], "paths": ["/pay"],
+                "relay": {"address": "relay:1", "publicKey": "k"},
+                "upstreams": [{"name": "pay", "env": "PAY", "url": "http://pay", "timeout": "3s"}],
+            },
             "schedules": [{"name": "a", "cron": "0 3 * * *", "path": "/a"}],
             "storage": {"ledger": ledger},
             "template": {"mixedArchitectures": true},
@@ -394,6 +398,9 @@ mod tests {
             archive: Some(Archive::new("old")),
             mixed_architectures: true,
             outbound: Outbound {
+                paths: vec!["/pay".to_owned()],
+                relay: Some(Relay::new("relay:1", "k")),
+                upstreams: vec![Upstream::new("pay", "PAY", "http://pay")],
                 replays: OutboundReplays::Block,
                 database_ports: vec![5433],
             },
