@@ -1,4 +1,5 @@
-// Shows the app the port and the host name of machine.h, and passes its connections to outbound.h and reader.h.
+// Shows the app the ports and the host name of machine.h and upstreams.h, and passes its connections to
+// outbound.h and reader.h.
 #include "machine.h"
 
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "page.h"
 #include "reader.h"
 #include "system.h"
+#include "upstreams.h"
 
 extern char **environ;
 
@@ -41,8 +43,9 @@ WRAP(int, listen, int file, int backlog) {
 
 WRAP(int, connect, int file, const void *address, uint32_t length) {
     union address real;
-    if (has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address)))
-        length = with_port(&real, address, ports.real), address = &real;
+    int is_app = has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address));
+    uint16_t port = is_app ? ports.real : upstream_at(address, length).real;
+    if (port) length = with_port(&real, address, port), address = &real;
     long refusal = admit_connection(file, address, length, name_of(address, length));
     if (!refusal) refusal = admit_destination(file, address, length);
     return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);
@@ -52,7 +55,7 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     WRAP(int, name, int file, void *address, uint32_t *length) {                         \
         uint32_t size = length ? *length : 0;                                            \
         int result = ORIGINAL(name)(file, address, length);                              \
-        if (!result) show_port(ports, address, *length < size ? *length : size, is_peer); \
+        if (!result) show_name(ports, address, *length < size ? *length : size, is_peer); \
         return result;                                                                   \
     }
 NAMES(getsockname, 0)

@@ -8,6 +8,7 @@
 
 #include "machine.h"
 #include "system.h"
+#include "upstreams.h"
 
 enum { FREE, WRITING, COMPLETE };
 enum { TRACKED = 1024 };
@@ -22,6 +23,7 @@ static _Atomic int has_tracked;
 void watch_outbound(struct page *of, const char *path) {
     page = of;
     table = map_beside(path, ".outbound", sizeof *table);
+    upstreams = map_beside(path, ".upstreams", sizeof *upstreams);
 }
 
 uint16_t host_of(const void *bytes, uint32_t length, struct host *host) {
@@ -128,7 +130,10 @@ APART static uint64_t identify(uint32_t file) {
 APART long admit_connection(int file, const void *address, uint32_t length, const char *name) {
     struct host host;
     uint16_t port = table ? host_of(address, length, &host) : 0;
-    if (!port || port == DNS_PORT || !is_stream(file) || is_own(address, port)) return 0;
+    if (!port || port == DNS_PORT || !is_stream(file)) return 0;
+    // The sidecar answers there also in a replay. Only the app may make outcalls.
+    if (upstream_at(address, length).real) return table->policy & UNCOUNTED ? -EPERM : 0;
+    if (is_own(address, port)) return 0;
     int is_blocked = is_blocking();
     if (!(table->policy & UNCOUNTED)) count(&host, port, name, is_blocked);
     if (is_blocked) return -EPERM;

@@ -42,7 +42,8 @@ struct outbound {
 _Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 16992,
                "src/outbound.rs differs");
 
-/// Maps the table of the page at `path`. Without one, the functions below do nothing.
+/// Maps the table of the page at `path`, and the file of upstreams.h. Without a table, the functions
+/// below do nothing.
 void watch_outbound(struct page *page, const char *path);
 
 /// Stores the host of a socket address, and returns its port; 0 unless it is IPv4 or IPv6.

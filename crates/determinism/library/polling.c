@@ -6,11 +6,14 @@
 // - The clock moves only when it is read, in steps that the loop sees one by one. A loop therefore
 //   ends at the first step past its deadline, however many rounds each replica needed to get there.
 // - It never moves further than the time that really passed.
+// - Waits and spins that overlap the app's wait for an outcall do not count. Those around it do, so
+//   that a loop which calls an upstream until a deadline ends.
 #include "clock.h"
 #include "monotonic.h"
 #include "system.h"
 #include "timers.h"
 #include "timing.h"
+#include "upstreams.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
 static const int64_t STEP = NS_PER_S;
@@ -62,14 +65,19 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
     int64_t others_cpu;              // of the other threads, at the end of the last round
     int64_t spins, spun;             // a count, and ms
     int64_t first_cpu, window_cpu;   // of this thread, when its first and its latest count began
+    uint64_t read_at;                // the `outcall_mark` of its latest reading
 } thread;
 
 /// The timeout of the current wait, plus 1; 0 if it has no deadline. The kernel's clock would give a
 /// length that depends on how long the thread took to begin its wait.
 static __thread __attribute__((tls_model("initial-exec"))) int64_t until_deadline;
 
+/// The `outcall_mark` of the current wait's beginning.
+static __thread __attribute__((tls_model("initial-exec"))) uint64_t waiting_since;
+
 void note_waiting(void) {
     until_deadline = 0;
+    waiting_since = outcall_mark();
     monotonic_wait_begins();
 }
 
@@ -93,7 +101,7 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
         // A lock that was obtained after some timeouts, like Python's GIL, was not a sleep.
         if (kind == WAIT_EVENTS) round->had_events = 1;
         else round->expired[kind] = 0;
-    } else if (ns > 0) {
+    } else if (ns > 0 && !has_awaited_outcall(&waiting_since)) {
         round->has_waited = 1;
         if (__builtin_add_overflow(round->expired[kind], ns, &round->expired[kind]))
             round->expired[kind] = 0;
@@ -171,14 +179,15 @@ int64_t advance(struct page *page) {
 int64_t note_reading(struct page *page) {
     uint64_t request = request_of(page);
     if (thread.request != request) {
-        thread = (__typeof__(thread)){.request = request, .began = real_ns(CLOCK_MONOTONIC)};
+        thread = (__typeof__(thread)){.request = request, .began = real_ns(CLOCK_MONOTONIC), .read_at = outcall_mark()};
         return 0;
     }
     const struct round *round = &thread.round;
+    int may_spin = !has_awaited_outcall(&thread.read_at);
     if (round->has_waited) count_sleep(round);
-    else if (round->has_yielded) count_spins(YIELD_SPINS);
+    else if (may_spin && round->has_yielded) count_spins(YIELD_SPINS);
     // A loop that also reads a monotonic clock ends by that one.
-    else if (!round->other_readings && !round->had_events) count_spins(1);
+    else if (may_spin && !round->other_readings && !round->had_events) count_spins(1);
     thread.round = (struct round){0};
     if (thread.stepped || thread.spun) note_drift(page, DRIFT_POLLING);
     return thread.stepped / NS_PER_MS + thread.spun;

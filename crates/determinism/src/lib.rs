@@ -17,6 +17,7 @@ mod secret;
 #[doc(hidden)]
 pub mod threaded_start;
 mod timing;
+mod upstreams;
 #[doc(hidden)]
 pub mod workers;
 
@@ -29,3 +30,4 @@ pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
 pub use page::{Page, Start, expect_start, warning_record};
 pub use secret::{Key, Secret, SecretError};
 pub use timing::{AGREED_TIMING, idle_socket};
+pub use upstreams::UpstreamFile;

@@ -9,6 +9,7 @@
 #include "../../library/marker.h"
 #include "../../library/outbound.h"
 #include "../../library/reader.h"
+#include "../../library/upstreams.h"
 #include "agent.h"
 
 static _Atomic uintptr_t handler, main_goroutine;
@@ -128,12 +129,13 @@ __attribute__((noinline)) static long call_on_machine(const long call[7]) {
     union address real;
     int is_name = number == SYS_getsockname || number == SYS_getpeername;
     int is_seen = (number == SYS_bind || number == SYS_connect) && has_port(address, length, agent.ports.seen);
-    if (is_seen && (number == SYS_bind || is_local(address)))
-        length = with_port(&real, address, agent.ports.real), address = &real;
+    uint16_t port = is_seen && (number == SYS_bind || is_local(address)) ? agent.ports.real : 0;
+    if (!port && number == SYS_connect) port = upstream_at(address, length).real;
+    if (port) length = with_port(&real, address, port), address = &real;
     uint32_t *stored = (uint32_t *)call[3], size = is_name && stored ? *stored : 0;
     long result = kernel(number, call[1], (long)address, length, 0, 0, 0);
     if (result) return result;
-    if (is_name) show_port(agent.ports, address, *stored < size ? *stored : size, number == SYS_getpeername);
+    if (is_name) show_name(agent.ports, address, *stored < size ? *stored : size, number == SYS_getpeername);
     char *host = number == SYS_uname ? ((struct utsname *)call[1])->nodename : NULL;
     for (size_t i = 0; host && i < sizeof(((struct utsname *)0)->nodename); i++)
         host[i] = i < sizeof AGREED_HOST ? AGREED_HOST[i] : 0;
@@ -144,7 +146,7 @@ static int is_on_machine(long number) {
     if (number == SYS_uname) return HAS(agent.page->behavior, AGREED_MACHINE);
     int has_address = number == SYS_bind || number == SYS_connect || number == SYS_getsockname ||
                       number == SYS_getpeername;
-    return has_address && agent.ports.seen;
+    return has_address && (agent.ports.seen || upstreams);
 }
 
 /// Go resolves names by itself, so they are unknown here.

@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "../../library/clock.h"
+#include "../../library/upstreams.h"
 #include "agent.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
@@ -36,6 +37,7 @@ struct progress {
     int64_t spins, spun;             // a count, and ms
     int64_t streak, gap, streak_began, overdue;
     uintptr_t place;                 // of the streak
+    uint64_t acted_at;               // the `outcall_mark` of its latest action
     uint8_t has_waited, has_read;    // since its latest reading, and since it armed the timer
     uint8_t is_paced;                // by the clock, which then follows its waits exactly
 };
@@ -127,11 +129,19 @@ static struct waiter *waiter_of(const struct goroutine *self, uint64_t request, 
         memset(&waiter->progress, 0, sizeof waiter->progress);
         waiter->progress.request = request;
         waiter->progress.began = waiter->progress.looked = real;
+        waiter->progress.acted_at = outcall_mark();
     }
     return waiter;
 }
 
 // ---- Waits ----
+
+/// Forgets the goroutine's wait if it overlaps the app's wait for an outcall, and returns whether it does.
+static int skip_outcall(struct progress *own) {
+    if (!has_awaited_outcall(&own->acted_at)) return 0;
+    own->armed_at = own->streak = 0;
+    return 1;
+}
 
 static void count_wait(struct progress *own, int64_t ns) {
     const int64_t year = 365 * 86400 * (int64_t)NS_PER_S;
@@ -152,6 +162,7 @@ static int count_timer(struct progress *own, int64_t real) {
 
 /// Of the timers for one `select`, the shortest ends the wait.
 static void arm(struct progress *own, int64_t ns, int64_t real) {
+    skip_outcall(own);
     count_timer(own, real);
     if (!own->armed_at || own->has_read || ns < own->armed) own->armed = ns;
     own->armed_at = real;
@@ -183,9 +194,12 @@ static int64_t count_tick(const struct goroutine *receiver, uint64_t request, in
     struct progress *own = &waiter->progress;
     // A ticker's wait has no length of its own. However late the tick is, a handler must see each step.
     int64_t waited = real - own->looked;
-    if (!count_timer(own, real)) count_wait(own, waited > STEP && is_foreground(receiver) ? STEP : waited);
+    if (!skip_outcall(own)) {
+        if (!count_timer(own, real)) count_wait(own, waited > STEP && is_foreground(receiver) ? STEP : waited);
+        own->ticks++;
+    }
     own->looked = real;
-    return advance_ms(own, steps_for(own, ++own->ticks + own->rounds));
+    return advance_ms(own, steps_for(own, own->ticks + own->rounds));
 }
 
 /// A function whose stack must grow starts again, and so calls this twice.
@@ -270,10 +284,11 @@ static void count_streak(struct progress *own, uintptr_t place, int64_t stands, 
 
 static void count_reading(const struct goroutine *self, struct progress *own, uintptr_t place, int64_t stands,
                           int64_t real) {
+    int may_spin = !skip_outcall(own);
     count_timer(own, real);
     count_streak(own, place, stands, real);
     if (own->has_waited) own->stepped = steps_for(own, ++own->rounds);
-    else count_spin(own);
+    else if (may_spin) count_spin(own);
     if (advance_ms(own, own->stepped) && is_foreground(self)) note_drift(agent.page, DRIFT_POLLING);
     own->has_waited = 0, own->has_read = 1, own->looked = real;
 }

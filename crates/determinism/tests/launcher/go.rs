@@ -2,6 +2,7 @@
 //! `go1.22.12,go1.23.12`, which the `go` command downloads. The default is the installed one.
 
 mod time;
+mod upstreams;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -52,6 +52,7 @@ fn the_agent_fits_on_a_goroutine_stack() {
         "launcher/agent/agent_waits.c",
         "library/outbound.c",
         "library/reader.c",
+        "library/upstreams.c",
     ] {
         let mut compiler = compiler("cc", PROCESSORS[usize::from(IS_ARM64)]);
         compiler.args(["-c", "-O2", "-fPIC", "-D_GNU_SOURCE", "-ffreestanding"]);

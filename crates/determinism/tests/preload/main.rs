@@ -21,6 +21,7 @@ mod runtimes;
 mod temporary;
 mod threads;
 mod timing;
+mod upstreams;
 mod waiting;
 mod workers;
 

@@ -19,7 +19,7 @@ crate::on_each_libc!(
 const NEW: bool = false;
 const REPLAY: bool = true;
 
-fn server() -> (TcpListener, u16) {
+pub(crate) fn server() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("it is bound").port();
     (listener, port)

@@ -144,6 +144,8 @@ func main() {
 			machine()
 		case "dial":
 			fmt.Println(dial())
+		case "peer":
+			fmt.Println(dialed.RemoteAddr())
 		case "again":
 			written, _ := dialed.Write([]byte("x"))
 			fmt.Println("sent", written)

@@ -51,6 +51,12 @@ var commands = map[string]func() any{
 		defer ticker.Stop()
 		return poll(func() { <-ticker.C })()
 	},
+	"retry with sleeps": retry(func() { time.Sleep(5 * pause) }),
+	"retry with a ticker": func() any {
+		ticker := time.NewTicker(5 * pause)
+		defer ticker.Stop()
+		return retry(func() { <-ticker.C })()
+	},
 	"poll the ticks": func() any {
 		start, ticker := time.Now(), time.NewTicker(pause)
 		defer ticker.Stop()
@@ -80,6 +86,18 @@ func poll(wait func()) func() any {
 				return passed.Milliseconds()
 			}
 		}
+	}
+}
+
+// The command returns how far the clock has moved after 25 waits.
+func retry(wait func()) func() any {
+	return func() any {
+		start := time.Now()
+		for i := 0; i < 25; i++ {
+			wait()
+			time.Now()
+		}
+		return time.Since(start).Milliseconds()
 	}
 }
 

@@ -51,5 +51,6 @@ void listen_on(const char *host, const char *port);
 void show_host(void);
 void dial(const char *host, const char *port, int type);
 void send_again(void);
+void show_peer(void);
 void try_accept(const char *who, const char *where);
 void lend_input(void);

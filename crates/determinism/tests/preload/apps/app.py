@@ -3,7 +3,9 @@
 import asyncio
 import importlib
 import os
+import select
 import shutil
+import socket
 import sqlite3
 import sys
 import threading
@@ -100,6 +102,20 @@ def addresses() -> list[int]:
     return [id(one) for one in [object() for _ in range(500_000)][::50_000]]
 
 
+def outcalls() -> list[int]:
+    """How far the clock has moved after each of three outcalls, with sleeps between."""
+    address = ("127.0.0.1", int(os.environ["UPSTREAM_PORT"]))
+    began, passed = time.time_ns(), []
+    for pause in (0, 1.1, 1.1):
+        time.sleep(pause)
+        with socket.create_connection(address) as connection:
+            while not pause and not select.select([connection], [], [], 0.1)[0]:
+                time.time()
+            connection.recv(1)
+        passed.append((time.time_ns() - began) // 10**6)
+    return passed
+
+
 COMMANDS = {
     "addresses": addresses,
     "wait": wait,
@@ -110,6 +126,7 @@ COMMANDS = {
     "sleeps": lambda: sleeps(1) + sleeps(4),
     "files": files,
     "module": module,
+    "outcalls": outcalls,
 }
 
 print("started", flush=True)

@@ -42,6 +42,8 @@ void dial(const char *host, const char *port, int type) {
 
 void send_again(void) { printf("%s", send(dialed, "x", 1, MSG_NOSIGNAL) == 1 ? "sent" : "cut"); }
 
+void show_peer(void) { show_port((void *)getpeername, dialed); }
+
 void show_host(void) {
     char name[256];
     struct utsname machine;

@@ -1,0 +1,46 @@
+// The ports at which the sidecar takes the app's outcalls, and whether the app is waiting for one.
+//
+// The sidecar writes them to the file `PAGE.upstreams`; `src/upstreams.rs` knows the same offsets.
+// Replicas that share a machine all have one URL for an upstream, whose port stands for a different
+// real port in each.
+#pragma once
+#include <stddef.h>
+#include <stdint.h>
+
+#include "machine.h"
+
+enum { UPSTREAMS = 16 };
+
+struct upstreams {
+    _Atomic uint64_t waits;        // grows when a wait begins or ends, and is odd during one
+    struct ports ports[UPSTREAMS]; // on 127.0.0.1; the unused ones are 0
+};
+
+_Static_assert(offsetof(struct upstreams, ports) == 8 && sizeof(struct upstreams) == 72, "src/upstreams.rs differs");
+
+/// NULL without the file. The functions below then do nothing.
+extern __attribute__((visibility("hidden"))) const struct upstreams *upstreams;
+
+/// The ports of the upstream that a socket address names by either of them. Both are 0 if there is none.
+struct ports find_upstream(const void *address, uint32_t length);
+
+static inline struct ports upstream_at(const void *address, uint32_t length) {
+    return upstreams ? find_upstream(address, length) : (struct ports){0};
+}
+
+/// `show_port` for the app's own port and those of its upstreams.
+static inline void show_name(struct ports own, void *address, uint32_t length, int is_peer) {
+    struct ports upstream = is_peer ? upstream_at(address, length) : (struct ports){0};
+    show_port(has_port(address, length, upstream.real) ? upstream : own, address, length, is_peer);
+}
+
+/// Marks the present for `has_awaited_outcall`.
+static inline uint64_t outcall_mark(void) { return upstreams ? upstreams->waits : 0; }
+
+/// Whether the app has waited for an outcall at any time since the mark, which moves to the present.
+/// Such a wait has another length on each replica and in each replay, so no clock may count it.
+static inline int has_awaited_outcall(uint64_t *mark) {
+    uint64_t before = *mark;
+    *mark = outcall_mark();
+    return *mark != before || before & 1;
+}
