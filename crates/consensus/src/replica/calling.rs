@@ -47,6 +47,8 @@ impl Replica {
             return None;
         };
         match self.record_of(outcall) {
+            // The others have a certificate that this replica still lacks.
+            _ if sequence >= self.cx.last() => None,
             Some(id) => Some(Content::Requests {
                 time: self.cx.time.unix,
                 ids: vec![id],

@@ -249,6 +249,29 @@ fn the_window_keeps_slots_for_the_closing_batch_and_a_resolve() {
 }
 
 #[test]
+fn a_primary_that_lacks_the_latest_certificate_proposes_no_record_beyond_its_window() {
+    let mut group = calling_in(4);
+    group
+        .network
+        .lose(|it| (it.is("ATTEST") || it.is("ENTRIES")) && it.to == 1);
+    group.serve(0, 3);
+    group.pause(ALL, true);
+    group.submit(0, &pay("a"));
+    group.stabilize();
+    group.kill(0);
+    group.advance(TIMEOUT / 4);
+    group.submit(2, &record(group.nodes[2].host.permits[0]));
+    group.stabilize();
+    assert_eq!(
+        (group.standing(1).view.0, group.committed()),
+        (1, vec![FIRST + 3; 3])
+    );
+    group.network.heal();
+    finish(&mut group);
+    assert_eq!(log(&group)[3..], ["C", "1", ""]);
+}
+
+#[test]
 fn no_process_gets_a_permit_that_an_earlier_one_may_have_used() {
     let (mut group, first) = waiting();
     group.reboot(ALL);
