@@ -1,12 +1,14 @@
 //! Waits and files in Node.js, Python and Java.
 
 use std::fs::{self, File};
+use std::io::Write as _;
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
-use byzantine_determinism::Behavior;
+use byzantine_determinism::{Behavior, UpstreamFile};
 
 use crate::libc::{compile, source};
+use crate::outbound::server;
 use crate::replica::{Process, Replica, in_parallel, numbers};
 
 fn start(replica: &Replica, program: &str, app: &str) -> Process {
@@ -93,6 +95,30 @@ fn python_objects_have_the_same_addresses_on_every_replica() {
         assert_eq!(one.len(), 10);
         assert_eq!(one == other, agree, "{behavior:?}: {one:x?} {other:x?}");
     }
+}
+
+#[test]
+#[ignore = "needs Python; `cargo xtask ci` runs it"]
+fn python_sees_the_sleeps_between_its_outcalls_but_not_those_during_one() {
+    let [(_taken, seen), (sidecar, real)] = [(); 2].map(|()| server());
+    let mut replica = Replica::new(Behavior::V8);
+    let upstreams = UpstreamFile::create(&replica.path("page"), &[(seen, real)]).unwrap();
+    let mut command = replica.command("python3");
+    command.arg(source("app.py"));
+    let mut app = Process::start(command.env("UPSTREAM_PORT", seen.to_string()));
+    upstreams.set_waiting(true);
+    let answering = std::thread::spawn(move || {
+        for delay in [2500, 0, 0] {
+            let (mut connection, _) = sidecar.accept().unwrap();
+            upstreams.set_waiting(true);
+            std::thread::sleep(Duration::from_millis(delay));
+            upstreams.set_waiting(false);
+            connection.write_all(b"x").unwrap();
+        }
+    });
+    let passed = numbers(&replica.request(&mut app, "outcalls"));
+    assert_eq!(passed, [0, 0, 2000]);
+    answering.join().unwrap();
 }
 
 /// Python loads OpenSSL with its module `ssl`. `BN_rand` draws by calls inside OpenSSL, as a signature does.

@@ -1,15 +1,14 @@
 //! The ports at which an app makes outcalls, and its clock while it waits for one.
 
-use std::io::Write as _;
 use std::net::TcpListener;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy, UpstreamFile};
 
-use crate::libc::{Libc, source};
+use crate::libc::Libc;
 use crate::outbound::server;
-use crate::replica::{Process, Replica, in_parallel, numbers};
+use crate::replica::{Replica, in_parallel, numbers};
 
 crate::on_each_libc!(
     the_shared_port_leads_to_the_real_one_also_in_a_replay,
@@ -92,28 +91,4 @@ fn a_sleep_that_contains_a_whole_outcall_does_not_count() {
     assert_eq!(numbers(&replica.request(&mut app, "work retry 2500")), [0]);
     drop(running);
     outcalls.join().unwrap();
-}
-
-#[test]
-#[ignore = "needs Python; `cargo xtask ci` runs it"]
-fn python_sees_the_sleeps_between_its_outcalls_but_not_those_during_one() {
-    let [(_taken, seen), (sidecar, real)] = [(); 2].map(|()| server());
-    let mut replica = Replica::new(Behavior::V8);
-    let upstreams = UpstreamFile::create(&replica.path("page"), &[(seen, real)]).unwrap();
-    let mut command = replica.command("python3");
-    command.arg(source("app.py"));
-    let mut app = Process::start(command.env("UPSTREAM_PORT", seen.to_string()));
-    upstreams.set_waiting(true);
-    let answering = std::thread::spawn(move || {
-        for delay in [2500, 0, 0] {
-            let (mut connection, _) = sidecar.accept().unwrap();
-            upstreams.set_waiting(true);
-            std::thread::sleep(Duration::from_millis(delay));
-            upstreams.set_waiting(false);
-            connection.write_all(b"x").unwrap();
-        }
-    });
-    let passed = numbers(&replica.request(&mut app, "outcalls"));
-    assert_eq!(passed, [0, 0, 2000]);
-    answering.join().unwrap();
 }
