@@ -18,6 +18,8 @@ const STEPS: &[Step] = &[
         --schedules 50000 --jobs 2 --from {seed}"),
     step("ticks", 120, "{sim} swarm --ticks --with kill --n 4,4,5,4,7 --schedules 50000 --jobs 2 \
         --from {seed}"),
+    step("outcalls", 120, "{sim} swarm --outcalls --with kill --n 4,4,5,4,7 --schedules 50000 \
+        --jobs 2 --from {seed}"),
     step("single-provider", 60, "{sim} swarm --n 1 --schedules 50000 --jobs 2 --from {seed}"),
     step("attacks", 60, "{sim} attack --all --n 4 --seeds 25 --measured 10"),
     step("bugs", 300, "cargo xtask bugs"),

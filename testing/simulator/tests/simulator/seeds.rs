@@ -13,7 +13,7 @@ use byzantine_simulator::pages::{
 };
 use byzantine_simulator::plan::{Options, QUORUM_BEHAVIOR, RECORDED_BEHAVIOR};
 use byzantine_simulator::seeds::read;
-use byzantine_simulator::world::{AROUND_TICKS, run};
+use byzantine_simulator::world::{AROUND_OUTCALLS, AROUND_TICKS, run};
 
 #[test]
 fn recorded_seeds_keep_every_promise() {
@@ -193,6 +193,26 @@ fn each_due_tick_runs_once_under_attack() {
 }
 
 #[test]
+fn no_outcall_is_sent_twice_whatever_becomes_of_it() {
+    let mut unseen = AROUND_OUTCALLS.to_vec();
+    for seed in 0..200 {
+        let options = Options {
+            attack: (seed % 2 == 0).then_some(AttackKind::FalseRecords),
+            outcalls: true,
+            behavior: QUORUM_BEHAVIOR,
+            ..earlier(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("no run had: {unseen:?}");
+}
+
+#[test]
 fn a_late_copy_of_a_write_that_ran_gets_a_408_only_before_version_4() {
     let mut unseen = AROUND_EXPIRY.to_vec();
     for seed in 0..100 {
@@ -244,6 +264,7 @@ fn pages_that_differ_cost_only_their_own_requests() {
             } else {
                 State::Directory
             }),
+            outcalls: false,
             ..Options::swarm(seed, 4)
         };
         let report = run(&options, false);
@@ -264,6 +285,7 @@ fn a_liar_gets_two_stored_values_certified_only_before_version_8() {
             attack: Some(AttackKind::BothSides),
             behavior,
             pages: Some(State::Directory),
+            outcalls: false,
             ..Options::swarm(seed, 4)
         };
         let violation = run(&options, false).violation;
@@ -278,6 +300,7 @@ fn earlier(seed: u64, members: usize) -> Options {
     Options {
         behavior: RECORDED_BEHAVIOR,
         pages: None,
+        outcalls: false,
         ..Options::swarm(seed, members)
     }
 }
