@@ -224,7 +224,11 @@ impl Driver {
             let (wake, stopping) = (self.wake(), self.shutdown.is_stopping());
             let horizon = self.configuration.horizon_commands.as_mut();
             let reads = self.world.reads.inputs();
-            let inputs = self.inbox.wait(wake, stopping, reads, horizon).await;
+            let outcalls = self.configuration.outcalls.as_deref();
+            let inputs = self
+                .inbox
+                .wait(wake, stopping, reads, horizon, outcalls)
+                .await;
             // Another program may have filled the disk during the wait.
             if !inputs.stop && !self.await_free_space().await? {
                 break;
@@ -269,6 +273,10 @@ impl Driver {
             .replica
             .turn(time(self.started), events, &mut self.world);
         turned.map_err(|_| self.world.failure())?;
+        if let Some(board) = &self.configuration.outcalls {
+            let in_ledger = self.world.parts.ledger.sequence();
+            board.advance(self.replica.standing().committed, in_ledger);
+        }
         self.advance_witness();
         self.events.append(&mut self.world.passed);
         self.world.comparison.end_turn();
@@ -370,6 +378,10 @@ impl Driver {
         }
         for read in inputs.reads {
             self.on_read(read);
+        }
+        if let Some(records) = inputs.records {
+            self.world.send_bodies(&records);
+            self.events.push(Event::Submitted(records));
         }
         for submission in inputs.submissions {
             self.on_submission(submission)?;

@@ -48,6 +48,7 @@ use crate::storage::disk_space::DiskMonitor;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{IDLE_RECORD, REUSE_ENDED};
+use crate::submission::outcalls::OutcallBoard;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -63,6 +64,9 @@ pub(crate) use app::listening::listening_in_pod;
 pub use app::listening::listening_socket;
 #[doc(hidden)]
 pub use app::listening::sock_diag::listening as listening_sockets;
+use app::outcalls::Outcalls;
+use app::outcalls::log::{OutcallLog, Records};
+pub(crate) use app::outcalls::ports::Ports as UpstreamPorts;
 #[doc(hidden)]
 pub use app::output_marks::{NO_REQUEST_MARK, OUTPUT_PIPES_VARIABLE, REPLAY_MARK};
 use app::stamp::ordinal;
@@ -94,7 +98,7 @@ pub use rerun::{HandedOver, Rerun};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub(crate) use snapshots::restart_points::{Placing, RestartPoints};
 #[doc(hidden)]
-pub use solo::{SoloApp, SoloFailure, SoloResponse};
+pub use solo::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
 pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 
@@ -331,6 +335,26 @@ impl Executor {
         self
     }
 
+    /// Answers the outcalls at these ports from the log. Call it after `reporting_to`.
+    #[must_use]
+    pub(crate) fn calling_out(mut self, ports: Option<(UpstreamPorts, Arc<OutcallBoard>)>) -> Self {
+        if let Some((ports, board)) = ports {
+            let log = OutcallLog {
+                records: Records::Replica(board, Arc::clone(&self.history)),
+                blobs: Arc::clone(&self.blobs),
+            };
+            let waiting = self.app.inputs().upstreams();
+            *self.app.outcalls() = Some(Outcalls::new(ports, waiting, log, self.telemetry.clone()));
+        }
+        self
+    }
+
+    fn set_live(&mut self, batch: Option<&Execution>) {
+        if let Some(outcalls) = self.app.outcalls() {
+            outcalls.set_live(batch);
+        }
+    }
+
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
         let marking = self.early_mark.clone().follow(self.port.diverged.clone());
@@ -438,7 +462,10 @@ impl Executor {
             let given = if self.recovery.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]
             } else {
-                self.execute(execution, log).await?
+                self.set_live(live.and(Some(&execution)));
+                let given = self.execute(execution, log).await?;
+                self.set_live(None);
+                given
             };
             self.recovery.note_inherited(sequence, inherited, &given);
             // The app may have given responses before it failed in this batch.

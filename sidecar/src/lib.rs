@@ -5,7 +5,7 @@
 //! [`storage::ledger`] that holds it. [`sidecar::serve_until`] wires these together.
 //!
 //! Each module imports only those after it in this order, which `cargo xtask check` enforces:
-//! [`sidecar`], [`recover`], [`backup`], [`admin`], [`gateway`], [`driver`], [`peers`], [`transfer`], [`enrolment`],
+//! [`sidecar`], [`recover`], [`backup`], [`admin`], [`gateway`], [`driver`], `relay`, [`peers`], [`transfer`], [`enrolment`],
 //! [`executor`], `switch`, [`submission`], [`storage`], [`message`], [`telemetry`], [`runtime`], [`config`],
 //! [`error`].
 
@@ -26,6 +26,8 @@ mod legacy;
 pub mod message;
 pub mod peers;
 pub mod recover;
+#[doc(hidden)]
+pub mod relay;
 pub mod runtime;
 pub mod sidecar;
 pub mod storage;

@@ -7,6 +7,7 @@ pub mod idempotency;
 pub(crate) mod legacy;
 #[doc(hidden)]
 pub mod order;
+pub(crate) mod outcall;
 pub mod point_request;
 pub mod problem;
 pub mod request;

@@ -7,6 +7,7 @@
 
 mod accept;
 mod bodies;
+mod credential;
 mod dial;
 mod framing;
 mod identity;
@@ -39,7 +40,9 @@ use reader::Home;
 use releases::Release;
 
 pub(crate) use bodies::{BodyLinks, BodyStore};
+pub(crate) use credential::Credential;
 pub(crate) use peer_releases::Releases;
+pub(crate) use pinning::{Pins, member_of};
 pub(crate) use proofs::fetch_proofs;
 
 /// The numbers of guests start here, above those of all members.
@@ -115,6 +118,23 @@ impl Peers {
         listener: TcpListener,
     ) -> Result<(Self, PeerEvents), SidecarError> {
         Self::start_in(neighbourhood, link_key, Arc::new(listener), None, None)
+    }
+
+    /// For tests: like [`Peers::start`], in the newest configuration of a chain.
+    #[doc(hidden)]
+    pub fn start_after(
+        chain: Chain,
+        neighbourhood: Neighbourhood,
+        link_key: &SecretKey,
+        listener: TcpListener,
+    ) -> Result<(Self, PeerEvents), SidecarError> {
+        Self::start_in(
+            neighbourhood,
+            link_key,
+            Arc::new(listener),
+            Some(chain),
+            None,
+        )
     }
 
     /// Like `start`, in the newest configuration of a chain; without one, the links are those of a

@@ -12,6 +12,7 @@ mod full_disk;
 mod history;
 mod identity;
 mod order_tool;
+mod outcalls;
 mod points;
 pub mod program;
 mod purging;
@@ -48,7 +49,9 @@ use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapsho
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
-use crate::executor::{self, Custody, Executor, ExecutorParts, Placing, RestartPoints, Tentative};
+use crate::executor::{
+    self, Custody, Executor, ExecutorParts, Placing, RestartPoints, Tentative, UpstreamPorts,
+};
 use crate::gateway::{Front, Gateway, GatewayParts};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::interposer::Interposer;
@@ -74,6 +77,7 @@ use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
+use crate::submission::outcalls::OutcallBoard;
 use crate::submission::readers::ReaderPort;
 use crate::submission::reads::{AppRead, READ_QUEUE};
 use crate::submission::restart_points::DuePoint;
@@ -109,6 +113,7 @@ pub async fn serve_until(
     let config = inputs_record::apply(config)?;
     let behavior = Behavior::configured(&config)?;
     let lock = directory::claim(&config.data, behavior)?;
+    let ports = UpstreamPorts::open(&config.outbound.upstreams)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_version(&config.app, behavior, executor::has_own_keys(&config))?;
     let inputs = inputs.watching_outbound(&config)?;
@@ -131,7 +136,7 @@ pub async fn serve_until(
     let (foundation, chain) = while_opening(admin.as_ref(), lay).await?;
     let opened = foundation.open(&chain, None)?;
     let listeners = Listeners::bind(&foundation.config, admin)?;
-    let running = foundation.start(opened, listeners, inputs, Arc::from(interposer))?;
+    let running = foundation.start(opened, listeners, (inputs, ports), Arc::from(interposer))?;
     let _maintenance = foundation.stores.maintenance(&foundation.config, &chain);
     let _backups = foundation.serve_backups(&chain, &running.shared);
     running.until(&foundation, stop).await
@@ -238,6 +243,8 @@ struct Shared {
     version: watch::Sender<AppVersionStatus>,
     voids: watch::Sender<VoidView>,
     due_point: watch::Sender<Option<DuePoint>>,
+    /// Absent without upstreams.
+    outcalls: Option<Arc<OutcallBoard>>,
 }
 
 /// A sidecar at work.
@@ -306,7 +313,7 @@ impl Foundation {
         &self,
         opened: Opened<'_>,
         listeners: Listeners,
-        inputs: Inputs,
+        (inputs, ports): (Inputs, Option<UpstreamPorts>),
         interposer: Arc<dyn Interposer>,
     ) -> Result<Running, SidecarError> {
         let (health, seen_health) = watch::channel(AppHealth::default());
@@ -332,6 +339,7 @@ impl Foundation {
             version: watch::Sender::default(),
             voids: watch::Sender::default(),
             due_point: watch::Sender::default(),
+            outcalls: ports.is_some().then(Arc::default),
         };
         let port = shared.executor_port(to_run, sent_outcomes);
         // Before the driver adds to the ledger: it hands over the batches from here on.
@@ -344,6 +352,7 @@ impl Foundation {
             .voiding(shared.chain.subscribe(), shared.voids.clone())
             .with_tentative(self.tentative(&shared))
             .reading(to_read)
+            .calling_out(ports.zip(shared.outcalls.clone()))
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&shared)?)
@@ -518,6 +527,7 @@ impl Stores {
         let membership = &Arc::new(chain.at(0).membership().clone());
         let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
         let telemetry = Arc::new(Telemetry::new(membership)?);
+        telemetry.expect_outcalls(config.outbound.upstreams.iter().map(|it| &*it.name));
         let disk = Arc::new(DiskMonitor::new(config.data.clone()));
         let compacts = disk.compacts_at_start(config.ledger.history == History::Bounded);
         let replica = ReplicaId(config.replica);

@@ -3,6 +3,7 @@
 //! All queues here are bounded. A request that was accepted is answered once its leaf is
 //! certified; its client may give up at any time without harm.
 
+pub(crate) mod outcalls;
 pub(crate) mod readers;
 pub(crate) mod reads;
 pub(crate) mod restart_points;

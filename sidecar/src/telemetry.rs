@@ -11,16 +11,17 @@ mod drifts;
 pub mod logging;
 mod metrics;
 mod observations;
+mod outcalls;
 mod pages;
 pub mod status;
 
 use std::sync::{Arc, Mutex};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Drift;
 use byzantine_evidence::Verdict;
 use byzantine_proof::{Configuration, Membership};
-use byzantine_status::{Differences, RecentCalls};
+use byzantine_status::{Differences, OutcallCount, OutcallOutcome, RecentCalls};
 
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
@@ -47,6 +48,7 @@ struct Seen {
     divergences: divergences::Divergences,
     pages: pages::Pages,
     calls: calls::Calls,
+    outcalls: outcalls::Outcalls,
     /// The most members that a configuration with differences has had.
     members: usize,
     /// By sequence and index.
@@ -147,6 +149,31 @@ impl Telemetry {
     pub(crate) fn configure(&self, configuration: &Configuration) {
         lock(&self.seen).calls = calls::Calls::default();
         self.metrics.configure(configuration);
+    }
+
+    /// Starts the series of these upstreams at zero, so that an alert sees their first failure.
+    #[doc(hidden)]
+    pub fn expect_outcalls<'a>(&self, upstreams: impl IntoIterator<Item = &'a str>) {
+        for upstream in upstreams {
+            self.metrics.expect_outcalls(upstream);
+        }
+    }
+
+    /// Notes how an outcall has ended, during which request, and how long it waited for the log.
+    pub(crate) fn note_outcall(
+        &self,
+        upstream: &str,
+        outcome: OutcallOutcome,
+        request: Option<&str>,
+        took: Option<Duration>,
+    ) {
+        self.metrics.outcall(upstream, outcome, took);
+        let outcalls = &mut lock(&self.seen).outcalls;
+        outcalls.add((upstream, outcome), request, unix_milliseconds());
+    }
+
+    pub(crate) fn outcalls(&self) -> Vec<OutcallCount> {
+        lock(&self.seen).outcalls.list()
     }
 
     /// Notes why the own app's answer to a request may depend on this machine.

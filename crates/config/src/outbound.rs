@@ -46,7 +46,7 @@ pub struct Upstream {
 
 impl Upstream {
     /// The port in the URL of a service's first upstream. The others follow it.
-    pub const FIRST_PORT: u16 = 15_100;
+    pub const FIRST_PORT: u16 = 14_100;
 
     /// The most upstreams of one service.
     pub const MAX: usize = 16;

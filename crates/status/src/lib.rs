@@ -47,7 +47,7 @@ pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use message::inert;
 pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};
-pub use outcalls::{OutcallCount, OutcallOutcome};
+pub use outcalls::{CallingStatus, OutcallCount, OutcallOutcome};
 pub use points::{
     FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
 };
@@ -75,6 +75,9 @@ pub struct WholeStatus {
     /// Its app's connections to other services; absent if the app has its own determinism.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outbound: Option<OutboundStatus>,
+    /// The settings for outcalls; absent if its configuration allows none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub calling: Option<CallingStatus>,
     /// What has become of the app's outcalls.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outcalls: Vec<OutcallCount>,

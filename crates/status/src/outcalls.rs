@@ -2,6 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 
+/// What a replica's configuration says about outcalls.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct CallingStatus {
+    /// The relay's public key, in base64.
+    pub relay_key: String,
+    /// The paths at and below which a write may make outcalls.
+    pub paths: Vec<String>,
+    /// The names of the upstreams.
+    pub upstreams: Vec<String>,
+}
+
 /// The outcalls to one upstream with one outcome, since the sidecar started. Replays do not count.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -70,15 +83,15 @@ outcomes! {
     Oversized "oversized" "Ask the upstream for less than 1 MiB.";
     /// The upstream's response contained the credential, and the call has run.
     Withheld "withheld" "Check that the credential is valid: some services repeat one that they refuse.";
-    /// The relay's manifest lacks the upstream, or its credential cannot be read. Nothing was sent.
-    Unconfigured "unconfigured" "Read the relay's log, and give it the service's current manifest.";
+    /// The relay lacks the upstream or its credential, or refuses the outcall's method or path. Nothing was sent.
+    Unconfigured "unconfigured" "Read the relay's log, which says why, and check that it has the service's current manifest.";
     /// This replica could not reach the relay, or the relay did not accept it.
     NoRelay "no_relay" "Check that the relay runs at spec.outbound.relay.address, with the key in spec.outbound.relay.publicKey.";
     /// Too few apps asked for the same bytes within 2 s.
     NoQuorum "no_quorum" "Read the relay's log, which names the fields that differ, and run byz doctor.";
     /// No response was ordered in time, and the call may have run.
     Overdue "overdue" "Check whether the relay or several replicas have restarted.";
-    /// The request had already made 16 outcalls, or one of its earlier outcalls had no response. Nothing was sent.
+    /// The request had already made 16 outcalls, or one of its earlier outcalls had no record. Nothing was sent.
     Closed "closed" "Make fewer outcalls in one request, or fix the earlier failure.";
     /// This app asked for other bytes than the relay has sent.
     Differing "differing" "Run byz doctor to find what is not deterministic.";

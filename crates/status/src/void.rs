@@ -30,4 +30,7 @@ pub struct BlockingRequest {
     pub summary: String,
     /// The members whose votes for voiding it count at present.
     pub votes: Vec<u8>,
+    /// The records of its outcalls: each one's `SEQUENCE.INDEX`, and the response's status or the outcome.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub records: Vec<String>,
 }

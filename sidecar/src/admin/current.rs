@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use byzantine_determinism::workers;
 use byzantine_proof::Chain;
-use byzantine_status::{Cause, LedgerStatus, WholeStatus};
+use byzantine_status::{CallingStatus, Cause, LedgerStatus, WholeStatus};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -139,6 +139,13 @@ impl ConfiguredAdmin {
         whole.causes = [of_replica, of_app, of_readers].concat().into();
         whole.recent_calls = Some(admin.telemetry.recent_calls());
         whole.differences = Some(admin.telemetry.differences());
+        whole.calling = current.outcalls().map(|agreed| {
+            let mut it = CallingStatus::default();
+            it.relay_key = agreed.relay().to_base64();
+            (it.paths, it.upstreams) = (agreed.paths().to_vec(), agreed.upstreams().to_vec());
+            it
+        });
+        whole.outcalls = admin.telemetry.outcalls();
         whole.schedules = admin.telemetry.schedules();
         whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
         if page.is_some_and(workers::are_several) {

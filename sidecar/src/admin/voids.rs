@@ -23,10 +23,12 @@ pub(super) fn status(
     void.extend(last(Ground::Dispensable));
     void.sort_unstable();
     let tally = view.log.tally(Ground::Approved);
-    let blocking = |Blocker { call, summary }: &Blocker| {
+    let blocking = |blocker: &Blocker| {
+        let Blocker { call, summary, .. } = blocker;
         let mut blocking = BlockingRequest::default();
         (blocking.request, blocking.summary) = (call.to_string(), summary.clone());
         blocking.votes = tally.voters(*call, now).collect();
+        blocking.records.clone_from(&blocker.records);
         blocking
     };
     let mut status = VoidStatus::default();

@@ -17,6 +17,7 @@ use crate::storage::conduct::ConductBoard;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::version_settings::Conversion;
 use crate::submission::AppHealth;
+use crate::submission::outcalls::OutcallBoard;
 use crate::submission::readers::ReaderPort;
 use crate::submission::reads::ReadPort;
 use crate::submission::restart_points::DuePoint;
@@ -49,6 +50,8 @@ pub(crate) struct ConfigurationParts {
     pub(crate) readers: Option<ReaderPort>,
     pub(crate) conduct: Arc<ConductBoard>,
     pub(crate) app_timeout: Duration,
+    /// Absent without upstreams.
+    pub(crate) outcalls: Option<Arc<OutcallBoard>>,
 }
 
 /// The way to the executor for batches that have not committed.
@@ -95,6 +98,7 @@ impl ConfigurationParts {
             readers: None,
             conduct: Arc::default(),
             app_timeout: PERMANENT_APP_TIMEOUT,
+            outcalls: None,
         }
     }
 }

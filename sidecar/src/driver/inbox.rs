@@ -4,13 +4,14 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
-use byzantine_consensus::{Outcome, Sequence};
+use byzantine_consensus::{Outcome, Request, Sequence};
 use byzantine_proof::ReplicaId;
 use tokio::sync::mpsc;
 use tokio::time::timeout_at;
 
 use crate::peers::{PeerEvent, PeerEvents};
 use crate::submission::Submission;
+use crate::submission::outcalls::OutcallBoard;
 use crate::submission::reads::ReadInput;
 use crate::transfer::{Command, HorizonCommand};
 
@@ -45,6 +46,8 @@ pub(super) struct Inputs {
     pub(super) commands: Vec<Command>,
     pub(super) horizon_commands: Vec<HorizonCommand>,
     pub(super) reads: Vec<ReadInput>,
+    /// Present if there is news about an outcall, with the records to submit.
+    pub(super) records: Option<Vec<Request>>,
     pub(super) drain: bool,
     pub(super) stop: bool,
 }
@@ -53,7 +56,8 @@ impl Inputs {
     fn is_empty(&self) -> bool {
         let quiet = self.peers.is_empty() && self.submissions.is_empty() && self.reads.is_empty();
         let uncommanded = self.commands.is_empty() && self.horizon_commands.is_empty();
-        quiet && uncommanded && self.outcomes.is_empty() && !self.drain && !self.stop
+        let waits = self.outcomes.is_empty() && self.records.is_none();
+        quiet && uncommanded && waits && !self.drain && !self.stop
     }
 }
 
@@ -65,6 +69,7 @@ impl Inbox {
         stopping: bool,
         mut reads: Option<&mut mpsc::Receiver<ReadInput>>,
         mut horizon: Option<&mut mpsc::Receiver<HorizonCommand>>,
+        outcalls: Option<&OutcallBoard>,
     ) -> Inputs {
         let mut has_waited = false;
         let some = poll_fn(|context| {
@@ -75,6 +80,7 @@ impl Inbox {
             if let Some(commands) = &mut horizon {
                 inputs.horizon_commands = drain(commands, context, COMMAND_SHARE);
             }
+            inputs.records = outcalls.and_then(|it| it.take_news(context));
             if inputs.is_empty() && deadline.is_some() {
                 has_waited = true;
                 Poll::Pending

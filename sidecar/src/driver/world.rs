@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
-    Notice, Outcome, ReadCall, ReadEnd, Recipients, Record, Request, RequestId, Sequence, Status,
-    Stopped, World,
+    Notice, Outcall, Outcome, Permit, ReadCall, ReadEnd, Recipients, Record, Request, RequestId,
+    Sequence, Status, Stopped, World,
 };
 use byzantine_proof::{ClientSignature, Configuration, Digest, ReplicaId};
 use byzantine_recovery::Disclosure;
@@ -34,6 +34,7 @@ use crate::storage::conduct::ConductBoard;
 use crate::storage::directory;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::Snapshots;
+use crate::submission::outcalls::OutcallBoard;
 use crate::submission::readers::ReaderPort;
 use crate::submission::restart_points::DuePoint;
 use crate::submission::{AppHealth, Proved};
@@ -89,6 +90,7 @@ pub(super) struct DriverIo {
     conduct: Arc<ConductBoard>,
     due_point: watch::Receiver<Option<DuePoint>>,
     app_timeout: Duration,
+    outcalls: Option<Arc<OutcallBoard>>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
     /// The ends of such sequences and of reads that went nowhere, for the next turn.
@@ -129,6 +131,7 @@ impl DriverIo {
             conduct: Arc::clone(&configuration.conduct),
             due_point: configuration.due_point.clone(),
             app_timeout: configuration.app_timeout,
+            outcalls: configuration.outcalls.clone(),
             passed: Vec::new(),
             health: configuration.health.clone(),
             data: configuration.data.take(),
@@ -387,6 +390,9 @@ impl World for DriverIo {
 
     fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
         let (sequence, outcomes) = (execution.sequence, Vec::new());
+        if let Some(board) = &self.outcalls {
+            board.show(&execution);
+        }
         if sequence <= self.inherited {
             self.passed.push(Event::Ran { sequence, outcomes });
             return Ok(());
@@ -398,6 +404,17 @@ impl World for DriverIo {
         self.backlog.undelivered.push_back(execution);
         self.deliver();
         Ok(())
+    }
+
+    fn permit(&mut self, permit: Permit) {
+        if let Some(board) = &self.outcalls {
+            board.permit(permit);
+        }
+    }
+
+    fn has_given_up(&self, outcall: Outcall) -> bool {
+        let board = self.outcalls.as_ref();
+        board.is_some_and(|it| it.given_up(outcall).is_some())
     }
 
     fn executes_tentatively(&self) -> bool {

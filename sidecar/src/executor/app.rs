@@ -13,6 +13,7 @@ pub(super) mod health;
 pub(super) mod idleness;
 pub(super) mod instance;
 pub(super) mod listening;
+pub(super) mod outcalls;
 pub(super) mod outgoing;
 pub(super) mod output_marks;
 pub(super) mod pass;

@@ -5,11 +5,12 @@
 //! reader of the log could compute every token that the app ever made.
 
 use std::io;
+use std::sync::Arc;
 
-use byzantine_config::Config;
+use byzantine_config::{Config, Upstream};
 use byzantine_consensus::Execution;
 use byzantine_determinism::reader::ReaderRecord;
-use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start};
+use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start, UpstreamFile};
 use byzantine_proof::Digest;
 
 use crate::config::Behavior;
@@ -60,6 +61,8 @@ pub struct Inputs {
     page: Option<Page>,
     /// Absent where nothing watches the app's connections.
     outbound: Option<Outbound>,
+    /// Absent without a page or upstreams.
+    upstreams: Option<Arc<UpstreamFile>>,
     /// Present for a reader with a page, from its first start on.
     reader: Option<ReaderRecord>,
     /// The agreed time of the app's first start.
@@ -104,6 +107,7 @@ impl Inputs {
             starts_agreed: page.is_some() && app.state.kind == StateKind::Memory,
             page,
             outbound: None,
+            upstreams: None,
             reader: None,
             first_start,
             start: Start::Fresh,
@@ -124,7 +128,31 @@ impl Inputs {
         policy
             .database_ports
             .clone_from(&config.outbound.database_ports);
-        self.watching(&config.app, &policy)
+        let mut inputs = self.watching(&config.app, &policy)?;
+        inputs.lead_to(&config.app, &config.outbound.upstreams)?;
+        Ok(inputs)
+    }
+
+    /// Leads the app's connections to the ports of these upstreams.
+    pub(super) fn lead_to(
+        &mut self,
+        app: &App,
+        upstreams: &[Upstream],
+    ) -> Result<(), SidecarError> {
+        let ports = upstreams
+            .iter()
+            .map(|it| (it.seen_port.unwrap_or(it.port), it.port));
+        let file = match (&app.determinism, &ports.collect::<Vec<_>>()[..]) {
+            (None, _) => Ok(None),
+            (Some(provided), []) => UpstreamFile::clear(&provided.page).map(|()| None),
+            (Some(provided), ports) => UpstreamFile::create(&provided.page, ports).map(Some),
+        };
+        self.upstreams = (file.map_err(|source| SidecarError::Page { source })?).map(Arc::new);
+        Ok(())
+    }
+
+    pub(super) fn upstreams(&self) -> Option<Arc<UpstreamFile>> {
+        self.upstreams.clone()
     }
 
     pub(super) fn watching(
@@ -197,6 +225,7 @@ impl Inputs {
             starts_agreed: false,
             page: None,
             outbound: None,
+            upstreams: None,
             reader: None,
             first_start: 0,
             start: Start::Fresh,

@@ -232,8 +232,8 @@ impl Recovery {
             return self.tracker.wait_after(app, failure).await;
         }
         self.tracker.replayer.note_failure(ordinal, failure);
-        if matches!(failure, CallFailure::OnReuse) {
-            return self.tracker.doubt(app, instance).await;
+        if matches!(failure, CallFailure::OnReuse | CallFailure::WithoutOutcome) {
+            return self.tracker.doubt(app, instance, failure).await;
         }
         if matches!(failure, CallFailure::Hung) {
             return self.tracker.restart_hung(app, instance).await;

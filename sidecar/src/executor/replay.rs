@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_config::ReadPaths;
 use byzantine_consensus::limits::BLOB_BYTES;
-use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, OutcallVote, Sequence};
 use byzantine_determinism::Drift;
 use byzantine_recovery::differences;
 use byzantine_recovery::replay::{
@@ -274,6 +274,7 @@ impl Replayer {
         match item {
             _ if self.is_void(item) => Kind::Void,
             _ if is_vote(&item.request) => Kind::Vote,
+            _ if OutcallVote::claimed_by(&item.request).is_some() => Kind::Vote,
             _ if is_write(item) => Kind::Write,
             _ => Kind::Read,
         }

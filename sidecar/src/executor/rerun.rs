@@ -15,7 +15,6 @@ use byzantine_config::{Connections, Outbound, Reader, ReaderPaths};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
-use byzantine_recovery::PointRequest;
 use tokio::sync::watch;
 
 use super::app::caller::{Caller, CallerParts};
@@ -23,14 +22,16 @@ use super::app::client::AppClient;
 use super::app::failure::CallFailure;
 use super::app::health::Health;
 use super::app::instance::{Instance, Instances};
+use super::app::outcalls::Outcalls;
+use super::app::outcalls::log::{OutcallLog, Records};
+use super::app::outcalls::ports::Ports;
 use super::app::stamp::ordinal;
 use super::determinism::{Inputs, Occasion};
 use super::replay::check::{Expected, recorded};
 use crate::config::{Behavior, Config};
 use crate::error::SidecarError;
-use crate::message::point_request::read_point_request;
 use crate::message::rules::{HttpRules, RulesHistory};
-use crate::message::void_vote::is_vote;
+use crate::message::void_vote::for_sidecars;
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::restart_record;
@@ -93,7 +94,8 @@ impl Rerun {
             let (every, at_most) = (settings.restart_every, settings.restart_at_most);
             directory = Some((store, Points::new(every, at_most)));
         }
-        Ok(Self {
+        let (waiting, log) = (inputs.upstreams(), given(Vec::new(), &blobs));
+        let mut rerun = Self {
             app: Caller::new(CallerParts {
                 instances: Instances::of(&app, config.data.join("instance")),
                 late_timeout: app.timeout,
@@ -110,7 +112,19 @@ impl Rerun {
             started_after: 0,
             instance: None,
             reader: None,
-        })
+        };
+        let ports = Ports::open(&outbound.upstreams)?;
+        *rerun.app.outcalls() = ports.map(|it| Outcalls::new(it, waiting, log, None));
+        Ok(rerun)
+    }
+
+    /// Sets the records from which the outcalls of the next call are answered. Their large bodies must
+    /// be at [`Rerun::place_of`].
+    #[doc(hidden)]
+    pub fn set_records(&mut self, records: Vec<ExecutionItem>) {
+        if let Some(outcalls) = self.app.outcalls() {
+            outcalls.set_log(given(records, &self.blobs));
+        }
     }
 
     /// Lets the calls of a batch share a connection, if `connections` says so.
@@ -186,12 +200,11 @@ impl Rerun {
     /// then be stopped, and started again after [`Rerun::pass`]. Ask this for every call, in order.
     pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
-        let vote = || is_vote(&item.request).then_some(PointRequest::Nothing);
         let point = points.before(Call {
             ordinal: ordinal(item)?,
             sequence: item.place.sequence,
             time: item.place.time,
-            request: read_point_request(item, &self.chain).or_else(vote),
+            request: for_sidecars(item, &self.chain),
         })?;
         self.app.client().close_kept();
         self.app.inputs().stop_at(point);
@@ -277,6 +290,13 @@ impl Rerun {
     pub fn discard_responses(&self) -> io::Result<()> {
         let (named, certified) = (BTreeSet::new(), (Sequence(0), Sequence(0)));
         self.blobs.sweep(&named, certified, |_| false)
+    }
+}
+
+fn given(records: Vec<ExecutionItem>, blobs: &Arc<BlobStore>) -> OutcallLog {
+    OutcallLog {
+        records: Records::Given(records.into_iter().map(|it| it.request).collect()),
+        blobs: Arc::clone(blobs),
     }
 }
 

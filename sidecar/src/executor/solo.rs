@@ -4,13 +4,16 @@
 //! the app, and chooses the time and the seed of each call.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::error::Error;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_config::Upstream;
 use byzantine_consensus::{Answer, Place, Request, Sequence, UnixMillis};
-use byzantine_determinism::{OutboundPolicy, Page};
+use byzantine_determinism::{OutboundPolicy, Page, UpstreamFile};
 use byzantine_proof::{Digest, FieldNames, ServiceName};
 use http::{HeaderMap, StatusCode};
 use http_body_util::Full;
@@ -21,14 +24,17 @@ use super::app::client::AppClient;
 use super::app::failure::CallFailure;
 use super::app::idleness::Idleness;
 use super::app::instance::{Instance, Instances};
+use super::app::outcalls::ports::{Desk, Ports};
 use super::app::outgoing::Outgoing;
 use super::app::stamp::Stamp;
 use super::determinism::{Inputs, Occasion};
 use crate::config::{App, Behavior};
 use crate::error::SidecarError;
+use crate::message::outcall::{OutcallRequest, OutcallResponse};
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::{Hosts, RequestRules};
 use crate::message::response::Responder;
+use crate::runtime::tasks::lock;
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::RestartPoint;
 
@@ -40,6 +46,12 @@ const PLACE: Place = Place {
     until: UnixMillis(0),
 };
 
+/// How long an outcall waits for its 504, so that another can be seen to overlap with it.
+const OUTCALL_TIME: Duration = Duration::from_millis(50);
+
+/// The most outcalls that are noted between two looks.
+const NOTED_OUTCALLS: usize = 64;
+
 /// One start of an app.
 pub struct SoloApp {
     caller: Caller,
@@ -47,6 +59,21 @@ pub struct SoloApp {
     blobs: Arc<BlobStore>,
     instance: Instance,
     occasion: Occasion,
+    app: App,
+    ports: Option<Ports>,
+    outcalls: Mutex<Vec<SoloOutcall>>,
+}
+
+/// An outcall that the app has made. Nothing was sent.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SoloOutcall {
+    /// What a replica would vote for.
+    pub request: OutcallRequest,
+    /// Whether it was made during a POST, PUT, PATCH or DELETE. It then got the 504, and else the 503.
+    pub is_in_write: bool,
+    /// Whether the app made another before it had the response.
+    pub overlaps: bool,
 }
 
 /// A complete response.
@@ -110,6 +137,9 @@ impl SoloApp {
         let instances = Instances::supervised(directory.join("instance"));
         Ok(Self {
             instance: instances.advance(),
+            app: app.clone(),
+            ports: None,
+            outcalls: Mutex::default(),
             caller: Caller::new(CallerParts {
                 client: AppClient::new(address, host, responder.clone(), app.timeout),
                 inputs: Inputs::open_with(&app, Behavior::LATEST)?.watching(&app, outbound)?,
@@ -128,6 +158,29 @@ impl SoloApp {
                 Occasion::New
             },
         })
+    }
+
+    /// Listens at the ports of these upstreams. This must precede the start of the app.
+    ///
+    /// # Errors
+    /// If a port is taken, or a file cannot be written.
+    pub fn open_upstreams(mut self, upstreams: &[Upstream]) -> Result<Self, SidecarError> {
+        self.ports = Ports::open(upstreams)?;
+        self.caller.inputs().lead_to(&self.app, upstreams)?;
+        Ok(self)
+    }
+
+    /// The outcalls since the last look.
+    pub fn take_outcalls(&self) -> Vec<SoloOutcall> {
+        let refusals = self.ports.iter().flat_map(Ports::take_refusals);
+        let outside = refusals.filter_map(|it| it.request).map(|it| SoloOutcall {
+            request: Arc::unwrap_or_clone(it),
+            is_in_write: false,
+            overlaps: false,
+        });
+        outside
+            .chain(std::mem::take(&mut *lock(&self.outcalls)))
+            .collect()
     }
 
     /// Absent if the app has its own time and randomness.
@@ -166,7 +219,18 @@ impl SoloApp {
         sent.headers_mut().insert("byzantine-seed", public);
         let sent = Outgoing::in_memory(sent);
         stamp.begin(self.caller.inputs(), self.occasion);
-        let called = self.caller.call(sent, &self.instance, ordinal).await;
+        let is_write = matches!(&*request.method, "POST" | "PUT" | "PATCH" | "DELETE");
+        let desk = self
+            .ports
+            .as_ref()
+            .filter(|_| is_write)
+            .map(Ports::open_desk);
+        let waiting = self.caller.inputs().upstreams();
+        let called = tokio::select! {
+            called = self.caller.call(sent, &self.instance, ordinal) => called,
+            never = fail_outcalls(desk, waiting.as_deref(), &self.outcalls) => match never {},
+        };
+        waiting.inspect(|it| it.set_waiting(false));
         let received = called.map_err(|failure| self.explain(&failure))?;
         let (status, headers) = (received.response.status, received.response.headers.clone());
         let mut answer = (self.responder).answer_admitted(PLACE, &request, &base, received);
@@ -234,6 +298,37 @@ impl SoloApp {
             CallFailure::Unreachable { .. } => SoloFailure::Unreachable(cause),
             _ => SoloFailure::Dropped(cause),
         }
+    }
+}
+
+async fn fail_outcalls(
+    desk: Option<Desk>,
+    waiting: Option<&UpstreamFile>,
+    noted: &Mutex<Vec<SoloOutcall>>,
+) -> Infallible {
+    let Some(mut desk) = desk else {
+        return std::future::pending().await;
+    };
+    loop {
+        let asked = desk.next().await;
+        waiting.inspect(|it| it.set_waiting(true));
+        // As it would be if the app responded without waiting for it.
+        let position = {
+            let mut noted = lock(noted);
+            noted.truncate(NOTED_OUTCALLS - 1);
+            noted.push(SoloOutcall {
+                request: OutcallRequest::clone(&asked.request),
+                is_in_write: false,
+                overlaps: false,
+            });
+            noted.len() - 1
+        };
+        tokio::time::sleep(OUTCALL_TIME).await;
+        if let Some(outcall) = lock(noted).get_mut(position) {
+            (outcall.is_in_write, outcall.overlaps) = (true, desk.has_more());
+        }
+        waiting.inspect(|it| it.set_waiting(false));
+        asked.respond(OutcallResponse::unrecorded());
     }
 }
 

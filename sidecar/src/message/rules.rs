@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use byzantine_behavior::Feature;
 use byzantine_config::Config;
 use byzantine_consensus::Sequence;
-use byzantine_proof::{Chain, Configuration, FieldNames};
+use byzantine_proof::{Chain, Configuration, FieldNames, Outcalls};
 
 use super::request::{ClientSignatures, Hosts, RequestRules};
 use super::response::Responder;
@@ -17,6 +17,7 @@ pub(crate) struct HttpRules {
     pub(crate) responder: Responder,
     /// What the app sees as `Host` in the sidecar's own requests, and under version 1 in all.
     pub(crate) host: String,
+    pub(crate) outcalls: Option<Outcalls>,
 }
 
 /// The rules from the first sequence on, each with the sequence after which they apply.
@@ -63,7 +64,11 @@ impl HttpRules {
         }
         let dropped = http.drop_response_headers.iter().map(String::as_str);
         let responder = Responder::new(service.clone(), rules, dropped);
-        Ok(Self { responder, host })
+        Ok(Self {
+            responder,
+            host,
+            outcalls: configuration.outcalls().cloned(),
+        })
     }
 }
 
@@ -88,7 +93,10 @@ impl RulesHistory {
             if is_revised || old.drop_request_headers != new.drop_request_headers {
                 earlier_identities = sequence;
             }
-            if old != new || before.schedules() != next.schedules() {
+            if old != new
+                || before.schedules() != next.schedules()
+                || before.outcalls() != next.outcalls()
+            {
                 let mut rules = rules_of(next)?;
                 rules.responder.set_earlier_identities(earlier_identities);
                 all.push((sequence, Arc::new(rules)));

@@ -3,11 +3,11 @@
 //! Every release refuses the method TRACE in the same way, so a vote never reaches an app.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use byzantine_consensus::{Body, Request};
-use byzantine_proof::{Membership, ReplicaId, SecretKey, Signature};
-use byzantine_recovery::{Position, Vote};
+use byzantine_consensus::{Body, ExecutionItem, OutcallVote, Request};
+use byzantine_proof::{Chain, Membership, ReplicaId, SecretKey, Signature};
+use byzantine_recovery::{PointRequest, Position, Vote};
 
-use super::point_request::is_point_request;
+use super::point_request::{is_point_request, read_point_request};
 use crate::config::limits::VOTE_LIFETIME_MS;
 use crate::message::encode;
 
@@ -45,6 +45,14 @@ struct Statement {
 /// still be forged.
 pub fn is_vote(request: &Request) -> bool {
     has_form(request) || is_point_request(request)
+}
+
+/// What an ordered call means for restart points. `None` if it is meant for the app.
+pub(crate) fn for_sidecars(item: &ExecutionItem, chain: &Chain) -> Option<PointRequest> {
+    let has_outcalls = || chain.at(item.place.sequence.0).outcalls().is_some();
+    let is_record = OutcallVote::claimed_by(&item.request).is_some() && has_outcalls();
+    let other = (is_record || is_vote(&item.request)).then_some(PointRequest::Nothing);
+    read_point_request(item, chain).or(other)
 }
 
 fn has_form(request: &Request) -> bool {

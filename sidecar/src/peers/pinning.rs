@@ -19,29 +19,34 @@ const SPKI_PREFIX: [u8; 12] = [
     0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00,
 ];
 
+/// The keys that a handshake may prove.
+#[derive(Debug)]
+pub(crate) enum Pins {
+    Only(Vec<PublicKey>),
+    /// The caller looks the key up afterwards, with [`member_of`].
+    Any,
+}
+
 /// A verifier that knows keys and nothing else.
 #[derive(Debug)]
 pub(super) struct Pinned {
-    keys: Vec<PublicKey>,
+    pins: Pins,
     provider: Arc<CryptoProvider>,
 }
 
 impl Pinned {
-    /// Believes the link keys of these members.
-    pub(super) fn new<'a>(
-        members: impl IntoIterator<Item = &'a Member>,
-        provider: &Arc<CryptoProvider>,
-    ) -> Self {
-        Self {
-            keys: members.into_iter().map(|member| member.link).collect(),
-            provider: Arc::clone(provider),
-        }
+    pub(super) fn new(pins: Pins, provider: &Arc<CryptoProvider>) -> Self {
+        let provider = Arc::clone(provider);
+        Self { pins, provider }
     }
 
     fn check(&self, certificate: &CertificateDer<'_>) -> Result<(), Error> {
         let unknown = Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure);
         let found = key_of(certificate)?;
-        let pinned = self.keys.iter().any(|key| *key.as_bytes() == found);
+        let pinned = match &self.pins {
+            Pins::Only(keys) => keys.iter().any(|key| *key.as_bytes() == found),
+            Pins::Any => true,
+        };
         if pinned { Ok(()) } else { Err(unknown) }
     }
 
@@ -57,7 +62,7 @@ impl Pinned {
 }
 
 /// The member whose link key a certificate carries.
-pub(super) fn member_of(known: &[Member], certificate: &CertificateDer<'_>) -> Option<ReplicaId> {
+pub(crate) fn member_of(known: &[Member], certificate: &CertificateDer<'_>) -> Option<ReplicaId> {
     let found = key_of(certificate).ok()?;
     let mut members = known.iter();
     let member = members.find(|member| *member.link.as_bytes() == found)?;

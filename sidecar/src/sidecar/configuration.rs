@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::identity::{address_of, keys_for};
+use super::outcalls::OutcallVoter;
 use super::points::PointMember;
 use super::purging::Purger;
 use super::successor::{later_chain, watch_successor};
@@ -26,6 +27,7 @@ use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
 use crate::message::point_request::has_requested_points;
 use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
+use crate::relay::RelayClient;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
@@ -191,6 +193,7 @@ impl Opened<'_> {
             readers: shared.readers.clone(),
             conduct: Arc::clone(seat.foundation.stores.snapshots.conduct()),
             app_timeout: seat.foundation.config.app.timeout,
+            outcalls: shared.outcalls.clone(),
         };
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,
@@ -293,8 +296,29 @@ impl Seat<'_> {
             if let Some(member) = self.point_member(shared, driver) {
                 watcher.spawn(member.run());
             }
+            if let Some(voter) = self.outcall_voter(shared) {
+                watcher.spawn(voter.run());
+            }
         }
         watcher
+    }
+
+    fn outcall_voter(&self, shared: &Shared) -> Option<OutcallVoter> {
+        let Foundation { config, stores, .. } = self.foundation;
+        let (board, key) = (
+            shared.outcalls.clone()?,
+            *self.configuration().outcalls()?.relay(),
+        );
+        let (link, epoch) = (&self.keys.link, self.membership().epoch());
+        let relay = RelayClient::new(link, epoch, (config.outbound.relay.clone(), key));
+        let relay = relay.inspect_err(
+            |error| tracing::error!(target: LOG_TARGET, %error, "cannot vote on outcalls"),
+        );
+        Some(OutcallVoter {
+            board,
+            relay: relay.ok()?,
+            blobs: Arc::clone(&stores.blobs),
+        })
     }
 
     /// `None` unless this replica has the service's version of a `Directory` app.

@@ -21,4 +21,6 @@ pub(crate) struct Blocker {
     pub(crate) call: Position,
     /// Its method and path, safe to print.
     pub(crate) summary: String,
+    /// The position and outcome of each of its outcall records.
+    pub(crate) records: Vec<String>,
 }

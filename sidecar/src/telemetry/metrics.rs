@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use byzantine_consensus::{Fallback, Reason, Rejection};
 use byzantine_proof::{Configuration, MAX_MEMBERS, Membership, ReplicaId};
-use byzantine_status::{LedgerStatus, PruningObstacle, RecentCalls, WholeStatus};
+use byzantine_status::{LedgerStatus, OutcallOutcome, PruningObstacle, RecentCalls, WholeStatus};
 use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
     IntGaugeVec, Opts, Registry, TextEncoder,
@@ -78,6 +78,8 @@ pub struct Metrics {
     request_stages: [Histogram; 3],
     app_roundtrip: Histogram,
     tentative_executions: IntCounterVec,
+    outcalls: IntCounterVec,
+    outcall_duration: HistogramVec,
     restart_point: HistogramVec,
     restart_point_waits: IntCounter,
     pub(crate) reader_calls: IntCounter,
@@ -219,6 +221,18 @@ impl Metrics {
                  or discarded.",
                 "outcome",
             )?,
+            outcalls: make.register(IntCounterVec::new(
+                Opts::new(
+                    "outcalls_total",
+                    "Outcalls of this replica's app, by upstream and outcome. Replays do not count.",
+                ),
+                &["upstream", "outcome"],
+            ))?,
+            outcall_duration: make.histograms(
+                "outcall_duration_seconds",
+                "Time that the app waits for the outcome of an outcall, and all requests with it.",
+                "upstream",
+            )?,
             restart_point: make.histograms(
                 "restart_point_seconds",
                 "Duration of the phases of a Directory app's restart points: stop, snapshot and start.",
@@ -344,6 +358,24 @@ impl Metrics {
     /// The app answered, or did not in time.
     pub fn app_roundtrip(&self, duration: Duration) {
         self.app_roundtrip.observe(duration.as_secs_f64());
+    }
+
+    pub(super) fn expect_outcalls(&self, upstream: &str) {
+        self.outcall_duration.with_label_values(&[upstream]);
+        for &outcome in OutcallOutcome::ALL {
+            // A record does not name its upstream.
+            let is_named = outcome != OutcallOutcome::Unused;
+            let labels = [if is_named { upstream } else { "" }, outcome.name()];
+            self.outcalls.with_label_values(&labels);
+        }
+    }
+
+    pub(super) fn outcall(&self, upstream: &str, outcome: OutcallOutcome, took: Option<Duration>) {
+        (self.outcalls.with_label_values(&[upstream, outcome.name()])).inc();
+        if let Some(took) = took {
+            let series = self.outcall_duration.with_label_values(&[upstream]);
+            series.observe(took.as_secs_f64());
+        }
     }
 
     /// A `Directory` app has passed a restart point, with these phases.

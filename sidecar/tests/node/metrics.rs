@@ -13,6 +13,7 @@ fn the_metrics_are_those_of_the_golden_file() {
     let mut schedule = ScheduleStatus::default();
     schedule.name.push_str("NAME");
     telemetry.set_schedules(vec![schedule]);
+    telemetry.expect_outcalls(["NAME"]);
     let text = String::from_utf8(telemetry.metrics().to_text().unwrap()).unwrap();
     let series = text.lines().filter(|line| !line.contains("_bucket{"));
     let names: String = series.map(|line| name(line) + "\n").collect();

@@ -22,6 +22,7 @@ const SIDECAR_ORDER: &[&str] = &[
     "admin",
     "gateway",
     "driver",
+    "relay",
     "peers",
     "transfer",
     "enrolment",

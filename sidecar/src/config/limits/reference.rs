@@ -197,6 +197,7 @@ fn page() -> String {
         + &history()
         + &reconfiguration()
         + &schedules()
+        + &outcalls()
         + &voiding()
         + &evidence()
         + &tools()
@@ -334,6 +335,23 @@ fn sizing_table() -> String {
         writeln!(text, "| {when} | {what} | {:.0} |", megabytes(bytes)).unwrap();
     }
     text
+}
+
+fn outcalls() -> String {
+    use crate::message::outcall::{OUTCALL_BODY_BYTES, OUTCALL_HEAD_BYTES};
+    use byzantine_consensus::limits::OUTCALLS;
+    let (upstreams, body, head) = (
+        byzantine_config::Upstream::MAX,
+        OUTCALL_BODY_BYTES >> 20,
+        OUTCALL_HEAD_BYTES >> 10,
+    );
+    format!(
+        "\n## Outcalls\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | upstreams of one service | {upstreams} | the manifest is refused |\n\
+         | [outcalls](outcalls.md) of one request | {OUTCALLS} | further ones get a 504, and are not sent |\n\
+         | an outcall | {body} MiB of body, {head} KiB of head | it gets a 413 or a 431, and is not sent |\n\
+         | its response | the same | the app gets a 504, although the call has run |\n"
+    )
 }
 
 fn schedules() -> String {

@@ -4,6 +4,7 @@
 //! working on it and gets the next call afterwards, so that its state is always known.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -21,6 +22,7 @@ use super::failure::CallFailure;
 use super::health::Health;
 use super::idleness::{Idleness, has_watcher, wait_until_idle};
 use super::instance::{Callee, Instance, Instances};
+use super::outcalls::Outcalls;
 use super::outgoing::Outgoing;
 use super::output_marks::{OutputMarks, Work};
 use super::probe::Prober;
@@ -108,6 +110,8 @@ pub(in crate::executor) struct Caller {
     /// Whether it calls a reader, beside which others run.
     is_reader: bool,
     marks: OutputMarks,
+    /// Absent without upstreams.
+    outcalls: Option<Outcalls>,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -186,6 +190,7 @@ impl Caller {
             reader_paths: None,
             is_reader: false,
             marks: OutputMarks::of_app(),
+            outcalls: None,
         }
     }
 
@@ -272,6 +277,10 @@ impl Caller {
 
     pub(in crate::executor) const fn page(&self) -> Option<&Page> {
         self.inputs.page()
+    }
+
+    pub(in crate::executor) const fn outcalls(&mut self) -> &mut Option<Outcalls> {
+        &mut self.outcalls
     }
 
     /// Which writes the files of a `Directory` app contain.
@@ -418,6 +427,8 @@ impl Caller {
         ordinal: u64,
     ) -> io::Result<Option<Outgoing>> {
         let rules = self.client.use_rules_at(item.place.sequence);
+        let outcalls = self.outcalls.as_ref();
+        let attempt = outcalls.map(|it| Box::new(it.attempt(execution, item, Arc::clone(&rules))));
         let (request, host, rules) = (&item.request, &rules.host, rules.responder.rules());
         let stamp = Stamp::new(execution.batch, item.place, ordinal);
         let Some(head) = stamp.request(&self.inputs, rules, host, request, ()) else {
@@ -431,12 +442,16 @@ impl Caller {
             }
             Body::Blob(blob) => {
                 let request = http::Request::from_parts(head, self.blobs.reader(blob)?);
-                return Ok(Some(Outgoing::streamed(request)));
+                return Ok(Some(Outgoing {
+                    attempt,
+                    ..Outgoing::streamed(request)
+                }));
             }
         };
         let request = http::Request::from_parts(head, body);
         let mut outgoing = Outgoing::in_memory(request);
         outgoing.turn = self.turn(execution, item, ordinal);
+        outgoing.attempt = attempt;
         Ok(Some(outgoing))
     }
 
@@ -459,7 +474,7 @@ impl Caller {
     /// Sends a call. One that exceeds `app.timeout` continues as the late call.
     pub(in crate::executor) async fn call(
         &mut self,
-        request: Outgoing,
+        mut request: Outgoing,
         instance: &Instance,
         ordinal: u64,
     ) -> CallResult {
@@ -469,14 +484,12 @@ impl Caller {
         let call = CallProgress::new(&self.blobs, self.is_reader);
         let progress = call.progress.clone();
         let exchange = async move {
-            client
-                .call(
-                    request,
-                    Callee::new(&instances, &sent_to),
-                    call,
-                    late_timeout,
-                )
-                .await
+            let (attempt, callee) = (request.attempt.take(), Callee::new(&instances, &sent_to));
+            let exchange = pin!(client.call(request, callee, call, late_timeout));
+            match attempt {
+                Some(attempt) => Box::pin(attempt.during(exchange)).await,
+                None => exchange.await,
+            }
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
         let could_reuse = self.client.reuses();

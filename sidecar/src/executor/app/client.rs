@@ -130,7 +130,11 @@ impl AppClient {
         responder: Responder,
         app_timeout: Duration,
     ) -> Self {
-        let history = Arc::new(RulesHistory::new(HttpRules { responder, host }));
+        let history = Arc::new(RulesHistory::new(HttpRules {
+            responder,
+            host,
+            outcalls: None,
+        }));
         Self {
             sockets: ListeningSockets::of(&address),
             rules: Mutex::new((Arc::clone(&history), history.current())),

@@ -42,6 +42,10 @@ pub(in crate::executor) enum CallFailure {
     /// executed.
     #[error("the call failed on a reused connection")]
     OnReuse,
+    /// The app did not wait for the outcome of an outcall, or this replica cannot know that outcome:
+    /// it may have been executed in part.
+    #[error("the app did not get the outcome of an outcall")]
+    WithoutOutcome,
     /// A worker of an app with readers has died within a transaction, which no reader can roll back.
     #[error("a process of the app ended within a transaction, and left {}", byzantine_status::inert(&.0.to_string_lossy()))]
     Unfinished(std::path::PathBuf),
@@ -108,7 +112,11 @@ impl CallFailure {
 
     /// Whether it says nothing about the call, so that it uses up none of its attempts.
     pub(in crate::executor) fn is_blameless(&self) -> bool {
-        !self.may_have_run() || matches!(self, Self::BodyUnreadable(_) | Self::OnReuse)
+        !self.may_have_run()
+            || matches!(
+                self,
+                Self::BodyUnreadable(_) | Self::OnReuse | Self::WithoutOutcome
+            )
     }
 
     /// Whether the app may have executed the call.

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::Method;
 use http_body_util::{Either, Full};
 
+use super::outcalls::Attempt;
 use super::plain::Head;
 use super::reuse::Turn;
 use crate::storage::blobs::BlobReader;
@@ -21,6 +22,8 @@ pub(in crate::executor) struct Outgoing {
     pub(in crate::executor) plain: Option<(Head, Bytes)>,
     /// Present if it may share a connection with the calls beside it.
     pub(in crate::executor) turn: Option<Turn>,
+    /// Present if the app has upstreams.
+    pub(in crate::executor) attempt: Option<Box<Attempt>>,
 }
 
 impl Outgoing {
@@ -31,6 +34,7 @@ impl Outgoing {
             plain: is_short.then(|| (Head::of(&request, body.len()), body.clone())),
             request: request.map(|body| Either::Left(Full::new(body))),
             turn: None,
+            attempt: None,
         }
     }
 
@@ -39,6 +43,7 @@ impl Outgoing {
             request: request.map(Either::Right),
             plain: None,
             turn: None,
+            attempt: None,
         }
     }
 

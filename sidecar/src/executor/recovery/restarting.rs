@@ -20,6 +20,9 @@ const HUNG: &str = "The app has stopped responding. Restart it, and keep its dat
 const FAILED_ON_REUSE: &str = "A call failed on a reused connection, and may have been executed. \
     Restart the app: it is rebuilt by replay.";
 
+const WITHOUT_OUTCOME: &str = "The app did not get the outcome of an outcall. \
+    Restart the app: it is rebuilt by replay.";
+
 pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay differs after a write that had failed. \
     Restart the app: it is rebuilt without that write.";
 
@@ -77,7 +80,9 @@ impl Tracker {
                 self.state = AppState::Invalid { instance };
             }
             ReplayError::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
-            ReplayError::Call(CallFailure::OnReuse) => self.doubt(app, instance).await,
+            ReplayError::Call(failure @ (CallFailure::OnReuse | CallFailure::WithoutOutcome)) => {
+                self.doubt(app, instance, &failure).await;
+            }
             error => self.replay_failed(app, instance, &error).await,
         }
     }
@@ -151,9 +156,13 @@ impl Tracker {
 
     /// This instance may or may not have executed a call, through no fault of that call. All replicas
     /// may be in that state at once, so later calls wait instead of losing their answers.
-    pub(super) async fn doubt(&mut self, app: &mut Caller, instance: Instance) {
+    pub(super) async fn doubt(&mut self, app: &mut Caller, instance: Instance, why: &CallFailure) {
         if app.kind().is_replayed() {
-            self.restart(app, instance, FAILED_ON_REUSE).await;
+            let detail = match why {
+                CallFailure::OnReuse => FAILED_ON_REUSE,
+                _ => WITHOUT_OUTCOME,
+            };
+            self.restart(app, instance, detail).await;
         } else {
             self.forget_state();
         }

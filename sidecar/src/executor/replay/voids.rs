@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use byzantine_consensus::{Execution, ExecutionItem, Sequence};
+use byzantine_consensus::limits::OUTCALLS;
+use byzantine_consensus::{Body, Execution, ExecutionItem, OutcallVote, Sequence};
 use byzantine_proof::Chain;
 use byzantine_recovery::Position;
 use byzantine_recovery::replay::Event;
+use byzantine_status::OutcallOutcome;
 use tokio::sync::watch;
 
 use super::Replayer;
@@ -15,6 +17,7 @@ use crate::executor::app::failure::ReplayError;
 use crate::executor::app::health::Health;
 use crate::executor::app::stamp::{ordinal, summary};
 use crate::executor::replay::check::{has_failed, is_write};
+use crate::message::outcall::OutcallResponse;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::void_log::{VoidLog, position};
 use crate::submission::voids::{Blocker, VoidView};
@@ -252,10 +255,36 @@ impl Replayer {
 
     /// The replay has stopped at this write, which an administrator may void.
     pub(super) fn offer_void(&mut self, item: &ExecutionItem) {
+        let blocker = Blocker {
+            call: position(item),
+            summary: summary(item),
+            records: self.records_after(item.place.sequence),
+        };
         if let Some(voids) = &mut self.voids {
-            let (call, summary) = (position(item), summary(item));
-            voids.blocker = Some(Blocker { call, summary });
+            voids.blocker = Some(blocker);
         }
+    }
+
+    /// The position and outcome of each record that follows a request. These few reads may block, because
+    /// the replay has ended.
+    fn records_after(&self, request: Sequence) -> Vec<String> {
+        let describe = |number| {
+            let batches = self
+                .history
+                .calls_from(request + u64::from(number), 1)
+                .ok()?;
+            let record = batches.first()?.items.first()?;
+            let outcall = OutcallVote::claimed_by(&record.request)?.outcall;
+            let outcome = match &record.request.body {
+                Body::Inline(body) => match OutcallResponse::of_record(body) {
+                    (response, OutcallOutcome::Responded) => response.status.to_string(),
+                    (_, failure) => failure.name().to_owned(),
+                },
+                Body::Blob(_) => OutcallOutcome::Responded.name().to_owned(),
+            };
+            (outcall.batch.sequence == request).then(|| format!("{} {outcome}", position(record)))
+        };
+        (1..=OUTCALLS).map_while(describe).collect()
     }
 
     /// Whether the write at which the last replay stopped has become void. It is reported once.

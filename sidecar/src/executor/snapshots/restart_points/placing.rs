@@ -17,7 +17,7 @@ use crate::error::LedgerError;
 use crate::executor::acknowledged::AcknowledgedWrites;
 use crate::executor::app::stamp::ordinal;
 use crate::message::point_request::{has_requested_points, is_point_request, read_point_request};
-use crate::message::void_vote::is_vote;
+use crate::message::void_vote::for_sidecars;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::ledger::{History, call_range};
@@ -186,8 +186,7 @@ fn show(finder: &mut PointFinder, batch: &Execution, chain: &Chain) {
     let mut items = batch.items.iter();
     finder.observe(calls, |call| {
         let item = items.find(|it| ordinal(it) == Some(call))?;
-        let vote = || is_vote(&item.request).then_some(PointRequest::Nothing);
-        read_point_request(item, chain).or_else(vote)
+        for_sidecars(item, chain)
     });
 }
 

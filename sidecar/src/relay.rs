@@ -1,0 +1,16 @@
+//! Both ends of the protocol between the sidecars and a relay. `byz relay` supplies the rest.
+//!
+//! Each vote has a TLS connection of its own, in which the sidecar proves its link key and the relay the
+//! key in the configuration. A vote is not signed, so nobody can present it a second time.
+
+mod client;
+mod server;
+mod wire;
+
+pub(crate) use client::{RelayClient, Unrecorded};
+pub use server::{Surroundings, serve};
+pub use wire::decodes;
+
+pub use crate::message::outcall::{
+    OUTCALL_BODY_BYTES, OutcallFailure, OutcallRequest, OutcallResponse,
+};
