@@ -32,6 +32,7 @@ pub mod message;
 pub mod metrics;
 pub mod namespace;
 pub mod network;
+pub mod outcalls;
 pub mod overload;
 pub mod pod;
 pub mod ports;

@@ -1,0 +1,72 @@
+"""Calls an upstream for each POST, and stores the results in a file. GET lists them all.
+
+The fields of a POST, all optional:
+  calls    how many outcalls to make [1]
+  note     a text to send
+  padding  how many bytes the upstream should add to its response
+  timeout  the client's timeout, in seconds
+  differ   the replicas that ask for other bytes
+  poison   a file; if it exists, the app crashes after its outcalls
+
+Like many apps, it has a default URL for the upstream, which is its first argument.
+"""
+
+import http.client
+import json
+import os
+import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Any
+
+URL = os.environ.get("PAYMENTS_URL", sys.argv[1])
+RESULTS = Path("results.json")
+
+
+def stored() -> list[object]:
+    return json.loads(RESULTS.read_text()) if RESULTS.exists() else []
+
+
+def charge(order: dict[str, Any], number: int) -> dict[str, object]:
+    body = {"number": number, "note": order.get("note"), "padding": order.get("padding", 0)}
+    if (replica := int(os.environ["BYZANTINE_REPLICA"])) in order.get("differ", []):
+        body["replica"] = replica
+    address = URL.removeprefix("http://")
+    connection = http.client.HTTPConnection(address, timeout=order.get("timeout"))
+    try:
+        headers = {"Authorization": "Bearer placeholder"}
+        connection.request("POST", "/charges", json.dumps(body), headers)
+        response = connection.getresponse()
+        return {"status": response.status, "body": response.read().decode()}
+    except (OSError, http.client.HTTPException) as error:
+        return {"error": type(error).__name__}
+    finally:
+        connection.close()
+
+
+class Payer(BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        order = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        earlier = stored()
+        results = [charge(order, len(earlier) + it) for it in range(order.get("calls", 1))]
+        if os.path.exists(order.get("poison", "")):
+            os._exit(1)
+        RESULTS.with_suffix(".new").write_text(json.dumps([*earlier, *results]))
+        RESULTS.with_suffix(".new").replace(RESULTS)
+        self.respond(results)
+
+    def do_GET(self) -> None:
+        self.respond(stored())
+
+    def respond(self, document: object) -> None:
+        body = json.dumps(document).encode()
+        self.send_response(200)
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format: str, *args: object) -> None:
+        pass
+
+
+HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Payer).serve_forever()
