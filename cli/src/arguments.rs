@@ -36,6 +36,8 @@ use crate::commands::purge::PurgeArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::reconfigure::ReconfigureArguments;
 use crate::commands::recover::RecoverArguments;
+#[cfg(target_os = "linux")]
+use crate::commands::relay::RelayArguments;
 use crate::commands::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::run::{RunArguments, SidecarArguments};
@@ -45,8 +47,8 @@ use crate::commands::status::StatusArguments;
 use crate::commands::unsupported::{
     Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
     Ignored as ExportArguments, Ignored as GuardArguments, Ignored as MigrateArguments,
-    Ignored as ReconfigureArguments, Ignored as RunArguments, Ignored as SidecarArguments,
-    Ignored as VerifyBackupArguments,
+    Ignored as ReconfigureArguments, Ignored as RelayArguments, Ignored as RunArguments,
+    Ignored as SidecarArguments, Ignored as VerifyBackupArguments,
 };
 use crate::commands::verify::VerifyArguments;
 #[cfg(target_os = "linux")]
@@ -148,6 +150,8 @@ pub(crate) enum Command {
     Status(StatusArguments),
     /// Change the members, keys or settings of a running service
     Reconfigure(Box<ReconfigureArguments>),
+    /// Send the app's calls to other services, with their credentials
+    Relay(RelayArguments),
     /// Take a certified snapshot of a Directory app now
     Snapshot(SnapshotArguments),
     /// Apply a command to the app's files, once and on all replicas
@@ -176,7 +180,7 @@ pub(crate) enum Command {
     Audit(AuditArguments),
     /// Compare latency and throughput with the unreplicated app
     Bench(BenchArguments),
-    /// Generate the secret keys of a replica or a client
+    /// Generate the secret keys of a replica, a client or a relay
     Keygen(KeygenArguments),
     /// Convert the data of an early release to the current format
     Migrate(MigrateArguments),

@@ -23,6 +23,8 @@ pub(crate) mod purge;
 #[cfg(target_os = "linux")]
 pub(crate) mod reconfigure;
 pub(crate) mod recover;
+#[cfg(target_os = "linux")]
+pub(crate) mod relay;
 pub(crate) mod replace;
 #[cfg(target_os = "linux")]
 pub(crate) mod run;

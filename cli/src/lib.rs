@@ -30,7 +30,9 @@ use std::process::ExitCode;
 
 use crate::arguments::{Arguments, Command};
 #[cfg(target_os = "linux")]
-use crate::commands::{audit, bench, doctor, export, migrate, reconfigure, run, verify_backup};
+use crate::commands::{
+    audit, bench, doctor, export, migrate, reconfigure, relay, run, verify_backup,
+};
 use crate::commands::{
     backup, call, check, evidence, exec, keygen, online_backup, policy, proxy, purge, recover,
     replace, snapshot, status, verify, void,
@@ -84,6 +86,8 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Migrate(arguments) => migrate::execute(&arguments),
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Relay(arguments) => block_on(relay::execute(arguments)),
         Command::Recover(arguments) => block_on(recover::execute(&arguments)),
         Command::Snapshot(arguments) => block_on(snapshot::execute(arguments)),
         Command::Exec(arguments) => block_on(exec::execute(arguments)),

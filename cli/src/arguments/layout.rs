@@ -6,7 +6,7 @@ pub(super) const GROUPS: [(&str, &str); 4] = [
     ("Verify", "policy proxy verify evidence audit"),
     (
         "Operate",
-        "reconfigure replace snapshot void keygen migrate",
+        "reconfigure replace relay snapshot void keygen migrate",
     ),
     (
         "Data and backups",

@@ -8,12 +8,15 @@ use bytes::Bytes;
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt as _, Either, Full, Limited};
 use hyper::body::Incoming;
-use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::{
+    ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream,
+};
 use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
+use tower::Service as _;
 
 use crate::error::CliError;
 use connector::Connector;
@@ -37,6 +40,9 @@ const MAX_FIELDS: usize = 1100;
 const SHORTEST_POOL_LIFETIME: Duration = Duration::from_millis(500);
 
 type Outgoing = Either<Full<Bytes>, Upload>;
+
+/// A connection that belongs to no pool.
+pub(crate) type Stream = MaybeHttpsStream<TokioIo<early_response::Stream>>;
 
 /// A client that keeps connections.
 #[derive(Clone)]
@@ -105,6 +111,11 @@ impl HttpClient {
             .map_err(|source| CliError::NoAuthorities { source })
     }
 
+    /// A client that trusts exactly these authorities.
+    pub(crate) fn with_roots(roots: RootCertStore) -> Self {
+        Self::trusting(tls().with_root_certificates(roots), None)
+    }
+
     fn trusting(
         tls: ConfigBuilder<ClientConfig, WantsClientCert>,
         tunnels: Option<Arc<dyn Tunnels>>,
@@ -123,6 +134,15 @@ impl HttpClient {
         if pool.created.elapsed() > SHORTEST_POOL_LIFETIME {
             *pool = Pool::new(pool.connector.clone());
         }
+    }
+
+    /// Opens a new connection to the host of `url`, and completes its TLS handshake.
+    pub(crate) async fn connect(&self, url: &Uri) -> Result<Stream, TransportError> {
+        // The connector is always ready.
+        let connecting = self.pool().connector.call(url.clone());
+        connecting.await.map_err(|error| {
+            TransportError(format!("{CANNOT_CONNECT}: {}", innermost(&*error))).reaching(url)
+        })
     }
 
     fn pool(&self) -> MutexGuard<'_, Pool> {
@@ -235,6 +255,17 @@ pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
         Some("http" | "https") => Err(refused("it has no host")),
         _ => Err(refused("it does not start with http:// or https://")),
     }
+}
+
+/// Reads a URL that must have no path or query.
+pub(crate) fn parse_gateway(text: &str) -> Result<Uri, CliError> {
+    let url = parse_url(text)?;
+    if url.path() != "/" || url.query().is_some() {
+        return Err(CliError::GatewayPath {
+            url: text.to_owned(),
+        });
+    }
+    Ok(url)
 }
 
 /// The URL with the scheme and host of `url`, and this valid path and query.

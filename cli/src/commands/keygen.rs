@@ -1,4 +1,4 @@
-//! `byz keygen`: the three secret keys of a replica, or the signing key of a client.
+//! `byz keygen`: the three secret keys of a replica, or the signing key of a client or a relay.
 
 #[cfg(target_os = "linux")]
 mod replica;
@@ -24,15 +24,23 @@ The output holds only public keys. Send it to whoever runs `byz reconfigure prop
 Examples:
   byz keygen /var/lib/byzantine/keys > r2.pub
   byz keygen --next /var/lib/byzantine/keys > r2.pub
-  byz keygen --client ada.pem")]
+  byz keygen --client ada.pem
+  byz keygen --relay relay.pem")]
 pub(crate) struct KeygenArguments {
     /// The directory for the keys; created if missing
-    #[arg(required_unless_present = "client", value_parser = crate::files::named_path())]
+    #[arg(required_unless_present_any = ["client", "relay"])]
+    #[arg(value_parser = crate::files::named_path())]
     directory: Option<PathBuf>,
     /// Instead, write a client's signing key to this file, for --identity, and print its public key
     #[arg(long, value_name = "FILE", conflicts_with_all = ["directory", "next"])]
     #[arg(value_parser = crate::files::named_path())]
     client: Option<PathBuf>,
+    /// Instead, write the key of `byz relay` to this file, and print its public key, for
+    /// spec.outbound.relay.publicKey
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["directory", "next", "client"])]
+    #[arg(value_parser = crate::files::named_path())]
+    #[allow(clippy::doc_markdown, reason = "this is a help text")]
+    relay: Option<PathBuf>,
     /// Generate the keys that replace those in the directory once a reconfiguration lists them;
     /// if they exist already, print them again
     #[arg(long, conflicts_with = "show")]
@@ -46,8 +54,11 @@ pub(crate) struct KeygenArguments {
 }
 
 pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError> {
+    if let Some(file) = &arguments.relay {
+        return single_key(arguments, file, "relay");
+    }
     match (&arguments.client, &arguments.directory) {
-        (Some(file), _) => of_client(arguments, file),
+        (Some(file), _) => single_key(arguments, file, "client"),
         #[cfg(target_os = "linux")]
         (None, Some(directory)) => replica::of_replica(arguments, directory),
         #[cfg(not(target_os = "linux"))]
@@ -56,16 +67,17 @@ pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError>
     }
 }
 
-fn of_client(arguments: &KeygenArguments, file: &Path) -> Result<ExitCode, CliError> {
+/// `owner` names the public key in JSON output.
+fn single_key(arguments: &KeygenArguments, file: &Path, owner: &str) -> Result<ExitCode, CliError> {
     let secret = if arguments.show {
         identity::read(file)?
     } else {
         identity::generate(file)?
     };
-    let client = secret.public_key().to_base64();
+    let public = secret.public_key().to_base64();
     match arguments.output {
-        OutputFormat::Json => output::print_json(&json!({"client": client})),
-        OutputFormat::Text => output::print(client),
+        OutputFormat::Json => output::print_json(&json!({owner: public})),
+        OutputFormat::Text => output::print(public),
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -19,7 +19,7 @@ use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::client::http_client::{is_readable, parse_url};
+use crate::client::http_client::{is_readable, parse_gateway};
 use crate::client::{Client, ClientOptions};
 use crate::error::CliError;
 use crate::files::spool::Quota;
@@ -172,12 +172,7 @@ async fn accept(listener: &TcpListener) -> TcpStream {
 }
 
 fn gateway(text: &str) -> Result<Uri, CliError> {
-    let url = parse_url(text)?;
-    if url.path() != "/" || url.query().is_some() {
-        return Err(CliError::GatewayPath {
-            url: text.to_owned(),
-        });
-    }
+    let url = parse_gateway(text)?;
     if is_readable(&url) {
         output::warn(format_args!(
             "requests to {url} are not encrypted: use https://"

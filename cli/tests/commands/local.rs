@@ -19,7 +19,7 @@ pub(crate) struct Project {
 }
 
 /// A `byz run` that is ready. Dropping it stops it.
-pub(crate) struct Run(Child);
+pub(crate) struct Run(pub(crate) Child);
 
 impl Project {
     pub(crate) fn new() -> Self {

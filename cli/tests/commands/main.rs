@@ -63,6 +63,8 @@ mod readers;
 #[cfg(target_os = "linux")]
 mod recoveries;
 #[cfg(target_os = "linux")]
+mod relay;
+#[cfg(target_os = "linux")]
 mod replace;
 #[cfg(target_os = "linux")]
 mod restart;

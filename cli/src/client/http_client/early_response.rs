@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 #[derive(Debug)]
-pub(super) struct Stream(TcpStream);
+pub(crate) struct Stream(TcpStream);
 
 pub(super) fn wrap(stream: TokioIo<TcpStream>) -> TokioIo<Stream> {
     TokioIo::new(Stream(stream.into_inner()))
