@@ -925,6 +925,45 @@ spec:
                       type: integer
                     maxItems: 16
                     type: array
+                  paths:
+                    description: |-
+                      Paths at and below which a POST, PUT, PATCH or DELETE may make outcalls. Each such request is
+                      ordered alone, and all others wait for it. Requires `upstreams`. A change is applied by a
+                      reconfiguration.
+                    items:
+                      maxLength: 200
+                      type: string
+                      x-kubernetes-validations:
+                      - message: the path must be absolute, and have only letters, digits and `/-._~`, without dot segments; write a path such as `/api/topups`, which also covers everything below it
+                        rule: self.matches('^(/|(/[-A-Za-z0-9._~]+)+/?)$') && !self.matches('/[.][.]?(/|$)')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  relay:
+                    description: |-
+                      The relay that sends the outcalls. Required with `upstreams`, except by `byz run`, which starts
+                      its own.
+                    properties:
+                      address:
+                        description: '`host:port` at which the sidecars reach the relay.'
+                        maxLength: 260
+                        type: string
+                        x-kubernetes-validations:
+                        - message: it is not a lower-case host with a port; write an address such as `relay.payments:15084`
+                          rule: self.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?|\\[[0-9a-f:]+\\]):[0-9]{1,5}$') && !self.matches(':(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$')
+                      publicKey:
+                        description: |-
+                          The relay's public key, as `byz keygen --relay` prints it. A change is applied by a
+                          reconfiguration.
+                        maxLength: 44
+                        type: string
+                        x-kubernetes-validations:
+                        - message: it is not a public key of 32 bytes in base64; copy it from the output of `byz keygen --relay`
+                          rule: self.matches('^[A-Za-z0-9+/]{43}=$')
+                    required:
+                    - address
+                    - publicKey
+                    type: object
                   replays:
                     default: Allow
                     description: |-
@@ -935,7 +974,86 @@ spec:
                     - Allow
                     - Block
                     type: string
+                  upstreams:
+                    description: |-
+                      The services that the app may call through the relay. Requires `paths`, and is not allowed with
+                      `Durable` state. Each one's position decides its port, so add new ones at the end.
+                    items:
+                      description: 'An element of `spec.outbound.upstreams`: a service that the app may call through the relay.'
+                      properties:
+                        credential:
+                          description: The secret that the relay adds to each outcall. Only the relay uses it.
+                          properties:
+                            file:
+                              description: The relay's file with the header's whole value, such as `Bearer sk_live_1`.
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                              - message: it is not the path of a file; write a path such as `/run/secrets/payments`
+                                rule: self.matches('^[^\\x00-\\x1f]*[^\\x00-\\x1f/]$')
+                            header:
+                              description: The header that the relay sets or replaces, such as `Authorization`.
+                              maxLength: 100
+                              type: string
+                              x-kubernetes-validations:
+                              - message: it is not the name of a header that can hold a credential; write only the name, such as `Authorization` or `X-Api-Key`
+                                rule: self.matches('^[A-Za-z0-9!#$%&*+.^_`|~-]+$') && !self.matches('(?i)^(host|connection|content-length|keep-alive|te|trailer|transfer-encoding|upgrade)$')
+                          required:
+                          - file
+                          - header
+                          type: object
+                        env:
+                          description: |-
+                            The variable in which the app gets the URL to call. It is part of the app's environment, and
+                            changes like `app.env`.
+                          maxLength: 256
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a variable name must consist of letters, digits and _, and must not start with a digit; use a name such as `LOG_LEVEL`
+                            rule: self.matches('^[A-Za-z_][A-Za-z0-9_]*$')
+                        name:
+                          description: Its name in outcall records, the status and metrics.
+                          maxLength: 40
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name must have 1 to 40 characters from a-z, 0-9 and -, start with a letter and end with a letter or digit; use a name such as `wallet`
+                            rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                        timeout:
+                          default: 3s
+                          description: How long the relay waits for a response. All other requests wait too.
+                          maxLength: 32
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a duration from 100ms to 30s, in whole ms, s, m or h
+                            rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('100ms') && duration(self.replace(' ', '')) <= duration('30s')
+                        url:
+                          description: Where the relay sends the outcalls. A path in it is put before the app's. Only the relay uses it.
+                          maxLength: 1024
+                          type: string
+                          x-kubernetes-validations:
+                          - message: the URL must have http or https and a lower-case host, and no user, password, query, fragment or dot segment; write a URL such as `https://pay.example` or `https://pay.example/v1`, and put secrets into the file of `credential`
+                            rule: self.matches('^https?://([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\\[[0-9a-f:]+\\])(:[0-9]{1,5})?(/([-A-Za-z0-9._~!$&()*+,;=:@]|%[0-9A-Fa-f]{2})+)*/?$') && !self.matches('/([.]|%2[Ee]){1,2}(/|$)|^https?://[^/]*:(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})(/|$)')
+                      required:
+                      - env
+                      - name
+                      - url
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'outbound.upstreams: Byzantine uses this variable for something else; choose a name such as `PAYMENTS_URL`'
+                        rule: '!(self.env in [''PORT'', ''LD_PRELOAD'']) && !self.env.startsWith(''BYZANTINE_'')'
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'outbound.upstreams: two upstreams have the same name or variable; rename one of them'
+                      rule: self.all(a, self.exists_one(b, a.name == b.name || a.env == b.env))
                 type: object
+                x-kubernetes-validations:
+                - message: 'outbound.upstreams: outbound.paths and outbound.relay have no effect without an upstream; list the services that the app calls, or remove those fields'
+                  rule: (has(self.upstreams) && size(self.upstreams) > 0) || (!has(self.relay) && (!has(self.paths) || size(self.paths) == 0))
+                - message: 'outbound.paths: the app can call an upstream only during a write to one of these paths; list the paths of the requests that make outcalls, such as `/api/topups`'
+                  rule: '!has(self.upstreams) || size(self.upstreams) == 0 || (has(self.paths) && size(self.paths) > 0)'
+                - message: 'outbound.relay: outcalls need a relay, which the operator does not deploy; deploy one as in examples/kubernetes/relay.yaml, and set its address and publicKey'
+                  rule: '!has(self.upstreams) || size(self.upstreams) == 0 || has(self.relay)'
               overrides:
                 description: Settings for individual replicas, such as an independent implementation of the app.
                 items:
@@ -2114,6 +2232,14 @@ spec:
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
             - message: 'outbound.replays: a blocked replay that is only reported can lose acknowledged writes; remove `app.state.replay: Report`, or choose Allow'
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || !has(self.app.state.replay) || self.app.state.replay == ''Strict'''
+            - message: 'outbound.upstreams: the app''s environment also sets the variable of an upstream; remove it there: the app must call the upstream''s port, and not its url'
+              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || self.outbound.upstreams.all(u, (!has(self.app.env) || self.app.env.all(v, v.name != u.env)) && (!has(self.overrides) || self.overrides.all(o, !has(o.env) || o.env.all(v, v.name != u.env))))'
+            - message: 'outbound.upstreams: a Durable app cannot make outcalls; remove them and call from a worker, or use another state type'
+              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || size(self.outbound.upstreams) == 0 || self.app.state.type != ''Durable'''
+            - message: 'http.behavior: outcalls need behavior version 8; set it to 8, or remove outbound.upstreams'
+              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || size(self.outbound.upstreams) == 0 || !has(self.http.behavior) || self.http.behavior >= 8'
+            - message: 'app.port: the sidecar takes the app''s outcalls on this port; use another port, such as 8080'
+              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || self.app.port < 14100 || self.app.port >= 14100 + size(self.outbound.upstreams)'
             - message: 'purge: a ticket is good for one operation; remove it, or remove exec'
               rule: '!has(self.exec) || !has(self.purge)'
             - message: 'exec, purge: only the data of a Directory app can be changed by a command, or purged; remove the field'

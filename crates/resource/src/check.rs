@@ -201,6 +201,8 @@ impl<'a> Inspection<'a> {
             // `byz run` only warns about these, but the API server rejects them.
             self.extend(Severity::Error, service.warnings());
             self.extend(Severity::Warning, surprising_schedules(service));
+            let exposed = service.additions().outbound.exposed_credentials();
+            self.extend(Severity::Warning, exposed);
             let images = pods::invalid_images(&manifest).into_iter();
             self.extend(Severity::Warning, images.filter(is_read));
             if !service.view().app.local.command.is_empty() {

@@ -1,9 +1,13 @@
 //! `spec.outbound`: the app's connections to other services.
 
+use std::net::IpAddr;
+
 use byzantine_proof::{Outcalls, OutcallsError, PublicKey};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::format::Format;
+use crate::problem::Problem;
 use crate::text::DurationText;
 
 /// `spec.outbound`.
@@ -118,6 +122,20 @@ impl Outbound {
         all.map(|(it, port)| (it.env.clone(), port.url())).collect()
     }
 
+    /// A warning for each upstream whose credential would cross a network unencrypted.
+    pub fn exposed_credentials(&self) -> Vec<Problem> {
+        let warning = |(i, upstream): (usize, &Upstream)| {
+            let host = upstream.credential.as_ref().and(upstream.plain_host())?;
+            let is_loopback = host.parse().is_ok_and(|it: IpAddr| it.is_loopback());
+            let why = format!("the relay sends the credential to {host} without encryption");
+            let path = format!("spec.outbound.upstreams[{i}].url");
+            let next = "use https, unless the network between them is trusted";
+            (!is_loopback && host != "localhost").then(|| Problem::new(path, "http", why, next))
+        };
+        let all = self.upstreams.iter().enumerate();
+        all.filter_map(warning).collect()
+    }
+
     /// Where a sidecar in a pod takes the outcalls to each upstream.
     pub(crate) fn ports(&self) -> impl Iterator<Item = byzantine_config::Upstream> {
         let numbers = byzantine_config::Upstream::FIRST_PORT..=u16::MAX;
@@ -153,6 +171,16 @@ impl Upstream {
             url: url.into(),
             timeout: default_timeout(),
             credential: None,
+        }
+    }
+
+    /// The host of a valid URL that begins with `http://`.
+    fn plain_host(&self) -> Option<&str> {
+        let is_valid = Format::named("upstream")?.fits(&self.url);
+        let rest = self.url.strip_prefix("http://").filter(|_| is_valid)?;
+        match rest.strip_prefix('[') {
+            Some(address) => address.split(']').next(),
+            None => rest.split([':', '/']).next(),
         }
     }
 }

@@ -6,6 +6,7 @@ mod fields;
 mod http;
 mod members;
 mod operations;
+mod outcalls;
 mod pods;
 mod readers;
 mod schedules;
@@ -37,6 +38,7 @@ impl ByzantineService {
         application::check_timing(&mut findings, spec, additions);
         application::check_snapshots(&mut findings, &spec.app.state, additions);
         application::check_outbound(&mut findings, spec, &additions.outbound);
+        outcalls::check(&mut findings, spec, &additions.outbound);
         volumes::check_history(&mut findings, spec, additions);
         schedules::check(&mut findings, &additions.schedules, &spec.app.state);
         operations::check(&mut findings, spec, additions);
@@ -50,6 +52,7 @@ impl ByzantineService {
         identity(&mut findings, self);
         let (all, state) = (&self.additions().schedules, &self.spec.app.state);
         schedules::check(&mut findings, all, state);
+        outcalls::check_values(&mut findings, &self.additions().outbound);
         fields::check(&mut findings, self);
         findings.problems
     }
@@ -58,6 +61,7 @@ impl ByzantineService {
     pub fn pod_problems(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
         pods::check(&mut findings, &self.spec, self.additions());
+        outcalls::check_pods(&mut findings, &self.spec, &self.additions().outbound);
         let paths = legacy::annotations::pod_problem(&self.metadata.annotations, &self.spec.app);
         findings.problems.extend(paths);
         findings.problems

@@ -47,9 +47,10 @@ fn changes() -> Vec<Case> {
 const LEFT_TO_KUBERNETES: [&str; 1] = ["app-resources-as-a-list"];
 
 /// Mistakes in fields that `byz run` does not need.
-const ONLY_IN_PODS: [&str; 5] = [
+const ONLY_IN_PODS: [&str; 6] = [
     "app-launcher-with-files-in-tmp",
     "app-launcher-without-command",
+    "outbound-without-relay",
     "state-directory-with-files-inside",
     "state-directory-without-command",
     "state-directory-without-path",

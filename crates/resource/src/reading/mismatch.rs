@@ -50,6 +50,14 @@ impl Mismatch {
         name: &str,
         known: &'a Map<String, Value>,
     ) -> (Self, Option<&'a str>) {
+        // The other fields of that name would give the secret to every replica.
+        if location::display(path).ends_with("].credential.value") {
+            let next_step = "write it into a file that only the relay can read, and set `file`";
+            return (
+                Self::new("a manifest never holds a credential", next_step),
+                None,
+            );
+        }
         let given = plain(&excerpt(name));
         let mut names = known.keys().map(String::as_str);
         let similar = names.find(|it| strsim::osa_distance(&given, &plain(it)) <= 1);

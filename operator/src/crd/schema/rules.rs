@@ -423,6 +423,68 @@ const RULES: &[(&str, &str, &str)] = &[
          remove `app.state.replay: Report`, or choose Allow",
     ),
     (
+        "spec.outbound",
+        "(has(self.upstreams) && size(self.upstreams) > 0) \
+         || (!has(self.relay) && (!has(self.paths) || size(self.paths) == 0))",
+        "outbound.upstreams: outbound.paths and outbound.relay have no effect without an upstream; \
+         list the services that the app calls, or remove those fields",
+    ),
+    (
+        "spec.outbound",
+        "!has(self.upstreams) || size(self.upstreams) == 0 \
+         || (has(self.paths) && size(self.paths) > 0)",
+        "outbound.paths: the app can call an upstream only during a write to one of these paths; \
+         list the paths of the requests that make outcalls, such as `/api/topups`",
+    ),
+    (
+        "spec.outbound",
+        "!has(self.upstreams) || size(self.upstreams) == 0 || has(self.relay)",
+        "outbound.relay: outcalls need a relay, which the operator does not deploy; deploy one as \
+         in examples/kubernetes/relay.yaml, and set its address and publicKey",
+    ),
+    (
+        "spec.outbound.upstreams",
+        "self.all(a, self.exists_one(b, a.name == b.name || a.env == b.env))",
+        "outbound.upstreams: two upstreams have the same name or variable; rename one of them",
+    ),
+    (
+        "spec.outbound.upstreams[]",
+        "!(self.env in ['PORT', 'LD_PRELOAD']) && !self.env.startsWith('BYZANTINE_')",
+        "outbound.upstreams: Byzantine uses this variable for something else; choose a name such \
+         as `PAYMENTS_URL`",
+    ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.upstreams) || self.outbound.upstreams.all(u, \
+             (!has(self.app.env) || self.app.env.all(v, v.name != u.env)) \
+             && (!has(self.overrides) \
+                 || self.overrides.all(o, !has(o.env) || o.env.all(v, v.name != u.env))))",
+        "outbound.upstreams: the app's environment also sets the variable of an upstream; remove \
+         it there: the app must call the upstream's port, and not its url",
+    ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.upstreams) \
+         || size(self.outbound.upstreams) == 0 || self.app.state.type != 'Durable'",
+        "outbound.upstreams: a Durable app cannot make outcalls; remove them and call from a \
+         worker, or use another state type",
+    ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.upstreams) \
+         || size(self.outbound.upstreams) == 0 || !has(self.http.behavior) \
+         || self.http.behavior >= 8",
+        "http.behavior: outcalls need behavior version 8; set it to 8, or remove \
+         outbound.upstreams",
+    ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.upstreams) || self.app.port < 14100 \
+         || self.app.port >= 14100 + size(self.outbound.upstreams)",
+        "app.port: the sidecar takes the app's outcalls on this port; use another port, such as \
+         8080",
+    ),
+    (
         "spec",
         "!has(self.exec) || !has(self.purge)",
         "purge: a ticket is good for one operation; remove it, or remove exec",
@@ -457,7 +519,11 @@ const SIZE_MESSAGE: &str = "storage: the size must be a quantity of at least 64M
     or 2.5Gi";
 
 /// The formats of the durations that have had their upper limit since they were added.
-const ALWAYS_LIMITED: [&str; 2] = ["duration from 10ms to 1h", "duration from 100ms to 10m"];
+const ALWAYS_LIMITED: [&str; 3] = [
+    "duration from 10ms to 1h",
+    "duration from 100ms to 10m",
+    "duration from 100ms to 30s",
+];
 
 /// Writes all of them into the schema.
 pub(super) fn apply(root: &mut Value) {

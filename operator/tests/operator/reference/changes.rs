@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::Field;
 
 /// The fields that the operator applies by a reconfiguration. The API server does not know this.
-const RECONFIGURED: [&str; 15] = [
+const RECONFIGURED: [&str; 18] = [
     "consensus.replyQuorum",
     "faultTolerance",
     "http.behavior",
@@ -24,13 +24,16 @@ const RECONFIGURED: [&str; 15] = [
     "keyGeneration",
     "members[].incarnation",
     "members[].keys",
+    "outbound.paths",
+    "outbound.relay.publicKey",
+    "outbound.upstreams[].name",
     "overrides[].incarnation",
     "replicas",
     "schedules",
 ];
 
 /// The settings of an app version that are no fields of its `AppVersion`, and the operations.
-const SEALED: [&str; 9] = [
+const SEALED: [&str; 10] = [
     "app.agreedTiming",
     "app.connections",
     "app.readers",
@@ -39,6 +42,7 @@ const SEALED: [&str; 9] = [
     "app.state.restartEvery",
     "app.state.type",
     "exec",
+    "outbound.upstreams[].env",
     "purge",
 ];
 

@@ -1,0 +1,13 @@
+# the same name or variable
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  outbound:
+    paths: [/pay]
+    relay: {address: "relay:15084", publicKey: "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w="}
+    upstreams:
+      - {name: pay, env: A, url: "https://pay.example"}
+      - {name: pay, env: B, url: "https://pay.example"}

@@ -1,0 +1,12 @@
+# byz keygen --relay
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  outbound:
+    paths: [/pay]
+    relay: {address: "relay:15084", publicKey: "iojj3XQJ"}
+    upstreams:
+      - {name: pay, env: PAY, url: "https://pay.example"}

@@ -1,0 +1,12 @@
+# such as `relay.payments:15084`
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  outbound:
+    paths: [/pay]
+    relay: {address: "relay", publicKey: "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w="}
+    upstreams:
+      - {name: pay, env: PAY, url: "https://pay.example"}

@@ -1,0 +1,12 @@
+# uses this variable for something else
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  outbound:
+    paths: [/pay]
+    relay: {address: "relay:15084", publicKey: "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w="}
+    upstreams:
+      - {name: pay, env: PORT, url: "https://pay.example"}

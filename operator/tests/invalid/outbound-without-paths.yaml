@@ -1,0 +1,11 @@
+# only during a write to one of these paths
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  outbound:
+    relay: {address: "relay:15084", publicKey: "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w="}
+    upstreams:
+      - {name: pay, env: PAY, url: "https://pay.example"}
