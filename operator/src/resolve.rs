@@ -18,7 +18,7 @@ use crate::object::Kind;
 use crate::observed::Observed;
 use crate::render::{Parts, seed};
 use crate::revisions::Revisions;
-use crate::situation::add_timing_variable;
+use crate::situation::{add_timing_variable, add_upstream_variables};
 use crate::template;
 
 const INLINE: &str = "spec.template.spec";
@@ -92,6 +92,7 @@ pub(crate) fn resolve<'a>(
         parts.store_in(&mut service.spec.0);
     }
     add_timing_variable(&mut service.spec.0, observed);
+    add_upstream_variables(&mut service.spec.0, &observed.service.view().outbound);
     let mut observed = Cow::Borrowed(observed);
     if service.spec != observed.service.spec {
         observed.to_mut().service = service;

@@ -48,18 +48,18 @@ fn verdict(reports: &[(u32, &OutboundStatus)]) -> Verdict<OutboundReason> {
         return Verdict::yes(OutboundReason::NoOutboundCalls, message);
     }
     let destinations = listed(seen, reports.len());
-    let outbox = "record the effect in the app, and perform it from a worker outside the service";
+    let outcall = "make it an outcall with spec.outbound.upstreams, or move it to a worker";
     if reports.iter().all(|(_, it)| it.blocks_replays) {
         let message = format!(
             "the app connects to {destinations}. Every replica makes each call. Starts and \
              replays cannot connect, so a response that depends on the call cannot be replayed. \
-             Next: {outbox}"
+             Next: {outcall}"
         );
         return Verdict::no(OutboundReason::OutboundReplaysBlocked, message);
     }
     let message = format!(
         "the app connects to {destinations}. Every replica makes each call, and every replay \
-         repeats it. Next: {outbox}; or set spec.outbound.replays to Block. List the port of a \
+         repeats it. Next: {outcall}; or set spec.outbound.replays to Block. List the port of a \
          replica's own database in spec.outbound.databasePorts"
     );
     Verdict::no(OutboundReason::OutboundCallsRepeat, message)

@@ -38,6 +38,11 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
     let ready = assessment.situation.ready();
     let (quorum, n) = (assessment.quorum(), assessment.situation.sizes.replicas);
     if assessment.is_member() && voting(assessment) >= quorum && ready >= quorum {
+        if assessment.situation.awaits_outcalls() && !was_serving(assessment) {
+            let message = "the members have not agreed on spec.outbound yet, so outcalls would \
+                           fail. Next: if this persists, see the Progressing condition";
+            return Verdict::no(Reason::Starting, message);
+        }
         let unwell = match ready.saturating_sub(assessment.active()) {
             0 => String::new(),
             some => format!(", {some} of them not in step with the others"),
@@ -80,14 +85,16 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
 
 /// Whether the replicas that are starting will complete a quorum, and none was lost by accident.
 fn is_starting(assessment: &Assessment<'_>) -> bool {
-    let was_serving = assessment
-        .previous("Ready")
-        .is_some_and(|it| Reason::Serving.is(&it.reason) || Reason::QuorumLost.is(&it.reason));
     let members = assessment.members.iter();
     let hopeful =
         members.filter(|it| it.state == MemberState::Active || assessment.is_starting(it));
-    (!was_serving || assessment.situation.is_changing_versions())
+    (!was_serving(assessment) || assessment.situation.is_changing_versions())
         && count(hopeful) >= assessment.quorum()
+}
+
+fn was_serving(assessment: &Assessment<'_>) -> bool {
+    let previous = assessment.previous("Ready");
+    previous.is_some_and(|it| Reason::Serving.is(&it.reason) || Reason::QuorumLost.is(&it.reason))
 }
 
 /// What keeps replicas from being ready, apart from the steps of a normal start.

@@ -1,7 +1,7 @@
 //! What the status says about reconfigurations. The enrolment server passes its part
 //! `configuration` on to the sidecars.
 
-use byzantine_proof::Configuration;
+use byzantine_proof::{Configuration, SuccessionError};
 use byzantine_resource::Schedule;
 
 use super::wording::named;
@@ -80,6 +80,7 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> String {
         (Intent::Rotate(_), _) => "Rotating keys".to_owned(),
         (Intent::Http, _) => "Changing HTTP settings".to_owned(),
         (Intent::Schedules, _) => "Changing schedules".to_owned(),
+        (Intent::Outcalls, _) => "Changing outcalls".to_owned(),
     }
 }
 
@@ -103,6 +104,7 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
         Intent::Rotate(_) => "rotating the keys".to_owned(),
         Intent::Http => "changing spec.http".to_owned(),
         Intent::Schedules => "changing spec.schedules".to_owned(),
+        Intent::Outcalls => "changing spec.outbound".to_owned(),
     };
     Some(match next {
         Ok(next) => {
@@ -158,6 +160,10 @@ pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
             "fewer than f+1 sidecars report the current configuration. Next: check status.members \
              and restore the unhealthy replicas",
         ),
+        Blocker::Invalid(SuccessionError::OutcallsUnsupported { needed }) => stalled(&format!(
+            "outcalls need behavior version {needed}. Next: set spec.http.behavior to {needed}, or \
+             remove spec.outbound.upstreams"
+        )),
         Blocker::Invalid(error) => stalled(&format!("{error}. Next: correct the spec")),
         Blocker::Paused => Verdict::no(
             Reason::Paused,

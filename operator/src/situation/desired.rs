@@ -12,6 +12,7 @@ use kube::ResourceExt as _;
 
 use super::incarnations::Incarnations;
 use super::legacy;
+use super::outcalls::keep_ports;
 use super::version_settings::{SettingsChange, as_version};
 use crate::claim_names::ClaimNames;
 use crate::crd::switch::SwitchStatus;
@@ -220,7 +221,8 @@ impl<'a> History<'a> {
         let attempt = attempt.filter(|it| it.is_active() && it.version == origins.version);
         let label = attempt.map_or(origins.version, model);
         app.extras.connections = self.connections(label).unwrap_or(app.extras.connections);
-        let service = as_version(self.subject.service, self.revisions, label);
+        let mut service = as_version(self.subject.service, self.revisions, label);
+        keep_ports(&mut service, self.revisions, ordinal, &app);
         let subject = Subject {
             service: &service,
             ..self.subject

@@ -29,6 +29,8 @@ pub(crate) enum Intent {
     Http,
     /// The schedules differ.
     Schedules,
+    /// The calling paths, the names of the upstreams or the relay's key differ.
+    Outcalls,
 }
 
 /// Why no successor can be approved yet.
@@ -110,6 +112,9 @@ fn intents(situation: &Situation<'_>) -> Vec<Intent> {
     if situation.has_served() && schedules_differ(situation) {
         intents.push(Intent::Schedules);
     }
+    if situation.has_served() && situation.outcalls_are_due() {
+        intents.push(Intent::Outcalls);
+    }
     intents
 }
 
@@ -171,6 +176,7 @@ fn successor(
         Intent::Schedules => schedules(situation)
             .map(Change::Schedules)
             .ok_or(Blocker::Invalid(SuccessionError::Unchanged)),
+        Intent::Outcalls => Ok(Change::Outcalls(situation.wanted_outcalls().map(Box::new))),
     };
     let next = change.and_then(|change| current.successor(change).map_err(Blocker::Invalid));
     match next {

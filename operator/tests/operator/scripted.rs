@@ -21,6 +21,7 @@ mod last_copies;
 mod members;
 mod operations;
 mod ordinary;
+mod outcalls;
 mod random;
 mod readers;
 mod reapply;
