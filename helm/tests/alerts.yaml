@@ -605,3 +605,34 @@ tests:
               summary: 'n/failed has no ready replica'
               description: All requests fail. The service's Ready condition has the cause.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineservicedown
+
+  - name: one replica alone reports failed outcalls, then a first one times out, and later the relay is gone
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_fault_tolerance{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 1x60}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", upstream="pay", outcome="responded"}', values: 0+5x60}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", upstream="pay", outcome="responded"}', values: 0+5x60}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-3-0", upstream="pay", outcome="differing"}', values: 0+1x60}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", upstream="pay", outcome="timed_out"}', values: _x15 1x45}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", upstream="pay", outcome="timed_out"}', values: _x15 1x45}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", upstream="mail", outcome="no_relay"}', values: 0x40 1+1x19}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", upstream="mail", outcome="no_relay"}', values: 0x40 1+1x19}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ByzantineOutcallsFailing, exp_alerts: []}
+      - eval_time: 17m
+        alertname: ByzantineOutcallsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, upstream: pay, outcome: timed_out}
+            exp_annotations:
+              summary: 'Outcalls of n/w to pay fail (timed_out)'
+              description: The app got no response from the upstream, which may still have run the call. byz status has the next step.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineoutcallsfailing
+      - {eval_time: 35m, alertname: ByzantineOutcallsFailing, exp_alerts: []}
+      - eval_time: 45m
+        alertname: ByzantineOutcallsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, upstream: mail, outcome: no_relay}
+            exp_annotations:
+              summary: 'Outcalls of n/w to mail fail (no_relay)'
+              description: The app got no response from the upstream, which may still have run the call. byz status has the next step.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineoutcallsfailing

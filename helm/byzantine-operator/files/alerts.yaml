@@ -199,6 +199,22 @@ groups:
             Correct replicas gave different responses, and some of those requests get a 502. byz status lists
             the pages.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineresponsesdiffer
+      - alert: ByzantineOutcallsFailing
+        # More than f replicas must report it. A new series has no increase yet, so its first value
+        # counts instead.
+        expr: |
+          count by (namespace, byzantine_dev_service, upstream, outcome) (
+            increase(byzantine_outcalls_total{outcome!="responded"}[10m]) > 0
+            or (byzantine_outcalls_total{outcome!="responded"} > 0 unless byzantine_outcalls_total offset 10m))
+          > on (namespace, byzantine_dev_service) group_left
+            quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance)
+        labels: {severity: warning}
+        annotations:
+          summary: 'Outcalls of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} to {{ $labels.upstream }} fail ({{ $labels.outcome }})'
+          description: >-
+            The app got no response from the upstream, which may still have run the call. byz status has the next
+            step.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantineoutcallsfailing
   - name: byzantine-replica
     rules:
       - alert: ByzantineReplicaDiverged
