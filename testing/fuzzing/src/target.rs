@@ -24,6 +24,7 @@ mod read;
 mod read_path;
 mod reconfiguration;
 mod recovery;
+mod relay;
 mod request;
 mod response;
 mod saved;
@@ -37,7 +38,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 31] = [
+pub const DECODERS: [(&str, Check); 32] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -62,6 +63,7 @@ pub const DECODERS: [(&str, Check); 31] = [
     ("read-path", read_path::check),
     ("reconfiguration", reconfiguration::check),
     ("recovery", recovery::check),
+    ("relay", relay::check),
     ("request", request::check),
     ("response", response::check),
     ("saved", saved::check),

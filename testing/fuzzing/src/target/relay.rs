@@ -1,0 +1,13 @@
+//! The messages between a sidecar and a relay, and the body of a record. An outcall has one form, since
+//! members vote on its digest.
+
+use byzantine_sidecar::relay::{OutcallRequest, decodes};
+
+pub(super) fn check(bytes: &[u8]) {
+    let is_message = decodes(bytes);
+    if let Ok(outcall) = borsh::from_slice::<OutcallRequest>(bytes) {
+        assert!(is_message);
+        assert_eq!(borsh::to_vec(&outcall).expect("it is in memory"), bytes);
+        assert_eq!(outcall.difference(&outcall), None);
+    }
+}
