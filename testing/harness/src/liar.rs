@@ -1,19 +1,21 @@
 //! A member that says whatever a test wants, with the keys of a replica that stands still.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_consensus::{Keys, Members, Signed, Statement};
-use byzantine_proof::{Cosignature, Digest, ReplicaId};
-use byzantine_sidecar::peers::{Neighbourhood, Peers};
+use byzantine_consensus::{Frame, Keys, Members, Signed, Statement};
+use byzantine_proof::{Chain, Cosignature, Digest, HttpSettings, ReplicaId};
+use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_sidecar::runtime::interposer::Isolation;
+use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::keystore::Keystore;
+use nix::sys::signal::{Signal, kill};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use crate::eventually::eventually;
-use crate::service::Service;
+use crate::service::{Part, Service};
 
 /// Between two tries to send where a peer does not read as fast.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -30,13 +32,45 @@ pub struct Liar {
 impl Liar {
     /// Takes the place of a replica whose sidecar was paused.
     pub async fn in_place_of(service: &Service, replica: u8) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await;
+        Self::start(
+            service,
+            replica,
+            (listener.expect("a port is free"), None),
+            |_| {},
+        )
+        .await
+    }
+
+    /// Kills a replica's sidecar and takes its port too, so that it hears what the others send. The
+    /// service must have been reconfigured.
+    pub async fn replacing(service: &Service, replica: u8) -> (Self, Arc<Mutex<Vec<Frame>>>) {
+        let listener = eventually("its port is free", async || {
+            if let Some(pid) = service.pid(replica, Part::Sidecar) {
+                // It may have ended by itself.
+                let _ = kill(pid, Signal::SIGKILL);
+            }
+            TcpListener::bind(service.peer_address(replica)).await.ok()
+        });
+        let stored = Configurations::new(&service.data().join(format!("replica-{replica}/keys")));
+        let chain = stored.load(service.membership(), HttpSettings::placeholder());
+        let place = (listener.await, Some(chain.expect("the proofs are valid")));
+        let heard = Arc::new(Mutex::new(Vec::new()));
+        let shared = Arc::clone(&heard);
+        let hear = move |frame| shared.lock().expect("no holder panics").push(frame);
+        (Self::start(service, replica, place, hear).await, heard)
+    }
+
+    async fn start(
+        service: &Service,
+        replica: u8,
+        (listener, chain): (TcpListener, Option<Chain>),
+        hear: impl Fn(Frame) + Clone + Send + 'static,
+    ) -> Self {
         let id = ReplicaId(replica);
         let membership = service.membership();
         let keys = service.data().join(format!("replica-{replica}/keys"));
         let keys = Keystore::load(&keys).expect("a replica has keys");
-        let listener = TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("a port is free");
         let neighbourhood = Neighbourhood {
             membership: Arc::new(membership.clone()),
             replica: id,
@@ -47,12 +81,21 @@ impl Liar {
             isolation: Isolation::default(),
             longest_frame: usize::MAX >> 8,
         };
-        let (peers, events) = Peers::start(neighbourhood, &keys.link, listener)
-            .expect("a link key makes an identity");
+        let started = match chain {
+            Some(chain) => Peers::start_after(chain, neighbourhood, &keys.link, listener),
+            None => Peers::start(neighbourhood, &keys.link, listener),
+        };
+        let (peers, events) = started.expect("a link key makes an identity");
         let mut heard = JoinSet::new();
         for (_, mut events) in events {
-            // What the others say is nothing to it.
-            heard.spawn(async move { while events.recv().await.is_some() {} });
+            let hear = hear.clone();
+            heard.spawn(async move {
+                while let Some(event) = events.recv().await {
+                    if let PeerEvent::Frame { frame, .. } = event {
+                        hear(frame);
+                    }
+                }
+            });
         }
         let others: Vec<_> = membership.ids().filter(|other| *other != id).collect();
         for other in &others {
