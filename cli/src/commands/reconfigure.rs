@@ -21,9 +21,9 @@ use target::Target;
 /// Arguments of `byz reconfigure`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-One step changes either the members, their addresses, the HTTP settings, the schedules or the app's
-version. It takes effect once a quorum of members has approved the same text. On Kubernetes, edit
-the ByzantineService instead.
+One step changes either the members, their addresses, the HTTP settings, the schedules, the outcalls
+or the app's version. It takes effect once a quorum of members has approved the same text. On
+Kubernetes, edit the ByzantineService instead.
 
 Examples:
   byz reconfigure apply --replace 2              under byz run, in one step
@@ -55,6 +55,7 @@ Examples:
   byz reconfigure propose --config sidecar.yaml --replace 2=r2.pub --address 2=r2.example:7001
   byz reconfigure propose --config sidecar.yaml --rotate 0=r0.pub --rotate 1=r1.pub
   byz reconfigure propose --config sidecar.yaml --faults 1
+  byz reconfigure propose --config sidecar.yaml --outcalls byzantineservice.yaml
   byz reconfigure propose --admin http://127.0.0.1:15082 --max-body-bytes 500MB")]
 struct ProposeArguments {
     #[command(flatten)]

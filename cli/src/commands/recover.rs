@@ -158,6 +158,17 @@ async fn on_this_machine(arguments: &RecoverArguments) -> Result<(), CliError> {
     local::recover(arguments)
 }
 
+/// Warns of what a recovery to this configuration means for upstreams.
+fn print_outcall_risk(recovered: &byzantine_proof::Configuration, may_lose: bool) {
+    if let Some(agreed) = recovered.outcalls().filter(|_| may_lose) {
+        output::print(format_args!(
+            "The outcalls of lost requests are not undone, and a retry repeats them. Compare the \
+             app's data with that of {} before clients return.",
+            output::abridged(agreed.upstreams(), usize::MAX)
+        ));
+    }
+}
+
 /// What is left to do once the replicas are installed, for `epoch` if it is known here.
 fn print_next_steps(digest: &impl Display, epoch: Option<u64>, may_lose: bool) {
     output::print(format_args!(

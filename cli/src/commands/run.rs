@@ -1,9 +1,9 @@
 //! `byz run`: every replica of a service as processes of this machine.
 //!
 //! A replica is two processes: its sidecar, which is this program again, and its app under a
-//! guard. Each reader is one more, under a guard of its own. All of them end with this process,
-//! however it ends: sidecars and guards stop when their standard input, a pipe from here, ends. See
-//! [`crate::host::app::guard`] for what an app can do about that.
+//! guard. Each reader is one more, under a guard of its own, and so is the relay. All of them end
+//! with this process, however it ends: sidecars and guards stop when their standard input, a pipe from
+//! here, ends. See [`crate::host::app::guard`] for what an app can do about that.
 
 mod archive;
 mod backoff;
@@ -11,6 +11,7 @@ mod changes;
 mod command;
 mod configuration;
 mod creation;
+mod credentials;
 mod directory;
 mod flags;
 mod isolation;
@@ -27,6 +28,7 @@ mod quarantine;
 mod readers;
 mod readiness;
 mod reconciler;
+mod relay;
 mod replay;
 mod responses;
 mod restart;
@@ -36,6 +38,7 @@ mod sealing;
 mod shared;
 mod sidecar;
 mod supervisor;
+mod upstreams;
 mod variables;
 mod version;
 
@@ -51,12 +54,14 @@ use tokio::sync::watch;
 use crate::error::CliError;
 use crate::host::console::Console;
 use crate::host::project::{Base, ProjectArguments};
+use crate::local::reconfiguration::invalid_outcalls;
 use crate::output;
 use changes::Changes;
 use directory::{Claim, Established, RunDirectory};
 use options::ServiceOptions;
 use plan::{Consent, Plan};
 use reconciler::Reconciler;
+use relay::Relay;
 use shared::{Phase, Shared};
 use supervisor::Supervisor;
 use version::{Intent, Version};
@@ -81,6 +86,9 @@ snapshot, and only the later requests are replayed. Without -f, it need not repe
 --readers, nor with readers --crash-safe or --read-only-path. The size, --host and
 --client-signatures are kept too, unless --reconfigure is given. --archive, --own-ports, --own-pids
 and --shared-home are kept with and without -f.
+
+If the manifest has spec.outbound.upstreams, a relay is started too, and only it gets their
+credentials. Its key and its log are in the directory `relay` of the data directory.
 
 If the options, the command or the project have changed since the last run, a terminal is asked
 whether to change the service; --reconfigure and --switch answer in advance.
@@ -187,9 +195,13 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     readers::check_support(&plan)?;
     let claim = Claim::new(&plan)?;
     let intent = Intent::of(&plan, claim.changes(), &arguments.changes)?;
-    let plan = claim
-        .changes()
-        .map_or_else(|| plan.clone(), |it| it.settled(&plan));
+    let plan = match claim.changes() {
+        Some(changes) => Plan {
+            removed_upstreams: upstreams::removed(&plan)?,
+            ..changes.settled(&plan)
+        },
+        None => plan,
+    };
     let ports = ports::reserve(&plan)?;
     let Established {
         run,
@@ -206,8 +218,46 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if let Some(warning) = launch::launcher_warning(&plan, &run)? {
         output::warn(warning);
     }
+    let started = Start {
+        plan,
+        run,
+        ports,
+        serving,
+        next,
+        changes,
+        variables,
+    };
+    Box::pin(supervise(started, arguments.quiet)).await
+}
+
+/// What a run has decided before it starts any process.
+struct Start {
+    plan: Plan,
+    run: RunDirectory,
+    ports: ports::Ports,
+    serving: Version,
+    next: Option<Version>,
+    changes: Option<Changes>,
+    /// A sentence about the variables that have changed.
+    variables: Option<String>,
+}
+
+/// Runs the processes until the run ends.
+async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
+    let Start {
+        plan,
+        run,
+        ports,
+        changes,
+        ..
+    } = start;
+    let relay = Relay::prepare(&plan, &run)?;
+    let outcalls = relay
+        .as_ref()
+        .map_or(Ok(None), |it| it.outbound.agreed(it.key));
+    let outcalls = outcalls.map_err(|it| invalid_outcalls(&it))?;
     let current = current_configuration(&plan, &run, changes.as_ref());
-    let console = Console::start(arguments.quiet);
+    let console = Console::start(is_quiet);
     let phase = Arc::new(watch::Sender::new(Phase::Running));
     let members = watch::Sender::new(current.membership().clone());
     tokio::spawn(supervisor::stop_on_signals(
@@ -221,12 +271,15 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         watcher.ready(),
         members.subscribe(),
     );
-    let watching = tokio::spawn(watcher.run(variables, phase.subscribe()));
+    let relaying = relay.map(|it| it.run(members.subscribe(), console.clone(), phase.subscribe()));
+    let (relaying, announceable) = (relaying.map(tokio::spawn), watcher.announceable());
+    let watching = tokio::spawn(watcher.run(start.variables, phase.subscribe()));
     let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
     isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);
-    let mut reconciler =
-        Reconciler::new(supervisor, console.clone(), serving, next, current, members);
+    let (serving, next) = (start.serving, start.next);
+    let reconciler = Reconciler::new(supervisor, console.clone(), serving, next, current, members);
+    let mut reconciler = reconciler.calling(outcalls, announceable);
     let started = reconciler.start().await;
     if started.is_ok() {
         let mut phase = phase.subscribe();
@@ -236,8 +289,10 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         }
     }
     let ended = reconciler.finish().await;
-    // The watcher ends with the phase; a panic of its own changes nothing here.
-    let _ = watching.await;
+    for task in relaying.into_iter().chain([watching]) {
+        // It ends with the phase; a panic of its own changes nothing here.
+        let _ = task.await;
+    }
     console.end().await;
     started.and(ended).map(|()| ExitCode::SUCCESS)
 }

@@ -10,6 +10,7 @@ mod kubernetes;
 mod ledgers;
 mod operator;
 mod outbound;
+mod outcalls;
 mod page;
 mod repairs;
 mod replicas;
@@ -227,13 +228,18 @@ fn as_json(page: &Page<'_>) -> Value {
     let replicas = page.addresses.iter().zip(page.answers);
     let replica = |(address, answer)| json!({"admin": address, "status": answer});
     let replicas: Vec<Value> = replicas.map(replica).collect();
-    json!({
+    let mut document = json!({
         "state": Verdict::of(page.answers), "faultsLeft": faults_left(page.answers),
         "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(statuses),
         "oldestData": held_data::Oldest::of(page.answers, page.now_ms),
         "differences": differences::Agreed::of(page.answers, statuses),
-    })
+    });
+    let is_calling = |it: &WholeStatus| it.calling.is_some() || !it.outcalls.is_empty();
+    if page.answers.iter().flatten().any(is_calling) {
+        document["outcalls"] = outcalls::as_json(page.answers);
+    }
+    document
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 Use it when `byz status` says that a write crashes or hangs the app in every replay, and the app
 cannot be corrected. The write stays in the log, but the app is rebuilt without it: its effect is
 lost, although its client holds a proof. Later writes that relied on it may have other effects.
+Its outcalls are listed, and are not undone.
 For a Directory app, `byz recover --from-files` usually keeps the write; this command warns if so.
 
 A quorum of replicas must have stopped at the request, and their administrators must all run this.
@@ -65,6 +66,7 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
     }
     warn_of_better_way(&replicas).await;
     let summary = check(&statuses, request)?;
+    warn_of_outcalls(records(&statuses, request));
     if !arguments.yes {
         confirm(request, summary)?;
     }
@@ -99,7 +101,15 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
                     .to_owned()
             }
         };
-        let why = format!("no replay has stopped at request {request}");
+        let all = reports()
+            .flat_map(|it| &it.blocked_by)
+            .flat_map(|it| &it.records);
+        let mut places = all.filter_map(|it| it.split(' ').next()?.parse::<Position>().ok());
+        let why = if places.any(|it| it == request) {
+            format!("{request} is an outcall record, which stays")
+        } else {
+            format!("no replay has stopped at request {request}")
+        };
         return Err(refusal(why, next));
     };
     let mut outdated = reports().flat_map(|it| &it.outdated_members);
@@ -122,6 +132,25 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
 async fn ask(replicas: &Replicas) -> Result<Vec<Option<VoidStatus>>, CliError> {
     let statuses = replicas.ask("/voids").await;
     statuses.map_err(|attempts| CliError::NoVoidStatus { attempts })
+}
+
+/// The outcall records of the request, as most of the stopped replicas list them.
+fn records(statuses: &[Option<VoidStatus>], request: Position) -> &[String] {
+    let lists = statuses
+        .iter()
+        .filter_map(|it| Some(&blocking(it.as_ref(), request)?.records[..]));
+    let support = |list: &&[String]| lists.clone().filter(|it| it == list).count();
+    lists.clone().max_by_key(support).unwrap_or_default()
+}
+
+fn warn_of_outcalls(records: &[String]) {
+    if !records.is_empty() {
+        output::warn(format_args!(
+            "voiding the request does not undo its outcalls, whose records are: {}\n  next: find \
+             them in the relay's log, and undo them at the upstream",
+            records.join(", ")
+        ));
+    }
 }
 
 async fn warn_of_better_way(replicas: &Replicas) {

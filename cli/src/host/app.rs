@@ -25,11 +25,13 @@ pub(crate) mod process_table;
 pub(crate) mod read_paths;
 pub(crate) mod reader;
 pub(crate) mod renewal;
+pub(crate) mod reserved_port;
 pub(crate) mod saving;
 pub(crate) mod shared_files;
 pub(crate) mod shared_port;
 mod startup;
 pub(crate) mod transcript;
+pub(crate) mod upstream_ports;
 mod wrappers;
 mod write_log;
 

@@ -114,6 +114,11 @@ impl Label {
         let colour = COLOURS[replica % COLOURS.len()].on_default();
         Self(output::styled(colour, format_args!("{replica} {part:<7}|")))
     }
+
+    /// For a process that belongs to no replica.
+    pub(crate) fn of_service(part: &str) -> Self {
+        Self(format!("{part:<9}|"))
+    }
 }
 
 /// A closed terminal or a full disk must not end the service.

@@ -6,7 +6,7 @@ mod size;
 
 use std::time::Duration;
 
-use byzantine_proof::{Change, Configuration};
+use byzantine_proof::{Change, Configuration, OutcallsError};
 use byzantine_resource::Schedule;
 use byzantine_status::Status;
 use futures_util::future::join_all;
@@ -28,6 +28,13 @@ pub(crate) fn change_of_schedules(all: &[Schedule]) -> Result<Change, CliError> 
         next: "correct the option",
     })?;
     Ok(Change::Schedules(agreed))
+}
+
+pub(crate) fn invalid_outcalls(error: &OutcallsError) -> CliError {
+    CliError::Usage {
+        problem: format!("spec.outbound: {error}"),
+        next: "correct the manifest",
+    }
 }
 
 /// The newest configuration at these admin addresses. Rule 56: none of them may be of a release

@@ -8,7 +8,9 @@ use std::path::Path;
 
 use byzantine_config::ReaderPaths;
 use byzantine_proof::Configuration;
-use byzantine_resource::{Additions, Application, Connections, ReplicaOverride, State, StateType};
+use byzantine_resource::{
+    Additions, Application, Connections, ReplicaOverride, State, StateType, Upstream,
+};
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +40,12 @@ pub(crate) struct Description {
     pub(crate) readers: u32,
     #[serde(default, skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
+    /// Their variables are part of the app's environment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) upstreams: Vec<Upstream>,
+    /// Those of earlier versions, whose variables lead nowhere.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) removed_upstreams: Vec<Upstream>,
     /// The additions that a manifest with another state type must not have.
     #[serde(default, skip_serializing_if = "Additions::is_empty")]
     pub(crate) directory: Additions,

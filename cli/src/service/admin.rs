@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use byzantine_proof::{Outcalls, PublicKey};
 use byzantine_status::{
     Cause, PointStatus, Remedy, Status, SuccessorStatus, WholeStatus, without_advice,
 };
@@ -38,6 +39,25 @@ pub(crate) fn claimed<C: Copy + Eq>(
     let support = |claim: &C| (*claim, claims.iter().filter(|it| *it == claim).count());
     let most = claims.iter().map(support).max_by_key(|(_, count)| *count)?;
     (most.1 > reports().map(|it| it.status.fault_tolerance).max()?).then_some(most)
+}
+
+/// The settings for outcalls that most replicas report, if a faulty one cannot have made them up.
+pub(crate) fn agreed_outcalls(answers: &[Option<WholeStatus>]) -> Option<Outcalls> {
+    let claims = || {
+        answers
+            .iter()
+            .flatten()
+            .filter_map(|it| it.calling.as_ref())
+    };
+    let supported = claims().map(|claim| (claim, claims().filter(|it| *it == claim).count()));
+    let (most, support) = supported.max_by_key(|it| it.1)?;
+    let it = (support >= witnesses(&statuses_of(answers))).then(|| most.clone())?;
+    Outcalls::new(
+        PublicKey::from_base64(&it.relay_key).ok()?,
+        it.paths,
+        it.upstreams,
+    )
+    .ok()
 }
 
 /// The middle one of the numbers that the replicas report, which a minority cannot choose.

@@ -9,6 +9,7 @@ use crate::host::app::command::Template;
 use crate::host::app::instance::{Instance, free_port};
 use crate::host::app::launch::{AppLaunch, Variables, Workspace};
 use crate::host::app::opt_outs::OptOuts;
+use crate::host::app::upstream_ports;
 use crate::host::executable;
 use crate::host::project::{Base, ProjectArguments, ProjectCopy};
 use crate::host::scratch::Scratch;
@@ -88,12 +89,15 @@ impl Serving {
                 project: ProjectArguments::default(),
             });
         };
+        let mut variables =
+            upstream_ports::closed(&[stored.upstreams, stored.removed_upstreams].concat());
         let own: Vec<_> = stored.overrides.iter().flat_map(|it| &it.env).collect();
         let all = stored.app.env.into_iter();
         let shared = all.filter(|it| own.iter().all(|other| other.name != it.name));
+        variables.extend(shared.filter_map(|it| Some((it.name, it.value?))));
         Ok(Self {
             command: Template::recorded(PathBuf::from(stored.program), stored.command),
-            variables: shared.filter_map(|it| Some((it.name, it.value?))).collect(),
+            variables,
             project: ProjectArguments::with_copy(stored.in_copy),
         })
     }

@@ -15,8 +15,9 @@ use clap::{Args, ValueEnum, value_parser};
 
 use crate::error::CliError;
 use crate::files;
+use crate::local::manifest;
 use crate::local::reconfiguration::{
-    Local, change_of_schedules, next_membership, refusal, replica_id,
+    Local, change_of_schedules, invalid_outcalls, next_membership, refusal, replica_id,
 };
 use crate::output::instant::milliseconds;
 use crate::service::data::Size;
@@ -24,6 +25,7 @@ use crate::service::data::Size;
 const MEMBERS: &str = "Members";
 const HTTP: &str = "HTTP settings";
 const SCHEDULES: &str = "Schedules";
+const OUTCALLS: &str = "Outcalls";
 const APP: &str = "App version";
 
 /// What a successor changes.
@@ -83,6 +85,13 @@ pub(super) struct ChangeArguments {
     /// Remove all schedules
     #[arg(long, conflicts_with = "schedules", help_heading = SCHEDULES)]
     no_schedules: bool,
+    /// Take the calling paths, the upstreams' names and the relay's key from spec.outbound of this
+    /// manifest; `byz run` applies its own at each start
+    #[arg(long, value_name = "MANIFEST", help_heading = OUTCALLS)]
+    outcalls: Option<PathBuf>,
+    /// Allow no more outcalls
+    #[arg(long, conflicts_with = "outcalls", help_heading = OUTCALLS)]
+    no_outcalls: bool,
     /// Switch to the app version with this label, which no earlier attempt has used
     #[arg(long, value_name = "LABEL", value_parser = label, requires = "handover", help_heading = APP)]
     app_version: Option<String>,
@@ -139,6 +148,7 @@ impl ChangeArguments {
             members,
             self.changes_http(),
             self.changes_schedules(),
+            self.no_outcalls || self.outcalls.is_some(),
             self.app_version.is_some(),
         ];
         let (problem, next) = match kinds.into_iter().filter(|given| *given).count() {
@@ -148,7 +158,7 @@ impl ChangeArguments {
                 "add an option such as --replace 2 or --max-body-bytes 500MB; --help lists all",
             ),
             _ => (
-                "one step changes either the members, the HTTP settings, the schedules or the app's version",
+                "one step changes either the members, the HTTP settings, the schedules, the outcalls or the app's version",
                 "make one change at a time",
             ),
         };
@@ -168,6 +178,10 @@ impl ChangeArguments {
             Change::Http(self.http(current.http())?)
         } else if self.changes_schedules() {
             change_of_schedules(&self.schedules)?
+        } else if let Some(file) = &self.outcalls {
+            change_of_outcalls(file)?
+        } else if self.no_outcalls {
+            Change::Outcalls(None)
         } else if self.changes_members() {
             self.members(current, local)?
         } else {
@@ -315,6 +329,26 @@ impl ChangeArguments {
     }
 }
 
+fn change_of_outcalls(file: &Path) -> Result<Change, CliError> {
+    let service = manifest::read(file, None)?;
+    let outbound = &service.additions().outbound;
+    let lacks = |what, next| CliError::Usage {
+        problem: format!("{} has no spec.outbound.{what}", file.display()),
+        next,
+    };
+    if outbound.upstreams.is_empty() {
+        return Err(lacks("upstreams", "list them, or use --no-outcalls"));
+    }
+    let next = "add its address, and the publicKey that `byz keygen --relay FILE` prints";
+    let key = outbound
+        .relay
+        .as_ref()
+        .and_then(byzantine_resource::Relay::key);
+    let agreed = outbound.agreed(key.ok_or_else(|| lacks("relay", next))?);
+    let agreed = agreed.map_err(|it| invalid_outcalls(&it))?;
+    Ok(Change::Outcalls(agreed.map(Box::new)))
+}
+
 /// Applies the manifest's rules, so that no sidecar is given settings that it cannot use.
 pub(super) fn check_http(settings: &HttpSettings) -> Result<(), CliError> {
     let mut service = ByzantineService::new("service".to_owned(), Application::new("local"));
@@ -380,4 +414,38 @@ fn keys_missing(option: &'static str, replica: usize) -> CliError {
 fn label(text: &str) -> Result<String, &'static str> {
     let label = is_version_label(text).then(|| text.to_owned());
     label.ok_or("use up to 63 lowercase letters, digits, hyphens and dots, such as v2")
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_proof::SecretKey;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_proposal_takes_the_outcalls_and_the_key_from_a_manifest() {
+        let (file, key) = (
+            tempfile::NamedTempFile::new().unwrap(),
+            SecretKey::from_seed(&[7; 32]).public_key(),
+        );
+        let mut manifest = json!({
+            "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
+            "metadata": {"name": "shop"},
+            "spec": {"app": {"image": "shop"}, "outbound": {
+                "paths": ["/pay"],
+                "upstreams": [{"name": "mail", "env": "MAIL_URL", "url": "https://mail.example"}],
+            }},
+        });
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        let refusal = change_of_outcalls(file.path()).unwrap_err().to_string();
+        assert!(refusal.contains("byz keygen --relay"), "{refusal}");
+
+        let relay = json!({"address": "relay:15084", "publicKey": key.to_base64()});
+        manifest["spec"]["outbound"]["relay"] = relay;
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        let agreed = byzantine_proof::Outcalls::new(key, vec!["/pay".into()], vec!["mail".into()]);
+        let expected = Change::Outcalls(Some(Box::new(agreed.unwrap())));
+        assert_eq!(change_of_outcalls(file.path()).unwrap(), expected);
+    }
 }

@@ -221,6 +221,11 @@ fn check_local(
             "`byz run` switches app versions by itself",
             "start it again with the new command and --switch",
         )
+    } else if next.outcalls() != current.outcalls() {
+        (
+            "`byz run` takes the settings for outcalls from its manifest, and has its own relay",
+            "edit spec.outbound, and start it again with -f",
+        )
     } else if next.seats().iter().any(|seat| seat.address.is_some()) {
         (
             "the addresses of `byz run` follow from its --port",

@@ -11,7 +11,7 @@ use byzantine_sidecar::recover::{self, MAX_REPORT_BYTES, Plan, Report, Service, 
 use byzantine_sidecar::storage::configurations::Configurations;
 use clap::{Args, Subcommand};
 
-use super::print_next_steps;
+use super::{print_next_steps, print_outcall_risk};
 use crate::client::input::parse_digest;
 use crate::error::CliError;
 use crate::service::membership;
@@ -171,6 +171,7 @@ fn install(decision: &Decision, copies: &[PathBuf], app: &AppArguments) -> Resul
     ));
     let epoch = plan.chain().current().membership().epoch();
     print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
+    print_outcall_risk(plan.chain().current(), plan.may_lose());
     Ok(())
 }
 

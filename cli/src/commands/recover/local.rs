@@ -16,7 +16,7 @@ use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
 use byzantine_sidecar::storage::configurations::Configurations;
 
 use super::host::{read_report, refusal};
-use super::{RecoverArguments, print_next_steps};
+use super::{RecoverArguments, print_next_steps, print_outcall_risk};
 use crate::error::CliError;
 use crate::files::paths::{
     NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
@@ -64,6 +64,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     ));
     let epoch = plan.chain().current().membership().epoch();
     print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
+    print_outcall_risk(plan.chain().current(), plan.may_lose());
     Ok(())
 }
 

@@ -31,6 +31,7 @@ pub(super) fn write(
     let (config, home) = (&mut file.config, run.replica(replica));
     config.app.version = (label != INITIAL_VERSION).then(|| label.clone());
     config.app.secret = run.secret(label);
+    config.outbound = run.wiring(plan, replica)?.section;
     if let (Some(directory), Some(copy)) = (&mut config.directory, run.project_copy(replica)) {
         directory.roots = copy.prepare_roots()?;
         directory.control = Control::of(&home).socket().into();

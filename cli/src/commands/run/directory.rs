@@ -1,12 +1,14 @@
 //! The data directory of `byz run`: whose it is, keys, membership, policy.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
+use byzantine_resource::Determinism;
 use byzantine_sidecar::storage::keystore::Keystore;
 use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 
@@ -18,6 +20,8 @@ use crate::client::epochs::acceptance;
 use crate::error::CliError;
 use crate::files::paths::{LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
 use crate::files::{self, write_error};
+use crate::host::app::reserved_port::ReservedPort;
+use crate::host::app::upstream_ports::{UpstreamPorts, Wiring};
 use crate::host::project::{Base, ProjectCopy, Scan};
 use crate::local::reconfiguration::Local;
 use crate::output::instant::now_ms;
@@ -47,6 +51,10 @@ pub(super) struct RunDirectory {
     library: Arc<Library>,
     /// What the apps start from; services of behavior version 1 have none.
     base: Option<Arc<Base>>,
+    /// By replica. All versions of its app use the same ones.
+    upstream_ports: Arc<Mutex<BTreeMap<usize, UpstreamPorts>>>,
+    /// Present if this run has a relay.
+    relay_port: Option<Arc<ReservedPort>>,
     /// The lock lasts as long as this.
     _lock: Arc<File>,
 }
@@ -136,9 +144,13 @@ impl Claim {
         let membership = membership(plan, &path)?;
         super::archive::claim(plan, &membership)?;
         write_policy(&path.join("policy"), &membership)?;
+        let relay_port = plan.relayed.as_ref().map(|_| ReservedPort::new());
+        let relay_port = relay_port.transpose()?;
         let run = RunDirectory {
             library: Arc::new(Library::beside(&path)?),
             base: None,
+            upstream_ports: Arc::default(),
+            relay_port: relay_port.map(Arc::new),
             path,
             membership,
             created: record.created,
@@ -198,6 +210,20 @@ impl RunDirectory {
     pub(super) fn project_copy(&self, replica: usize) -> Option<ProjectCopy> {
         let base = self.base.as_ref()?;
         Some(ProjectCopy::new(base, &self.replica(replica).0))
+    }
+
+    pub(super) fn relay_port(&self) -> Option<u16> {
+        self.relay_port.as_ref().map(|it| it.number)
+    }
+
+    /// How the outcalls of a replica's app reach this run's relay.
+    pub(super) fn wiring(&self, plan: &Plan, replica: usize) -> Result<Wiring, CliError> {
+        let has_library = plan.service.spec.app.determinism() == Determinism::Provided;
+        let all = self.upstream_ports.lock();
+        let mut all = all.unwrap_or_else(PoisonError::into_inner);
+        let mut wiring = (all.entry(replica).or_default()).wire(plan.outbound(), has_library)?;
+        wiring.section.relay = self.relay_port().map(|it| format!("127.0.0.1:{it}"));
+        Ok(wiring)
     }
 
     /// When the service was made, in milliseconds since 1970.

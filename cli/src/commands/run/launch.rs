@@ -18,6 +18,7 @@ use crate::host::app::launcher;
 use crate::host::app::output_pipe::PIPES_FILE;
 use crate::host::app::process::Launch;
 use crate::host::app::reader::ReaderFiles;
+use crate::host::app::upstream_ports;
 use crate::host::console::Label;
 use crate::host::executable;
 
@@ -37,7 +38,9 @@ pub(super) fn app(
     let workspace = copy
         .as_ref()
         .map_or(Workspace::Legacy(&directory), Workspace::Project);
-    let variables = variables(plan, replica);
+    let mut variables = upstream_ports::closed(&plan.removed_upstreams);
+    variables.extend(self::variables(plan, replica));
+    variables.extend(run.wiring(plan, replica)?.variables);
     let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use byzantine_status::OutboundStatus;
 
 use crate::output::summary;
-use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
+use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED, IF_LIVE};
 
 /// The most warnings that are remembered, and so printed.
 const MAX_WARNINGS: usize = 256;
@@ -23,8 +23,7 @@ impl OutboundWarnings {
                 format!(
                     "the app connects to {addresses}\n  Every replica makes each call. Replays \
                      cannot connect, so a response that depends on the call cannot be replayed.\n  \
-                     next: record the effect in the app, and perform it from a worker outside the \
-                     service"
+                     next: {IF_LIVE}"
                 )
             } else {
                 format!(

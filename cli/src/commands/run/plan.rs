@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
-use byzantine_resource::{Application, ByzantineService, Determinism, History, StateType};
+use byzantine_resource::{
+    Application, ByzantineService, Determinism, History, Outbound, StateType, Upstream,
+};
 use byzantine_switch::Settings;
 
 use super::last_run::LastRun;
 use super::options::{LOCAL_IMAGE, name_of};
 use super::restart::{self, Remembered};
-use super::{RunArguments, creation, flags};
+use super::{RunArguments, creation, credentials, flags};
 use crate::error::CliError;
 use crate::files::paths::DEFAULT_PARENT;
 use crate::host::app::AppError;
@@ -19,6 +21,7 @@ use crate::host::app::opt_outs::OptOuts;
 use crate::host::executable;
 use crate::host::project::ProjectArguments;
 use crate::local::{manifest, timing};
+use crate::output;
 use crate::service::data::{PORT_STEP, Size, gateway_port};
 
 const INEXACT_SNAPSHOTS: &str = "a snapshot lacks the random numbers that a runtime has drawn \
@@ -36,6 +39,11 @@ pub(super) struct Plan {
     /// `--archive`, of this run or an earlier one.
     pub(super) archive: Option<PathBuf>,
     pub(super) no_schedules: bool,
+    /// The manifest's `spec.outbound` with absolute paths, if it has upstreams. An earlier version of
+    /// the app may have others.
+    pub(super) relayed: Option<Outbound>,
+    /// Those that the service has had, and whose variables nothing else sets.
+    pub(super) removed_upstreams: Vec<Upstream>,
     pub(super) project: ProjectArguments,
     pub(super) has_manifest: bool,
     pub(super) fresh: bool,
@@ -82,6 +90,13 @@ impl Plan {
         OptOuts::of(&service.view().app.local).check()?;
         remembered.keep_others(&mut service);
         given.project.check()?;
+        if let Some(relay) = service.additions_mut().outbound.relay.take() {
+            output::note(format_args!(
+                "this run has its own relay, and does not use the one at {}",
+                relay.address
+            ));
+        }
+        let relayed = credentials::locate(&service, given.file.as_deref())?;
         let beside = executable::directory();
         let command = Template::in_project(&words, &beside, given.project.directory())?;
         let plan = Self {
@@ -89,7 +104,9 @@ impl Plan {
             archive,
             no_schedules: given.service.no_schedules,
             directory: std::path::absolute(&directory).unwrap_or(directory),
-            project: given.project.clone(),
+            project: given.project.without(credentials::files(relayed.as_ref())),
+            relayed,
+            removed_upstreams: Vec::new(),
             has_manifest: given.file.is_some(),
             fresh: given.fresh,
             port: given.service.port,
@@ -133,6 +150,10 @@ impl Plan {
         self.service.spec.app.state.kind == StateType::Directory
     }
 
+    pub(super) fn outbound(&self) -> &Outbound {
+        &self.service.additions().outbound
+    }
+
     /// The settings that belong to the app's version.
     pub(super) fn settings(&self) -> Settings {
         Settings::of(&self.service.spec.app, self.service.additions())
@@ -160,6 +181,8 @@ impl Plan {
         }
         let references = self.service.variable_references();
         warnings.extend(references.iter().map(ToString::to_string));
+        let exposed = self.outbound().exposed_credentials();
+        warnings.extend(exposed.iter().map(ToString::to_string));
         if !app.files.is_empty() {
             warnings.push("spec.app.files requires Kubernetes and is ignored".to_owned());
         }
@@ -238,7 +261,7 @@ fn service_and_command(
         let service = ByzantineService::new(name_of(program), Application::new(LOCAL_IMAGE));
         return Ok((service, given.command.clone()));
     };
-    service.warnings().iter().for_each(crate::output::warn);
+    service.warnings().iter().for_each(output::warn);
     if let Some(state) = given.service.state {
         return Err(CliError::Option {
             option: "--state",

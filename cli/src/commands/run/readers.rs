@@ -1,11 +1,9 @@
 //! Starts and kills a replica's readers as its sidecar asks. No failure of theirs ends the run.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::net::TcpSocket;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
@@ -18,6 +16,7 @@ use crate::host::app::control::{Control, Session};
 use crate::host::app::listeners;
 use crate::host::app::process::{Echo, Launch, Process, describe_exit};
 use crate::host::app::reader::ReaderFiles;
+use crate::host::app::reserved_port::ReservedPort;
 use crate::host::app::transcript::Transcript;
 
 /// How often a starting reader's port is looked at. A connection would disturb its memory.
@@ -37,9 +36,7 @@ const NO_WRITES: &str = "a reader sees the app's files read-only, beside the run
 pub(super) struct Place {
     pub(super) files: ReaderFiles,
     pub(super) port: u16,
-    /// Is bound and does not listen. The kernel then gives the port to nobody else, while a server
-    /// that sets `SO_REUSEADDR` can use it.
-    reservation: Option<TcpSocket>,
+    reservation: Option<ReservedPort>,
 }
 
 /// Runs one reader.
@@ -68,11 +65,11 @@ impl Place {
     pub(super) fn reserve(version: &Version, replica: usize) -> Result<Vec<Self>, CliError> {
         let directory = version.run.replica(replica);
         let place = |number| {
-            let (socket, port) = reserve_port().map_err(|source| CliError::Runtime { source })?;
+            let reservation = ReservedPort::new()?;
             Ok(Self {
                 files: ReaderFiles::create(&directory.0, number)?,
-                port,
-                reservation: Some(socket),
+                port: reservation.number,
+                reservation: Some(reservation),
             })
         };
         (0..version.plan.readers()).map(place).collect()
@@ -208,12 +205,4 @@ async fn listening(port: u16) {
     while listeners::on(&[port]).is_empty() {
         tokio::time::sleep(LISTEN_PERIOD).await;
     }
-}
-
-fn reserve_port() -> std::io::Result<(TcpSocket, u16)> {
-    let socket = TcpSocket::new_v4()?;
-    socket.set_reuseaddr(true)?;
-    socket.bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)))?;
-    let port = socket.local_addr()?.port();
-    Ok((socket, port))
 }

@@ -22,6 +22,7 @@ use super::replay::{self, Replays};
 use super::shared::Phase;
 use crate::client::http_client::{HttpClient, document};
 use crate::files::paths::ReplicaDirectory;
+use crate::host::app::listeners;
 use crate::host::console::Console;
 pub(super) use crate::service::admin::serves;
 use crate::service::admin::{ask, lost_body_advice, statuses_of};
@@ -111,6 +112,8 @@ pub(super) struct Watcher {
     /// The number of readers of each replica.
     readers: usize,
     ready: watch::Sender<bool>,
+    announceable: watch::Sender<bool>,
+    relay_port: Option<u16>,
 }
 
 impl Watcher {
@@ -130,12 +133,25 @@ impl Watcher {
             directory: run.path().to_owned(),
             members,
             ready: watch::Sender::new(false),
+            announceable: watch::Sender::new(false),
+            relay_port: run.relay_port(),
         }
     }
 
     /// Becomes true when a quorum first serves.
     pub(super) fn ready(&self) -> watch::Receiver<bool> {
         self.ready.subscribe()
+    }
+
+    /// The service is announced as ready only once this is true.
+    pub(super) fn announceable(&self) -> watch::Sender<bool> {
+        self.announceable.clone()
+    }
+
+    /// Whether the app can make the outcalls that its manifest describes.
+    fn can_call(&self) -> bool {
+        let listens = |port| !listeners::on(&[port]).is_empty();
+        *self.announceable.borrow() && self.relay_port.is_none_or(listens)
     }
 
     /// Watches until the run is to end. `variables` is said if a replay differs.
@@ -168,10 +184,15 @@ impl Watcher {
             replays.report(&statuses, &self.console).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
-                creation::mark_ready(&self.directory);
-                self.console.announce(self.ready_text(&members)).await;
+                if !*self.ready.borrow() {
+                    creation::mark_ready(&self.directory);
+                }
+                said = self.can_call();
+                if said {
+                    self.console.announce(self.ready_text(&members)).await;
+                }
                 self.ready.send_replace(true);
-                said = true;
+                slow_after = Instant::now() + SLOW_START;
             } else if replay::explains_wait(&statuses) {
                 slow_after = Instant::now() + SLOW_START;
             } else if !said && Instant::now() > slow_after {

@@ -2,11 +2,12 @@
 //! that the options or `byz reconfigure` ask for.
 
 mod operation;
+mod outcalls;
 mod switch;
 
 use std::time::{Duration, Instant};
 
-use byzantine_proof::{Change, Configuration, Digest, Member, Membership};
+use byzantine_proof::{Change, Configuration, Digest, Member, Membership, Outcalls};
 use byzantine_resource::Http;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_status::WholeStatus;
@@ -48,6 +49,10 @@ pub(super) struct Reconciler {
     purge: Option<String>,
     current: Configuration,
     members: watch::Sender<Membership>,
+    /// What the manifest and this run's relay ask of the configuration.
+    outcalls: Option<Outcalls>,
+    /// False while the service must not be announced as ready, because that is not in force yet.
+    announceable: watch::Sender<bool>,
     /// The configuration and the approved successor for which the replicas are arranged.
     arranged: Option<(u64, Option<Digest>)>,
     /// The last line about progress or an error, which is not repeated.
@@ -75,9 +80,25 @@ impl Reconciler {
             purge: None,
             current,
             members,
+            outcalls: None,
+            announceable: watch::Sender::new(true),
             arranged: None,
             reported: String::new(),
             reported_at: Instant::now(),
+        }
+    }
+
+    /// Makes it apply these settings for outcalls, and tell `announceable` when they are in force.
+    pub(super) fn calling(
+        mut self,
+        outcalls: Option<Outcalls>,
+        announceable: watch::Sender<bool>,
+    ) -> Self {
+        self.outcalls = outcalls;
+        announceable.send_replace(self.has_outcalls_in_force());
+        Self {
+            announceable,
+            ..self
         }
     }
 
@@ -97,6 +118,8 @@ impl Reconciler {
 
     /// Makes the changes that the options ask for, and then those of other commands.
     pub(super) async fn run(&mut self, changes: Option<Changes>) {
+        let label = self.next.as_ref().unwrap_or(&self.serving).label.clone();
+        let serves_manifest = |it: &Self| it.serving.label == label && it.unrelayed().is_empty();
         if self.is_switch_approved() {
             self.switch().await;
         }
@@ -105,7 +128,13 @@ impl Reconciler {
         {
             self.console.complain(error).await;
         }
-        self.switch().await;
+        // A new version may call from its first request on, and the old one until its last.
+        self.change_outcalls(serves_manifest(self)).await;
+        if self.next.is_some() {
+            self.switch().await;
+            self.change_outcalls(serves_manifest(self)).await;
+        }
+        self.warn_of_unrelayed().await;
         // After the switch, because a new job usually needs the new version.
         if let Err(error) = self.change_schedules().await {
             self.console.complain(error).await;

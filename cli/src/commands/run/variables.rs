@@ -30,6 +30,7 @@ pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<
         (name, value.into_encoded_bytes())
     });
     let given = super::launch::variables(plan, 0).into_iter();
+    let given = given.chain(plan.outbound().variables());
     let given = given.map(|(name, value)| (name, value.into_bytes()));
     let all = inherited.filter(|(name, _)| !is_ignored(name)).chain(given);
     let digests = all.map(|(name, value)| {

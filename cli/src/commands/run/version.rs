@@ -12,6 +12,7 @@ use byzantine_switch::Terms;
 use super::changes::{self, Changes};
 use super::directory::RunDirectory;
 use super::plan::Plan;
+use super::upstreams::{self, wired};
 use super::{ChangeArguments, creation, sealing, variables};
 use crate::error::CliError;
 use crate::files::paths::{
@@ -67,6 +68,7 @@ impl Intent {
         if next.is_some_and(|next| switch.is_some_and(|it| it.version == next.label)) {
             return Ok(Self::Resume);
         }
+        upstreams::check(plan)?;
         discard_next(&plan.directory)?;
         if !changes::consent_to_version(plan, changes)? {
             return Ok(Self::Unchanged);
@@ -262,6 +264,8 @@ impl Description {
             secret_generation: app.secret_generation,
             readers: app.readers,
             connections: app.connections,
+            upstreams: plan.outbound().upstreams.clone(),
+            removed_upstreams: plan.removed_upstreams.clone(),
             directory,
             annotations: BTreeMap::new(),
         }
@@ -309,6 +313,9 @@ impl Description {
         if serving.is_some_and(|serving| serving.app.env != self.app.env) {
             edits.push("spec.app.env or spec.app.agreedTiming (modified)".to_owned());
         }
+        if serving.is_some_and(|it| !wired(&it.upstreams).eq(wired(&self.upstreams))) {
+            edits.push("spec.outbound.upstreams (modified)".to_owned());
+        }
         if edits.is_empty() {
             return false;
         }
@@ -330,6 +337,8 @@ impl Description {
     ) -> Result<Version, CliError> {
         let mut plan = plan.clone();
         self.add_to(plan.service.additions_mut());
+        plan.service.additions_mut().outbound.upstreams = self.upstreams;
+        plan.removed_upstreams = self.removed_upstreams;
         if self.app.state.kind != plan.service.spec.app.state.kind {
             let own = self.directory.or_annotations(&self.annotations);
             plan.service.additions_mut().copy_directory_settings(&own);

@@ -9,8 +9,8 @@ use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
 use super::{
-    advice, configuration, held_data, ledgers, operator, outbound, repairs, replicas, reports,
-    schedules, table, warnings,
+    advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas,
+    reports, schedules, table, warnings,
 };
 use crate::output;
 use crate::service::availability::{faults_left, newest};
@@ -40,6 +40,7 @@ impl Page<'_> {
         lines.extend(step.iter().map(|it| format!("next: {it}")));
         lines.extend(counts(self.answers, statuses));
         lines.extend(configuration::headline(statuses, is_verbose));
+        lines.extend(outcalls::headline(self.answers));
         lines.push(table::of(statuses, is_verbose));
         lines.extend(held_data::Oldest::of(self.answers, self.now_ms).map(|it| it.line()));
         let mut listing = Listing {
@@ -78,6 +79,7 @@ impl Page<'_> {
                 "observations",
                 reports::observations(statuses, agreed, self.now_ms),
             ),
+            Section::new("failed outcalls", outcalls::findings(answers, self.now_ms)),
             Section::new("pages that differ", agreed.findings()),
             Section::new(
                 "responses that differed",

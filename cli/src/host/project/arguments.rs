@@ -28,6 +28,9 @@ pub(crate) struct ProjectArguments {
     /// How replicas see the project [default: mount, if the kernel allows it]
     #[arg(long, value_enum)]
     pub(super) view: Option<ViewOption>,
+    /// The files of which no replica may get a copy.
+    #[arg(skip)]
+    pub(super) credentials: Vec<PathBuf>,
 }
 
 /// `--view`.
@@ -52,6 +55,14 @@ impl ProjectArguments {
         Self {
             view: in_copy.then_some(ViewOption::Copy),
             ..Self::default()
+        }
+    }
+
+    /// The same options, which refuse a project or a seed that has one of these files.
+    pub(crate) fn without(&self, credentials: Vec<PathBuf>) -> Self {
+        Self {
+            credentials,
+            ..self.clone()
         }
     }
 

@@ -511,6 +511,7 @@ impl Recorder<'_> {
         purged: &[StoredPath],
     ) -> Result<Tree, ProjectError> {
         let mut listing = scan::list(root, self.directory, source)?;
+        listing.refuse_any_of(root, &self.arguments.credentials)?;
         purged::leave_out(purged, &mut listing.found);
         if !listing.skipped.is_empty() {
             let paths: Vec<_> = listing.skipped.iter().map(|path| path.display()).collect();

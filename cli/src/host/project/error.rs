@@ -38,6 +38,12 @@ pub(crate) enum ProjectError {
          backup"
     )]
     RestoredWithoutProject,
+    #[error(
+        "{} is an upstream's credential, and every replica and backup gets a copy of its \
+         directory\n  next: move the file out of {}, and change credential.file in the manifest",
+        line(.file.display()), .directory.display()
+    )]
+    Credential { file: PathBuf, directory: PathBuf },
 }
 
 impl ProjectError {
@@ -46,6 +52,7 @@ impl ProjectError {
         match self {
             Self::File(error) => error.exit_code(),
             Self::Directory { .. }
+            | Self::Credential { .. }
             | Self::Mount { .. }
             | Self::TooLargeToCopy { .. }
             | Self::RestoredWithoutProject => 2,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
@@ -123,6 +124,25 @@ impl Source<'_> {
 }
 
 impl Listing {
+    /// Fails if one of these files would be copied from `root`, under any name.
+    pub(super) fn refuse_any_of(
+        &self,
+        root: &Path,
+        credentials: &[PathBuf],
+    ) -> Result<(), ProjectError> {
+        let identity = |it: &Metadata| (it.dev(), it.ino());
+        let refused = credentials.iter().flat_map(std::fs::metadata);
+        let refused: Vec<_> = refused.map(|it| identity(&it)).collect();
+        let mut all = self.found.iter();
+        match all.find(|it| refused.contains(&identity(&it.metadata))) {
+            None => Ok(()),
+            Some(found) => Err(ProjectError::Credential {
+                file: root.join(&found.path),
+                directory: root.to_owned(),
+            }),
+        }
+    }
+
     /// What to record of an entry. One that cannot be copied is noted as skipped.
     fn examine(
         &mut self,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_proof::{Configuration, HttpSettings, Member, Membership, Schedules};
+use byzantine_proof::{Configuration, HttpSettings, Member, Membership, Outcalls, Schedules};
 
 /// A heading, one line for each difference, and the digest that administrators compare.
 pub(crate) fn describe(current: &Configuration, next: &Configuration) -> String {
@@ -17,6 +17,10 @@ pub(crate) fn describe(current: &Configuration, next: &Configuration) -> String 
     lines.extend(members(current, next));
     lines.extend(changed(http(current.http()), http(next.http())));
     lines.extend(schedules(current.schedules(), next.schedules()));
+    lines.extend(changed(
+        outcalls(current.outcalls()),
+        outcalls(next.outcalls()),
+    ));
     if let Some(switch) = next.switch() {
         let (old, new, by) = (current.app(), &switch.version, switch.handover.as_str());
         let pause = duration(switch.max_pause_ms);
@@ -88,7 +92,6 @@ fn sizes(membership: &Membership) -> [(&'static str, String); 4] {
 }
 
 fn http(settings: &HttpSettings) -> [(&'static str, String); 7] {
-    let list = |items: &[String]| format!("[{}]", items.join(", "));
     [
         ("HTTP behavior", settings.behavior.to_string()),
         ("maxBodyBytes", settings.max_body_bytes.to_string()),
@@ -98,6 +101,19 @@ fn http(settings: &HttpSettings) -> [(&'static str, String); 7] {
         ("hosts", list(&settings.hosts)),
         ("clientSignatures", settings.client_signatures.to_string()),
     ]
+}
+
+fn outcalls(settings: Option<&Outcalls>) -> [(&'static str, String); 3] {
+    let key = settings.map_or_else(|| "none".to_owned(), |it| it.relay().to_base64());
+    [
+        ("calling paths", list(settings.map_or(&[], Outcalls::paths))),
+        ("upstreams", list(settings.map_or(&[], Outcalls::upstreams))),
+        ("relay key", key),
+    ]
+}
+
+fn list(items: &[String]) -> String {
+    format!("[{}]", items.join(", "))
 }
 
 fn changed<const N: usize>(

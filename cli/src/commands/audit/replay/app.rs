@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_resource::Outbound;
 use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 
@@ -19,6 +20,7 @@ use crate::host::app::launch::{AppLaunch, Preload, Variables, Workspace};
 use crate::host::app::process::Launch;
 use crate::host::app::reader::ReaderFiles;
 use crate::host::app::renewal::renew_instance;
+use crate::host::app::upstream_ports::UpstreamPorts;
 use crate::host::project::{AuditBase, Base, ProjectCopy};
 
 /// One version of the app.
@@ -37,6 +39,9 @@ pub(super) struct AuditedApp {
     port: u16,
     instance: Option<Instance>,
     pub(super) reader: Option<AuditedReader>,
+    /// Where its outcalls are answered from the ledger.
+    pub(super) outbound: byzantine_config::Outbound,
+    _upstream_ports: UpstreamPorts,
     page: Option<PathBuf>,
     contacts: Arc<Contacts>,
 }
@@ -62,13 +67,15 @@ impl AuditedApp {
     pub(super) fn prepare(
         version: &AuditedVersion,
         settings: &ReplaySettings,
+        outbound: &Outbound,
         timeout: Duration,
         home: PathBuf,
     ) -> Result<(Self, Config), CliError> {
-        let failed = |source| CliError::Runtime { source };
-        std::fs::create_dir(&home).map_err(failed)?;
-        let port = free_port()?;
+        std::fs::create_dir(&home).map_err(|source| CliError::Runtime { source })?;
+        let (port, mut upstream_ports) = (free_port()?, UpstreamPorts::default());
         let mut config = settings.config(&home, port, timeout);
+        let wiring = upstream_ports.wire(outbound, config.app.determinism.is_some())?;
+        let variables = [version.variables.clone(), wiring.variables].concat();
         let (copy, directory) = (
             ProjectCopy::new(&version.base, &home),
             ReplicaDirectory(home),
@@ -87,17 +94,15 @@ impl AuditedApp {
         });
         let builder = |port| {
             AppLaunch::new(&version.command, Workspace::Project(&copy), 0, port)
-                .variables(&version.variables)
+                .variables(&variables)
                 .behavior(settings.behavior())
                 .preload(preload.clone())
                 .restart_points(config.directory.is_some())
         };
         let (launch, mut reader) = (builder(port).build()?, None);
         if settings.reader_paths.is_some() {
-            let (files, port) = (
-                ReaderFiles::create(&directory.0, 0)?,
-                free_port_besides(port)?,
-            );
+            let files = ReaderFiles::create(&directory.0, 0)?;
+            let port = free_port_besides(port)?;
             files.check_support()?;
             let launch = builder(port).reader(&files).build()?;
             reader = Some(AuditedReader::new(files, launch, port));
@@ -109,6 +114,8 @@ impl AuditedApp {
             port,
             instance: None,
             reader,
+            outbound: wiring.section,
+            _upstream_ports: upstream_ports,
             page: config.app.determinism.as_ref().map(|it| it.page.clone()),
             contacts: Arc::clone(&version.contacts),
         };

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use byzantine_config::{Connections, StateDirectory};
 use byzantine_determinism::Secret;
-use byzantine_proof::{Chain, Configuration, INITIAL_VERSION, Membership, is_version_label};
-use byzantine_resource::{Outbound, OutboundReplays};
+use byzantine_proof::{
+    Chain, Configuration, INITIAL_VERSION, Membership, Outcalls, is_version_label,
+};
+use byzantine_resource::{Outbound, OutboundReplays, Upstream};
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
@@ -18,12 +20,15 @@ use super::contacts::Contacts;
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
 use crate::error::CliError;
+use crate::files::paths::SERVING_FILE;
 use crate::host::app::command::Template;
 use crate::host::app::launch::Variables;
 use crate::host::app::opt_outs::OptOuts;
+use crate::host::app::upstream_ports;
 use crate::host::executable;
 use crate::host::project::{AuditBase, RecordedBase};
 use crate::local::manifest;
+use crate::local::versions::Description;
 use crate::{files, output};
 
 /// Response headers that servers derive from the modification time of a file.
@@ -51,7 +56,7 @@ pub(super) struct Apps {
     has_times: bool,
     timeout: Duration,
     scratch: PathBuf,
-    outbound: byzantine_config::Outbound,
+    outbound: Outbound,
     contacts: Arc<Contacts>,
 }
 
@@ -136,14 +141,19 @@ impl Apps {
         if let Some(why) = other_base.take_if(|_| base.is_named() && !arguments.recorded_base) {
             output::note(format_args!("note: {why}"));
         }
-        let outbound = outbound(arguments, commands.outbound, source);
+        let mut outbound = outbound(arguments, commands.outbound, source);
+        let mut variables = Vec::new();
+        if let Some(directory) = source.service_directory() {
+            variables = add_recorded_upstreams(&mut outbound.upstreams, directory)?;
+        }
+        variables.extend(commands.variables);
         let opt_outs = match source.service_directory() {
             Some(directory) => commands.opt_outs.or_recorded(directory)?,
             None => commands.opt_outs,
         };
         let (mut versions, contacts) = (BTreeMap::new(), Arc::default());
         for (label, command) in commands.by_version {
-            let (command, variables) = (command.with(opt_outs), commands.variables.clone());
+            let (command, variables) = (command.with(opt_outs), variables.clone());
             let version = AuditedVersion::new(command, &base, variables, Arc::clone(&contacts))?;
             versions.insert(label, version);
         }
@@ -183,13 +193,16 @@ impl Apps {
             let next = format!("add --app-version '{label}=COMMAND'");
             Stop::undecided(Cause::NoAppVersion, why, next)
         })?;
+        let mut own = chain.configurations().filter(|it| it.app() == label);
+        own.try_for_each(|it| self.check_upstreams(it))?;
+        let home = self.scratch.clone();
         let (app, config) =
-            AuditedApp::prepare(version, &settings, self.timeout, self.scratch.clone())?;
+            AuditedApp::prepare(version, &settings, &self.outbound, self.timeout, home)?;
         let substitute = Secret::new(PUBLIC_SECRET);
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
-        let rerun = Rerun::open_with(&config, &self.outbound, settings.behavior(), chain)?;
+        let rerun = Rerun::open_with(&config, &app.outbound, settings.behavior(), chain)?;
         let rerun = rerun.connecting(settings.connections);
         let mut rerun = rerun.skipping(&settings.skipped_points);
         if let Some((paths, reader)) = settings.reader_paths.clone().zip(app.reader.as_ref()) {
@@ -197,6 +210,21 @@ impl Apps {
             rerun = rerun.with_reader(paths, &reader)?;
         }
         Ok((app, rerun, config.directory))
+    }
+
+    /// Without an upstream's variable, the app could repeat an outcall at a default address.
+    pub(super) fn check_upstreams(&self, configuration: &Configuration) -> Result<(), Stop> {
+        let mut agreed = configuration
+            .outcalls()
+            .into_iter()
+            .flat_map(Outcalls::upstreams);
+        let is_known = |name: &str| self.outbound.upstreams.iter().any(|it| it.name == name);
+        agreed.find(|it| !is_known(it)).map_or(Ok(()), |name| {
+            let why = format!("the app may have called the upstream {name}, whose variable is unknown");
+            let next = "add -f with a manifest that lists it in spec.outbound.upstreams; its url and \
+                        its credential are not used";
+            Err(Stop::undecided(Cause::NoUpstream, why, next))
+        })
     }
 
     /// An empty directory for the snapshot that one version hands over to the next.
@@ -236,11 +264,7 @@ impl Apps {
 }
 
 /// The options decide. Without them, connections are blocked if the manifest or the replica says so.
-fn outbound(
-    arguments: &ReplayArguments,
-    mut outbound: Outbound,
-    source: &Source,
-) -> byzantine_config::Outbound {
+fn outbound(arguments: &ReplayArguments, mut outbound: Outbound, source: &Source) -> Outbound {
     let configured = source.outbound();
     if configured.block_replays {
         outbound.replays = OutboundReplays::Block;
@@ -249,7 +273,31 @@ fn outbound(
         outbound.database_ports = configured.database_ports;
     }
     arguments.outbound.apply(&mut outbound);
-    (&outbound).into()
+    outbound
+}
+
+/// Adds those that the service has had under `byz run`, and says so, because they name variables.
+/// Returns a variable for each of them, since one that it has renamed gets no port.
+fn add_recorded_upstreams(
+    upstreams: &mut Vec<Upstream>,
+    directory: &Path,
+) -> Result<Variables, CliError> {
+    let serving = Description::read(&directory.join(SERVING_FILE))?;
+    let recorded = serving.map(|it| [it.upstreams, it.removed_upstreams].concat());
+    let recorded = recorded.unwrap_or_default();
+    for upstream in &recorded {
+        let Upstream { name, env, .. } = upstream;
+        if upstreams
+            .iter()
+            .all(|it| it.name != *name && it.env != *env)
+        {
+            output::note(format_args!(
+                "using the service's recorded upstream {name} in {env}"
+            ));
+            upstreams.push(upstream.clone());
+        }
+    }
+    Ok(upstream_ports::closed(&recorded))
 }
 
 fn base(

@@ -35,6 +35,7 @@ pub(super) enum Cause {
     ShortLedger,
     NoBase,
     NoAppVersion,
+    NoUpstream,
     SnapshotSwitch,
     NoSecret,
     OutboundBlocked,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use byzantine_config::{Operation, Seal, StateDirectory};
 use byzantine_consensus::limits::BLOB_BYTES;
-use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, OutcallVote, Sequence};
 use byzantine_proof::{Chain, Digest, Handover, INITIAL_VERSION, ResponseLeaf};
 use byzantine_recovery::{Pause, PointRequest, Position};
 use byzantine_sidecar::config::StateKind;
@@ -177,7 +177,7 @@ impl<'a> Replays<'a> {
                 let answer = self.call(running, &batch, item, certified).await?;
                 match answer {
                     Some(answer) if answer.leaf == certified.leaf => {
-                        counts.equal += u64::from(!is_vote(&item.request));
+                        counts.equal += u64::from(!is_vote(&item.request) && !is_record(item));
                     }
                     None if !is_lost(certified) => {
                         counts.void += 1;
@@ -371,6 +371,7 @@ impl<'a> Replays<'a> {
         if let Some((path, body)) = &body {
             self.source.fetch(body, path).await?;
         }
+        self.give_records(running, item).await?;
         let answer = running.call(batch, item, certified).await?;
         // A response that echoes the body is stored in the same file.
         let echoes = |body| answer.as_ref().is_ok_and(|it| it.blob() == Some(body));
@@ -391,6 +392,33 @@ impl<'a> Replays<'a> {
                 Err(Stop::undecided(Cause::AppFailed, why, next).into())
             }
         }
+    }
+
+    /// Gives a calling request the outcall records that follow it. The copy is complete before a replay
+    /// begins, and each record removes its large body in its own turn.
+    async fn give_records(&self, running: &mut Running, item: &ExecutionItem) -> Result<(), Stop> {
+        let (configuration, request) = (self.copy.chain().at(item.place.sequence.0), &item.request);
+        let agreed = configuration.outcalls();
+        if !agreed.is_some_and(|it| it.is_calling(&request.method, &request.target)) {
+            return Ok(());
+        }
+        self.apps.check_upstreams(configuration)?;
+        let (mut records, mut sequence) = (Vec::new(), item.place.sequence.next());
+        while let Some(batch) = self.copy.calls_from(sequence)?
+            && batch.sequence == sequence
+            && let [record] = &batch.items[..]
+            && is_record(record)
+        {
+            if let Some(body) = record.request.body.blob() {
+                self.source
+                    .fetch(&body, &running.rerun.place_of(&body))
+                    .await?;
+            }
+            records.push(record.clone());
+            sequence = sequence.next();
+        }
+        running.rerun.set_records(records);
+        Ok(())
     }
 
     /// A content that is too large or unavailable is compared by its line in the leaf.
@@ -484,6 +512,10 @@ fn calls(batch: &Execution) -> impl Iterator<Item = (&ExecutionItem, &Answer, u6
     let certified = batch.recorded.iter().flatten().flatten();
     let both = batch.items.iter().zip(certified);
     both.map(|(item, answer)| (item, answer, ordinal(item)))
+}
+
+fn is_record(item: &ExecutionItem) -> bool {
+    ordinal(item) > 0 && OutcallVote::claimed_by(&item.request).is_some()
 }
 
 const fn ordinal(item: &ExecutionItem) -> u64 {

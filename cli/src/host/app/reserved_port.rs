@@ -1,0 +1,29 @@
+//! A port that stays free for a process that may be restarted.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use tokio::net::TcpSocket;
+
+use crate::error::CliError;
+
+/// Is bound and does not listen. The kernel then gives the port to nobody else, while a server that
+/// sets `SO_REUSEADDR` can use it.
+pub(crate) struct ReservedPort {
+    pub(crate) number: u16,
+    _socket: TcpSocket,
+}
+
+impl ReservedPort {
+    pub(crate) fn new() -> Result<Self, CliError> {
+        let reserve = || {
+            let socket = TcpSocket::new_v4()?;
+            socket.set_reuseaddr(true)?;
+            socket.bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)))?;
+            Ok(Self {
+                number: socket.local_addr()?.port(),
+                _socket: socket,
+            })
+        };
+        reserve().map_err(|source| CliError::Runtime { source })
+    }
+}
