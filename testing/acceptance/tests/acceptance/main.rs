@@ -41,6 +41,8 @@ mod online_backups;
 mod operations;
 mod orderly_stops;
 mod outbound;
+mod outcalls;
+mod outcalls_lifecycle;
 mod packs;
 mod parsing;
 mod project_data;

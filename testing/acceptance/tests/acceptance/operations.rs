@@ -15,6 +15,8 @@ use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+pub(crate) use purge::holders;
+
 const ADOPTED: &str = "adopted@example.com";
 const ERASED_FILE: &str = "the passport of the adopted one";
 const APP: [&str; 3] = ["python3", "-S", "app.py"];

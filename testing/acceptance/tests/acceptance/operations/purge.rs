@@ -17,7 +17,7 @@ use super::{
 const LATER: &str = "a-later-password";
 
 /// The files below `top` that have these bytes.
-pub(super) fn holders(top: &Path, text: &str) -> Vec<String> {
+pub(crate) fn holders(top: &Path, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(top).into_iter().flatten().flatten() {
         let (path, Ok(kind)) = (entry.path(), entry.file_type()) else {
