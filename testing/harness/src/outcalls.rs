@@ -33,7 +33,7 @@ pub struct Payer {
 pub struct SupervisedRelay(PathBuf);
 
 impl Payer {
-    /// `state` is `Memory` or `Directory`. The upstream's timeout is the longest that is allowed.
+    /// `state` is its `app.state.type`. The upstream's timeout is the longest that is allowed.
     pub fn new(state: &str) -> Self {
         let (upstream, home) = (
             Upstream::start(),

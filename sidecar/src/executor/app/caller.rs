@@ -478,7 +478,10 @@ impl Caller {
         instance: &Instance,
         ordinal: u64,
     ) -> CallResult {
+        // The outcalls of a late call must not meet the next request.
+        let is_calling = request.attempt.as_ref().is_some_and(|it| it.is_calling());
         let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
+        let (harmless, is_rebuilt) = (harmless && !is_calling, self.kind().is_replayed());
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
         let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
         let call = CallProgress::new(&self.blobs, self.is_reader);
@@ -487,7 +490,7 @@ impl Caller {
             let (attempt, callee) = (request.attempt.take(), Callee::new(&instances, &sent_to));
             let exchange = pin!(client.call(request, callee, call, late_timeout));
             match attempt {
-                Some(attempt) => Box::pin(attempt.during(exchange)).await,
+                Some(attempt) => Box::pin(attempt.during(exchange, is_rebuilt)).await,
                 None => exchange.await,
             }
         };

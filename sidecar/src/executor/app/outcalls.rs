@@ -149,16 +149,32 @@ impl Outcalls {
 }
 
 impl Attempt {
-    /// Answers outcalls until `call`, which sends the request to the app, has ended.
+    pub(in crate::executor) const fn is_calling(&self) -> bool {
+        self.next.is_some()
+    }
+
+    /// Answers outcalls until `call`, which sends the request to the app, has ended. `is_rebuilt` says
+    /// whether an app is replaced after a failed execution.
     pub(in crate::executor) async fn during(
         mut self: Box<Self>,
-        call: impl Future<Output = Result<Received, CallFailure>>,
+        mut call: impl Future<Output = Result<Received, CallFailure>> + Unpin,
+        is_rebuilt: bool,
     ) -> Result<Received, CallFailure> {
         let mut desk = self.ports.open_desk();
         let mut result = tokio::select! {
             biased;
-            result = call => result,
-            failure = self.answer_all(&mut desk) => return Err(failure),
+            result = &mut call => result,
+            failure = self.answer_all(&mut desk) => {
+                // A handler that went on would take the positions of the next execution.
+                if !is_rebuilt {
+                    self.set_waiting(false);
+                    tokio::select! {
+                        _ = call => {}
+                        () = desk.fail_all() => {}
+                    }
+                }
+                return Err(failure);
+            }
         };
         drop(desk);
         // What an app does without the outcome depends on timing, so it is no result of the call.

@@ -270,6 +270,28 @@ async fn apps_that_hang_up_are_rebuilt_and_get_the_response() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stateless_app_that_hangs_up_finishes_before_its_next_execution() {
+    let payer = Payer::new("None");
+    let service = started(&payer).await;
+    payer.upstream.hold();
+    let order = json!({"calls": 3, "timeout": 1, "pause": 3, "forget": true});
+    let releasing = async {
+        payer.upstream.reached(1).await;
+        // Unless the machine is slow, the first outcome is committed during the handler's pause, and an
+        // early second execution would wait for the next when that ends.
+        tokio::time::sleep(Duration::from_millis(1500)).await;
+        payer.upstream.hold_after(1);
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        payer.upstream.release();
+    };
+    let (results, ()) = tokio::join!(pay(&service, &order, "slow"), releasing);
+    assert_eq!(
+        (statuses(&results), payer.upstream.count()),
+        (vec![201; 3], 3)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_faulty_app_neither_causes_nor_alters_an_outcall() {
     let payer = Payer::new("Directory");
     let service = started(&payer).await;

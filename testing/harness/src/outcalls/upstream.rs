@@ -73,6 +73,7 @@ impl Upstream {
     /// The same for the calls after the first `count`.
     pub fn hold_after(&self, count: usize) {
         self.state().holds_after = Some(count);
+        self.shared.1.notify_all();
     }
 
     pub fn release(&self) {

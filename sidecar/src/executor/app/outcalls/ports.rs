@@ -163,6 +163,13 @@ impl Desk {
         }
     }
 
+    /// Gives each outcall the 504, and never returns.
+    pub(super) async fn fail_all(&mut self) {
+        loop {
+            drop(self.next().await);
+        }
+    }
+
     /// Whether another outcall waits.
     pub(in crate::executor) fn has_more(&self) -> bool {
         !self.0.is_empty()

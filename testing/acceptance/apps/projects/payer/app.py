@@ -4,7 +4,9 @@ The fields of a POST, all optional:
   calls    how many outcalls to make [1]
   note     a text to send
   padding  how many bytes the upstream should add to its response
-  timeout  the client's timeout, in seconds
+  timeout  the client's timeout for the first outcall, in seconds
+  pause    how many seconds to sleep after a failed outcall
+  forget   if true, nothing is stored
   differ   the replicas that ask for other bytes
   poison   a file; if it exists, the app crashes after its outcalls
 
@@ -15,7 +17,8 @@ import http.client
 import json
 import os
 import sys
-from http.server import BaseHTTPRequestHandler, HTTPServer
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -27,18 +30,20 @@ def stored() -> list[object]:
     return json.loads(RESULTS.read_text()) if RESULTS.exists() else []
 
 
-def charge(order: dict[str, Any], number: int) -> dict[str, object]:
+def charge(order: dict[str, Any], number: int, timeout: float | None) -> dict[str, object]:
     body = {"number": number, "note": order.get("note"), "padding": order.get("padding", 0)}
     if (replica := int(os.environ["BYZANTINE_REPLICA"])) in order.get("differ", []):
         body["replica"] = replica
     address = URL.removeprefix("http://")
-    connection = http.client.HTTPConnection(address, timeout=order.get("timeout"))
+    connection = http.client.HTTPConnection(address, timeout=timeout)
     try:
         headers = {"Authorization": "Bearer placeholder"}
         connection.request("POST", "/charges", json.dumps(body), headers)
         response = connection.getresponse()
         return {"status": response.status, "body": response.read().decode()}
     except (OSError, http.client.HTTPException) as error:
+        connection.close()
+        time.sleep(order.get("pause", 0))
         return {"error": type(error).__name__}
     finally:
         connection.close()
@@ -48,11 +53,15 @@ class Payer(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         order = json.loads(self.rfile.read(int(self.headers["content-length"])))
         earlier = stored()
-        results = [charge(order, len(earlier) + it) for it in range(order.get("calls", 1))]
+        results = [
+            charge(order, len(earlier) + it, None if it else order.get("timeout"))
+            for it in range(order.get("calls", 1))
+        ]
         if os.path.exists(order.get("poison", "")):
             os._exit(1)
-        RESULTS.with_suffix(".new").write_text(json.dumps([*earlier, *results]))
-        RESULTS.with_suffix(".new").replace(RESULTS)
+        if not order.get("forget"):
+            RESULTS.with_suffix(".new").write_text(json.dumps([*earlier, *results]))
+            RESULTS.with_suffix(".new").replace(RESULTS)
         self.respond(results)
 
     def do_GET(self) -> None:
@@ -69,4 +78,4 @@ class Payer(BaseHTTPRequestHandler):
         pass
 
 
-HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Payer).serve_forever()
+ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Payer).serve_forever()
