@@ -42,7 +42,7 @@ const NOT_ON_NODES: [&str; 2] = ["sidecar-test", "e2e"];
 /// project are always loaded.
 const NEEDED_BY: &[(&str, &[&str])] = &[
     ("bank", &["bank"]),
-    ("byz", &["helm_test", "dead_node"]),
+    ("byz", &["helm_test", "dead_node", "outcalls::"]),
     ("wallet-v2", &["switch::", "dead_node_after_a_switch"]),
     ("index", &[]),
     (
@@ -52,7 +52,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("httpbin", &["httpbin"]),
     ("pypiserver", &["pypiserver", "recovery::replays::"]),
     ("orders", &["launcher::go_", "launcher_that_gives_up"]),
-    ("django", &["django", "differences::"]),
+    ("django", &["django", "differences::", "outcalls::"]),
     ("nginx", &["nginx"]),
     ("spring-boot", &["spring_boot"]),
 ];

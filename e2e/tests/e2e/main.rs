@@ -21,6 +21,7 @@ mod launcher;
 mod nodes;
 mod operations;
 mod operator_upgrade;
+mod outcalls;
 mod ownership;
 mod prometheus;
 mod readers;
