@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use tokio::net::TcpSocket;
 
-use crate::error::CliError;
+use super::AppError;
 
 /// Is bound and does not listen. The kernel then gives the port to nobody else, while a server that
 /// sets `SO_REUSEADDR` can use it.
@@ -14,7 +14,7 @@ pub(crate) struct ReservedPort {
 }
 
 impl ReservedPort {
-    pub(crate) fn new() -> Result<Self, CliError> {
+    pub(crate) fn new() -> Result<Self, AppError> {
         let reserve = || {
             let socket = TcpSocket::new_v4()?;
             socket.set_reuseaddr(true)?;
@@ -24,6 +24,6 @@ impl ReservedPort {
                 _socket: socket,
             })
         };
-        reserve().map_err(|source| CliError::Runtime { source })
+        reserve().map_err(|source| AppError::Runtime { source })
     }
 }

@@ -2,9 +2,9 @@
 
 use byzantine_resource::{Outbound, Upstream};
 
+use super::AppError;
 use super::launch::Variables;
 use super::reserved_port::ReservedPort;
-use crate::error::CliError;
 
 /// Nothing can listen on port 0.
 const CLOSED_URL: &str = "http://127.0.0.1:0";
@@ -27,7 +27,7 @@ impl UpstreamPorts {
         &mut self,
         outbound: &Outbound,
         has_library: bool,
-    ) -> Result<Wiring, CliError> {
+    ) -> Result<Wiring, AppError> {
         while self.0.len() < outbound.upstreams.len() {
             self.0.push(ReservedPort::new()?);
         }
