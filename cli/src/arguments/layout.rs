@@ -90,6 +90,7 @@ const DOCTOR: Layout = Layout {
             "A request to send, as METHOD PATH [BODY]; may be repeated",
         ),
         ("header", "A header for every request; may be repeated"),
+        ("file", "The manifest, for the app's settings and upstreams"),
         (
             "record",
             "Save your own client's requests, and examine them",
@@ -108,7 +109,7 @@ const DOCTOR: Layout = Layout {
         ),
         (
             "The app",
-            "crash-safe readers read-only-path determinism agreed-timing connections \
+            "name crash-safe readers read-only-path determinism agreed-timing connections \
              outbound-replays database-port",
         ),
         ("Project", "project no-project link seed-dir view"),

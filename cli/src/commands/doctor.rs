@@ -15,6 +15,7 @@ mod fields;
 mod file_causes;
 mod finding;
 mod generators;
+mod given_manifest;
 mod history;
 mod host;
 mod instances;
@@ -23,6 +24,7 @@ mod logs;
 mod manifest;
 mod orphans;
 mod outbound;
+mod outcalls;
 mod outcome;
 mod outside;
 mod pair;
@@ -57,6 +59,7 @@ use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use clap::Args;
 
 use crate::error::CliError;
+use crate::files::named_path;
 use crate::host::app::interruption::interruptible;
 use crate::host::app::opt_outs::OptOuts;
 use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
@@ -68,6 +71,7 @@ use crate::local::timing::TimingOption;
 use crate::output::{self, OutputFormat};
 use diagnosis::Diagnosis;
 use examination::Examination;
+use given_manifest::GivenManifest;
 use orphans::Orphans;
 use readers::ReaderOptions;
 use recommendation::Recommendation;
@@ -89,17 +93,27 @@ its result. For an app that passes, it ends with a manifest and the `byz run` co
 With --state none or durable, the restarted instance keeps its files and gets only later requests.
 With --state directory, it must also exit cleanly on SIGTERM, and lose nothing at a restart point.
 With --readers, a reader that has served the reads before must show the result of each write.
+With a manifest that has upstreams, each outcall gets a 504, and nothing is sent. The instances must
+ask for the same bytes, one outcall at a time, and only in writes at spec.outbound.paths.
 
 Examples:
   byz doctor -- ./my-service --port {port}
   byz doctor --request 'POST /accounts {\"name\":\"a\"}' --request 'GET /accounts' -- ./my-service
   byz doctor --record ../requests.json -- ./my-service
+  byz doctor -f shop.yaml --request 'POST /payments {\"cents\":100}'
 
 Exit codes:
   0  nothing found, or only warnings
   1  a response differed, a request failed, or the time limit was reached
   2  invalid usage")]
 pub(crate) struct DoctorArguments {
+    /// The service's manifest, for its command, variables, settings and upstreams; options take
+    /// precedence
+    #[arg(short, long, value_name = "MANIFEST", value_parser = named_path())]
+    file: Option<PathBuf>,
+    /// The service to use, if the manifest has several
+    #[arg(long, requires = "file")]
+    name: Option<String>,
     /// A request to send: METHOD PATH [BODY]; may be repeated [default: GET /]
     #[arg(long = "request", value_name = "REQUEST")]
     requests: Vec<String>,
@@ -185,8 +199,10 @@ pub(crate) struct DoctorArguments {
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
     /// The app's command, with {port}, {replica} and {data}
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, required_unless_present = "file", value_name = "COMMAND")]
     command: Vec<String>,
+    #[arg(skip)]
+    given: Option<GivenManifest>,
 }
 
 fn body_limit(text: &str) -> Result<usize, String> {
@@ -195,7 +211,10 @@ fn body_limit(text: &str) -> Result<usize, String> {
     bytes.ok_or_else(|| "choose from 1 byte to 1GiB".to_owned())
 }
 
-pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {
+pub(crate) async fn execute(mut arguments: DoctorArguments) -> Result<ExitCode, CliError> {
+    if let Some(file) = arguments.file.clone() {
+        arguments.given = Some(GivenManifest::apply(&file, &mut arguments)?);
+    }
     let (settings, examination) = match interruptible(Box::pin(examine(&arguments))).await {
         Ok(examined) => examined?,
         Err(code) => return Ok(code),

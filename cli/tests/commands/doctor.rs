@@ -5,6 +5,7 @@ mod generators;
 mod idle;
 mod like_a_service;
 mod outbound;
+mod outcalls;
 mod processes;
 mod readers;
 mod recommendation;

@@ -23,7 +23,7 @@ impl Choice {
             outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && outcome.is_success());
         let memory = |reason| (StateOption::Memory, reason);
         let (state, reason) = match restart_point {
-            _ if settings.is_state_given => (settings.state, "given with --state"),
+            _ if settings.is_state_given => (settings.state, settings.state_source),
             _ if pair.storage.is_empty() => memory("the app wrote no files, or only logs"),
             None => memory("no restart point could be tried"),
             Some(effects) if effects.failed_stop.is_some() => memory(

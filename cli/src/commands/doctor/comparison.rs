@@ -3,6 +3,7 @@
 use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
 
 use super::finding::{Finding, Kind};
+use super::outcalls;
 use super::outcome::Outcome;
 use crate::local::exchange::Exchange;
 
@@ -57,6 +58,8 @@ impl Comparison {
                 finding.blame_order();
             }
         }
+        let outcall = outcalls::difference([&ours.outcalls, &theirs.outcalls]);
+        found.extend(outcall.map(|place| Finding::other_outcall(kind, exchange, place)));
         found
     }
 }
@@ -99,6 +102,7 @@ mod tests {
             headers: HeaderMap::new(),
             answer: responder.answer(place, &request, response),
             drift: None,
+            outcalls: Vec::new(),
         }))
     }
 

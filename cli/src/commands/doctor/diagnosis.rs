@@ -12,6 +12,7 @@ use super::examination::Examination;
 use super::finding::{Finding, Kind};
 use super::history::History;
 use super::instances::Activity;
+use super::outcalls::Caller;
 use super::outcome::{Outcome, Response};
 use super::pair::Pair;
 use super::private_files::HOME_PREFIX;
@@ -75,6 +76,8 @@ pub(super) struct Diagnosis {
     pub(super) has_differing_data: bool,
     /// The other services to which the app connected.
     pub(super) destinations: Vec<String>,
+    /// The requests that made outcalls.
+    pub(super) callers: Vec<Caller>,
 }
 
 impl Diagnosis {
@@ -107,6 +110,7 @@ impl Diagnosis {
             logs: pair.logs.clone(),
             has_differing_data: pair.has_differing_data,
             destinations: examination.destinations.clone(),
+            callers: settings.outcalls.callers(),
         };
         // All else that was seen may follow from this.
         if let Some((index, status)) = examination.warm_up(settings) {
@@ -127,6 +131,7 @@ impl Diagnosis {
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(settings, examination);
         diagnosis.add_snapshots(settings, examination);
+        diagnosis.findings.extend(settings.outcalls.findings());
         let unfinished = examination.unfinished.iter();
         let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
         diagnosis.findings.extend(unfinished);
@@ -461,7 +466,8 @@ fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warnin
         if settings.health.as_ref() == Some(exchange) && !best.is_success() {
             return Some(Warning::unhealthy(exchange, best.as_u16()));
         }
-        if best.as_u16() >= 400 {
+        // The 504 of an outcall explains an error.
+        if best.as_u16() >= 400 && responses.iter().all(|it| it.outcalls.is_empty()) {
             let mut unchanged = own.series[0].of(index, settings.exchanges.len());
             if exchange.recorded.is_none() && unchanged.any(Outcome::is_success) {
                 return Some(Warning::agreed_error(exchange, best.as_u16()));

@@ -49,6 +49,13 @@ pub(super) enum Kind {
     WithReaders,
     /// Readers were asked for, and the requests cannot show that they work.
     ReadersUntested,
+    /// The app calls an upstream outside a write.
+    MisplacedOutcall,
+    /// It does so while it starts.
+    StartUpOutcall,
+    /// A write calls an upstream, and is not at one of `spec.outbound.paths`.
+    OutcallPath,
+    OverlappingOutcalls,
     /// The time limit ended the examination.
     Unfinished,
     RefusedRequest,
@@ -74,30 +81,21 @@ pub(super) struct Finding {
 impl Finding {
     /// A place where two responses differ; `kind` says which two.
     pub(super) fn difference(kind: Kind, exchange: &Exchange, differs: Differs) -> Self {
-        let ([first, second], advice) = match kind {
-            Kind::Restart => (["at first", "after a restart"], AFTER_RESTART),
-            Kind::RestartPoint => (
-                ["without a restart point", "after one"],
-                loss_advice(&differs),
-            ),
-            Kind::Timer => (["in a replay", "after an idle period"], NO_TIMERS),
-            Kind::WorkAfterResponse => (
-                ["with a pause between requests", "without one"],
-                FINISH_FIRST,
-            ),
-            Kind::ConcurrentClients => (["in one instance", "in the other"], ONE_BATCH),
-            Kind::UnorderedPath => (["without the unordered requests", "after them"], NO_EFFECTS),
-            Kind::StaleReader => (
-                ["in a reader that served it before", "in a new one"],
-                NO_CACHE,
-            ),
-            Kind::ReaderHistory => (["in one reader", "in another"], NO_HISTORY),
-            Kind::WithReaders => (["without readers", "with them"], ONLY_FILES),
-            _ => (["in one instance", "in the other"], advice(&differs)),
-        };
+        let ([first, second], advice) = sides(kind, &differs);
         let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
         let message = format!("{place} is {ours} {first} and {theirs} {second}");
         Self::new(kind, exchange, differs, message, advice)
+    }
+
+    /// A `place` where the outcalls of two executions differ. Their values may be secrets.
+    pub(super) fn other_outcall(kind: Kind, exchange: &Exchange, place: String) -> Self {
+        let ([first, second], _) = sides(kind, &statuses(Default::default()));
+        let message = format!("{place} is not the same {first} and {second}");
+        let differs = Differs {
+            part: place,
+            ..statuses(["a value", "another"].map(str::to_owned))
+        };
+        Self::new(kind, exchange, differs, message, SAME_OUTCALLS)
     }
 
     /// Two outcomes with other statuses, or of which only one is a response.
@@ -290,9 +288,11 @@ impl Finding {
 impl fmt::Display for Finding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            Kind::Unfinished | Kind::CrashSafety | Kind::ReaderStart | Kind::ReadersUntested => {
-                formatter.write_str(&self.message)
-            }
+            Kind::Unfinished
+            | Kind::CrashSafety
+            | Kind::ReaderStart
+            | Kind::ReadersUntested
+            | Kind::StartUpOutcall => formatter.write_str(&self.message),
             _ => write!(formatter, "{}: {}", self.request, self.message),
         }
     }
@@ -348,6 +348,10 @@ const NO_HISTORY: &str = "replicas give a read to any of their readers, so it mu
 const ONLY_FILES: &str = "a reader shares only files with the main process, and can neither write \
     them nor connect to other services: keep all state in files, and open them read-only";
 
+const SAME_OUTCALLS: &str = "the relay sends an outcall only if a quorum asks for the same bytes, and \
+    a replay must ask for them again: make it depend only on the requests, not on a process id, a \
+    port or a measured duration, and start one worker process";
+
 /// The advice for work that no request causes.
 pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica, and a replay \
     does not wait for them: turn off the app's scheduler, and let a request run the job, with \
@@ -364,6 +368,31 @@ pub(super) fn cause(error: &str) -> String {
     let lines = error.lines().map(str::trim);
     let cause: Vec<_> = lines.filter(|line| !line.starts_with("next:")).collect();
     cause.join(" ")
+}
+
+/// How a message names the two executions that `kind` compares, and the advice.
+fn sides(kind: Kind, differs: &Differs) -> ([&'static str; 2], &'static str) {
+    match kind {
+        Kind::Restart => (["at first", "after a restart"], AFTER_RESTART),
+        Kind::RestartPoint => (
+            ["without a restart point", "after one"],
+            loss_advice(differs),
+        ),
+        Kind::Timer => (["in a replay", "after an idle period"], NO_TIMERS),
+        Kind::WorkAfterResponse => (
+            ["with a pause between requests", "without one"],
+            FINISH_FIRST,
+        ),
+        Kind::ConcurrentClients => (["in one instance", "in the other"], ONE_BATCH),
+        Kind::UnorderedPath => (["without the unordered requests", "after them"], NO_EFFECTS),
+        Kind::StaleReader => (
+            ["in a reader that served it before", "in a new one"],
+            NO_CACHE,
+        ),
+        Kind::ReaderHistory => (["in one reader", "in another"], NO_HISTORY),
+        Kind::WithReaders => (["without readers", "with them"], ONLY_FILES),
+        _ => (["in one instance", "in the other"], advice(differs)),
+    }
 }
 
 fn statuses([ours, theirs]: [String; 2]) -> Differs {

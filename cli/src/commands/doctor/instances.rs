@@ -29,6 +29,7 @@ use crate::host::app::instance::{Instance, free_port};
 use crate::host::app::launch::{AppLaunch, Workspace};
 use crate::host::app::options::StateOption;
 use crate::host::app::reader::ReaderFiles;
+use crate::host::app::upstream_ports::UpstreamPorts;
 use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
 use crate::output::instant::milliseconds;
@@ -93,6 +94,9 @@ pub(super) struct Subject<'a> {
     skipped: u64,
     /// Changes the random numbers of all requests.
     salt: u64,
+    /// The last request that it has responded to.
+    answered: Option<Exchange>,
+    _upstream_ports: UpstreamPorts,
 }
 
 impl<'a> Subject<'a> {
@@ -197,7 +201,15 @@ impl<'a> Subject<'a> {
         let (port, mut home) = (free_port()?, ReplicaDirectory(copy.directory().to_owned()));
         let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
         let at_start = listing(copy);
-        let variables = settings.timing.variables();
+        let mut upstream_ports = UpstreamPorts::default();
+        let wiring =
+            upstream_ports.wire(&settings.outbound, determinism == Determinism::Provided)?;
+        let variables = [
+            settings.variables.clone(),
+            settings.timing.variables(),
+            wiring.variables,
+        ]
+        .concat();
         let mut launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .variables(&variables)
             .preload(sidecar::preload(determinism, copy.directory()))
@@ -207,7 +219,8 @@ impl<'a> Subject<'a> {
             (launch, home) = (launch.reader(files), files.directory().clone());
             policy.blocks_replays = true;
         }
-        let mut solo = sidecar::open(settings, determinism, (&home.0, port), &policy)?;
+        let solo = sidecar::open(settings, determinism, (&home.0, port), &policy)?;
+        let mut solo = solo.open_upstreams(&wiring.section.upstreams)?;
         if matches!(purpose, Purpose::Reader(_)) {
             let page = home.page();
             ReaderRecord::create(&page, true).map_err(write_error(&page))?;
@@ -226,6 +239,8 @@ impl<'a> Subject<'a> {
             ordinal: 0,
             skipped: 0,
             salt: 0,
+            answered: None,
+            _upstream_ports: upstream_ports,
         };
         subject.has_been_healthy = subject.wait_until_healthy().await;
         Ok(subject)
@@ -282,12 +297,20 @@ impl<'a> Subject<'a> {
         // An app that stays busy is reported after its response.
         self.solo.settle().await;
         let seed = sidecar::seed(ordinal, self.salt);
-        let outcome = match self.solo.call(request, ordinal, time, seed).await {
+        self.note_stray_outcalls();
+        let called = self.solo.call(request, ordinal, time, seed).await;
+        let outcalls =
+            settings
+                .outcalls
+                .during(&settings.outbound, exchange, self.solo.take_outcalls());
+        self.answered = Some(exchange.clone());
+        let outcome = match called {
             Ok(response) => Outcome::Response(Box::new(Response {
                 status: response.status,
                 headers: response.headers,
                 answer: response.answer,
                 drift: self.solo.page().and_then(|page| page.drift().ok()?),
+                outcalls,
             })),
             Err(failure) => Outcome::of_failure(failure, settings.timeout),
         };
@@ -404,6 +427,7 @@ impl<'a> Subject<'a> {
     /// Stops it with the time and randomness of a restart point after request `ordinal`, and returns
     /// what it has written before or meanwhile.
     pub(super) async fn finish(mut self, ordinal: u64) -> Vec<PathBuf> {
+        self.note_stray_outcalls();
         let mut written = self.written();
         self.solo.stop_at(point(self.settings, ordinal)).await;
         self.instance.stop().await;
@@ -449,6 +473,20 @@ impl<'a> Subject<'a> {
     /// How many blocks of agreed random bytes it has drawn since the last request began.
     pub(super) fn drawn(&self) -> Option<u64> {
         self.solo.page()?.random_blocks().ok()
+    }
+
+    /// Notes the outcalls since its last response, or since its start.
+    fn note_stray_outcalls(&self) {
+        let (settings, outcalls) = (self.settings, self.solo.take_outcalls());
+        match &self.answered {
+            Some(exchange) => settings.outcalls.after(exchange, &outcalls),
+            // A recording has no request yet, and the examination will see them again.
+            None => {
+                if let Some(first) = settings.exchanges.first() {
+                    settings.outcalls.at_start(first, &outcalls);
+                }
+            }
+        }
     }
 
     async fn wait_until_healthy(&self) -> bool {

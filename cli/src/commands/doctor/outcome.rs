@@ -8,6 +8,7 @@ use byzantine_determinism::Drift;
 use byzantine_proof::ResponseLeaf;
 use byzantine_sidecar::executor::SoloFailure;
 use byzantine_sidecar::message::problem::Problem;
+use byzantine_sidecar::relay::OutcallRequest;
 use http::{HeaderMap, StatusCode};
 use serde_json::Value;
 
@@ -21,6 +22,8 @@ pub(super) struct Response {
     pub(super) answer: Answer,
     /// Why it may depend on the machine.
     pub(super) drift: Option<Drift>,
+    /// What the app asked of its upstreams meanwhile.
+    pub(super) outcalls: Vec<OutcallRequest>,
 }
 
 /// How a request ended.

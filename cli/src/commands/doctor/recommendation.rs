@@ -2,12 +2,15 @@
 //!
 //! Both are made from one list, [`service_settings`].
 
+use std::collections::BTreeMap;
+
 use byzantine_resource::{Application, Http};
 use serde_json::{Value, json};
 
 use super::DoctorArguments;
 use super::diagnosis::Diagnosis;
 use super::finding::Kind;
+use super::given_manifest::GivenManifest;
 use super::settings::Settings;
 use super::{manifest, outbound, shell};
 use crate::host::app::options::StateOption;
@@ -17,7 +20,12 @@ use crate::local::settings::{Setting, set};
 pub(super) struct Recommendation {
     pub(super) command: Result<String, String>,
     pub(super) manifest: Result<String, String>,
+    /// For a user who has given a manifest: the fields to set in that one.
+    pub(super) changes: Option<BTreeMap<&'static str, Value>>,
 }
+
+const UNREADY: &str = "no replica would be ready, because the health check fails; give a path that \
+    returns 2xx with --health-path";
 
 /// A field of the manifest, and its value.
 type Field = (&'static str, Value);
@@ -96,15 +104,14 @@ impl Recommendation {
             return None;
         }
         let all = service_settings(arguments, settings, diagnosis);
+        if let Some(given) = &arguments.given {
+            return Some(Self::of_given(given, arguments, diagnosis, all));
+        }
         let local = with(manifest::local(), &all);
         let checked = if diagnosis.choice.state == StateOption::Durable {
             Err("a durable app needs its --applied-path, which the doctor does not know".to_owned())
         } else if diagnosis.is_unready {
-            Err(
-                "no replica would be ready, because the health check fails; give a path that \
-                 returns 2xx with --health-path"
-                    .to_owned(),
-            )
+            Err(UNREADY.to_owned())
         } else {
             manifest::check(&local.to_string())
         };
@@ -116,7 +123,35 @@ impl Recommendation {
         Some(Self {
             command: checked.map(|()| command(arguments, &all, &local)),
             manifest: manifest.map(|()| text),
+            changes: None,
         })
+    }
+
+    fn of_given(
+        given: &GivenManifest,
+        arguments: &DoctorArguments,
+        diagnosis: &Diagnosis,
+        mut fields: Vec<Field>,
+    ) -> Self {
+        fields.retain(|(field, value)| !given.has(field, value));
+        let mut words = vec!["-f".to_owned(), given.path.display().to_string()];
+        if let Some(name) = &arguments.name {
+            words.extend(["--name".to_owned(), name.clone()]);
+        }
+        words.extend(arguments.project.words());
+        if !given.has_command {
+            words.push("--".to_owned());
+            words.extend_from_slice(&arguments.command);
+        }
+        Self {
+            command: if diagnosis.is_unready {
+                Err(UNREADY.to_owned())
+            } else {
+                Ok(format!("byz run {}", shell::line(&words)))
+            },
+            manifest: Err("one was given".to_owned()),
+            changes: Some(fields.into_iter().collect()),
+        }
     }
 }
 

@@ -49,7 +49,9 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "reuseConnectionsReason": diagnosis.reuse.reason(),
         "command": recommended.and_then(|it| it.command.as_ref().ok()),
         "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
+        "manifestChanges": recommended.and_then(|it| it.changes.as_ref()),
         "destinations": diagnosis.destinations,
+        "outcalls": diagnosis.callers,
         "warnings": diagnosis.warnings,
         "files": names(&diagnosis.files),
         "differingFiles": names(&diagnosis.differing_files),
@@ -70,6 +72,7 @@ pub(super) fn text(
     lines.extend(
         statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
     );
+    lines.extend(outcalls(settings, diagnosis));
     if !diagnosis.is_cut_short {
         lines.extend(comparisons(settings, diagnosis));
         lines.extend(trials(diagnosis));
@@ -102,7 +105,8 @@ pub(super) fn text(
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
-    let next = format!("next       {}", next(settings, diagnosis));
+    let has_manifest = recommended.is_some_and(|it| it.changes.is_some());
+    let next = format!("next       {}", next(settings, diagnosis, has_manifest));
     // The flags of the app's own command set no field.
     let command = recommended.and_then(|it| it.command.as_deref().ok()?.split(" -- ").next());
     let table = fields::table(&[&lines.join("\n"), command.unwrap_or(""), &next].join("\n"));
@@ -110,6 +114,28 @@ pub(super) fn text(
     lines.extend(table);
     lines.push(next);
     crate::output::lines(&lines, "\n")
+}
+
+/// Nothing for an app without upstreams.
+fn outcalls(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
+    if settings.outbound.upstreams.is_empty() {
+        return Vec::new();
+    }
+    let callers = diagnosis.callers.iter().map(|caller| {
+        let upstreams = Vec::from_iter(&caller.upstreams);
+        format!(
+            "{} calls {}",
+            caller.request,
+            abridged(&upstreams, IN_A_LINE)
+        )
+    });
+    let note = if diagnosis.callers.is_empty() {
+        "none in a write; add a request at one of spec.outbound.paths"
+    } else {
+        "each got a 504, so what the app does after a real response was not examined"
+    };
+    let all = callers.chain([note.to_owned()]);
+    all.map(|it| format!("outcalls   {it}")).collect()
 }
 
 fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
@@ -164,15 +190,28 @@ fn trials(diagnosis: &Diagnosis) -> impl Iterator<Item = String> {
     trials.into_iter().filter_map(line)
 }
 
-fn recommendation(Recommendation { command, manifest }: &Recommendation) -> Vec<String> {
-    let mut lines = Vec::new();
-    match manifest {
-        Ok(text) => {
+fn recommendation(recommended: &Recommendation) -> Vec<String> {
+    let (command, mut lines) = (&recommended.command, Vec::new());
+    match (&recommended.changes, &recommended.manifest) {
+        (Some(changes), _) => {
+            let title = if changes.is_empty() {
+                "needs no change"
+            } else {
+                "set these fields first:"
+            };
+            lines.push(format!("manifest   {title}"));
+            lines.extend(
+                changes
+                    .iter()
+                    .map(|(field, value)| format!("  {field}: {value}")),
+            );
+        }
+        (None, Ok(text)) => {
             lines.push("manifest   for Kubernetes, or for `byz run -f`:".to_owned());
             lines.extend(text.lines().map(|line| format!("  {line}")));
         }
-        Err(why) if command.is_ok() => lines.push(format!("manifest   none: {why}")),
-        Err(_) => {}
+        (None, Err(why)) if command.is_ok() => lines.push(format!("manifest   none: {why}")),
+        (None, Err(_)) => {}
     }
     lines.push(match command {
         Ok(line) => format!("run        {line}"),
@@ -292,7 +331,7 @@ fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
     lines
 }
 
-fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
+fn next(settings: &Settings, diagnosis: &Diagnosis, has_manifest: bool) -> &'static str {
     let is_own = settings.determinism == Determinism::Own;
     if is_own && !diagnosis.own.is_empty() && diagnosis.provided.as_ref().is_some_and(Vec::is_empty)
     {
@@ -320,6 +359,9 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
         "fix the problems above and run `byz doctor` again"
     } else if !diagnosis.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
+    } else if has_manifest {
+        "run it with the command above; only these requests were checked, so add a write and a read \
+         for each kind of state"
     } else if diagnosis.choice.state == StateOption::Directory {
         "run it with `byz run` and --state directory; a restart point loses what is only in \
          memory, and only these requests were checked, so add a write and a read for each kind of \

@@ -12,11 +12,13 @@ use http::{HeaderMap, HeaderValue, header};
 
 use super::DoctorArguments;
 use super::comparison::Comparison;
+use super::outcalls::OutcallLog;
 use super::readers::ReaderOptions;
 use super::recording::Recording;
 use crate::client::request::parse_headers;
 use crate::error::CliError;
 use crate::host::app::command::Template;
+use crate::host::app::launch::Variables;
 use crate::host::app::options::{ConnectionsOption, StateOption};
 use crate::host::executable;
 use crate::local::exchange::{self, Exchange, GATEWAY};
@@ -53,6 +55,8 @@ pub(super) struct Settings {
     pub(super) state: StateOption,
     /// If not, `state` is what is checked, and the diagnosis may choose another.
     pub(super) is_state_given: bool,
+    /// Where it was given, for the report.
+    pub(super) state_source: &'static str,
     /// Whether the user has declared that.
     pub(super) is_crash_safe: bool,
     pub(super) is_reuse_declared: bool,
@@ -86,6 +90,9 @@ pub(super) struct Settings {
     pub(super) timeout: Duration,
     pub(super) comparison: Comparison,
     pub(super) outbound: Outbound,
+    pub(super) outcalls: OutcallLog,
+    /// Those of the manifest.
+    pub(super) variables: Variables,
 }
 
 impl Settings {
@@ -157,7 +164,8 @@ impl Settings {
         arguments.opt_outs.check()?;
         let is_crash_safe = arguments.crash_safe || arguments.readers.is_asked();
         let state = state(arguments, is_crash_safe)?;
-        let mut outbound = Outbound::default();
+        let manifest = arguments.given.as_ref();
+        let mut outbound = manifest.map_or_else(Outbound::default, |it| it.outbound.clone());
         outbound.replays = OutboundReplays::Block;
         arguments.outbound.apply(&mut outbound);
         let determinism = arguments.determinism;
@@ -165,8 +173,14 @@ impl Settings {
         arguments.timing.check(determinism)?;
         Ok(Self {
             outbound,
+            outcalls: OutcallLog::default(),
+            variables: manifest.map(|it| it.variables.clone()).unwrap_or_default(),
             state,
             is_state_given: arguments.state.is_some() || is_crash_safe,
+            state_source: manifest.map_or(
+                "given with --state",
+                |_| "given in the manifest or with --state",
+            ),
             is_crash_safe,
             is_reuse_declared: arguments.connections == Some(ConnectionsOption::Reuse),
             determinism,
