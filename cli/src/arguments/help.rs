@@ -9,9 +9,8 @@ use super::layout::{GROUPS, LAYOUTS, Layout};
 /// How many of a command's examples `-h` shows.
 const SHORT_EXAMPLES: usize = 2;
 
-const ROOT_FOOTER: &str = "\
-After a command, -h shows its common options, and --help shows all of them.
-Alone, --help adds examples and exit codes, and --version prints the version.";
+const ROOT_FOOTER: &str =
+    "Use COMMAND -h for common options, --help for all details, or --version.";
 
 const FOOTER: &str = "Use --help for all options, details and examples.";
 

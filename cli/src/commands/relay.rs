@@ -96,7 +96,13 @@ pub(crate) async fn execute(arguments: RelayArguments) -> Result<ExitCode, CliEr
     let gateways = gateways.collect::<Result<Vec<_>, _>>()?;
     let service = manifest::read(&arguments.file, arguments.name.as_deref())?;
     let outbound = service.view().outbound;
-    let key = identity::read(&arguments.key)?;
+    let key = identity::read(&arguments.key).map_err(|error| match error {
+        CliError::Identity { path, why } => CliError::Evidence {
+            why: format!("{} is not a relay's key: {why}", path.display()),
+            next: "give the file that `byz keygen --relay FILE` has written",
+        },
+        other => other,
+    })?;
     check(&arguments, &outbound, &key)?;
     let http = HttpClient::with_roots(roots());
     let directory = arguments.file.parent().unwrap_or(Path::new(""));
