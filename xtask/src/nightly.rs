@@ -58,6 +58,7 @@ const STEPS: &[Step] = &[
     step("bounded", 40, "cargo xtask acceptance history:: --ignored"),
     step("lost-quorum", 40, "cargo xtask acceptance recovery::survivors:: --ignored"),
     step("project-data", 40, "cargo xtask acceptance project_data:: --ignored"),
+    step("sdks", 30, "cargo xtask acceptance third_party::sdks:: --ignored"),
     step("switches", 300, "cargo xtask acceptance run_switch:: --ignored"),
     step("audit", 60, "cargo xtask bench audit --against-release"),
     step("backup", 60, "cargo xtask bench backup"),

@@ -3,6 +3,8 @@
 //!
 //! `BYZANTINE_SKIP_THIRD_PARTY=1` goes on without those that cannot be installed, and says so.
 
+mod sdks;
+
 use std::path::Path;
 use std::process::Command;
 
