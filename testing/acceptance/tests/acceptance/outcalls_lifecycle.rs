@@ -165,6 +165,17 @@ async fn the_status_names_a_missing_relay_and_a_purge_erases_the_records() {
     assert!(!holders(&service.data(), "receipt-").is_empty());
     says(&run(&payer, &service, &["purge", "--yes"]), 0, "purged:");
     assert_eq!(holders(&service.data(), "receipt-"), [""; 0]);
+    // The relay follows the members into the next epoch.
+    let data = service.data();
+    let rotated = byz([
+        "reconfigure",
+        "apply",
+        "--data",
+        text(&data),
+        "--rotate",
+        "all",
+    ]);
+    assert_eq!(rotated.code, Some(0), "{rotated:#?}");
     assert_eq!(statuses(&pay(&service, &json!({}), "later").await), [201]);
     assert_eq!(payer.upstream.count(), 3);
 }
