@@ -56,7 +56,6 @@ pub use follower::Follower;
 pub use judge::{Find, Judge, Misjudgement};
 pub use log::{Certified, LedgerState, Settled, SettledAnswer};
 pub use notice::{Dropped, Notice, Reason};
-pub use permits::Permit;
 pub use read_call::{Fallback, ProvedRead, ReadCall, ReadEnd, ReadTicket};
 pub use record::{Abstention, Record};
 pub use rejection::Rejection;

@@ -1,23 +1,7 @@
 //! For which outcalls this replica may vote. In memory only.
 
 use crate::role::can_be_recorded;
-use crate::{BatchId, Context, Digest, Outcall, OutcallVote, Sequence};
-
-/// The right to vote on one outcall, which a member gets at most once in all its processes.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Permit(Outcall);
-
-impl Permit {
-    /// The outcall that it is for.
-    pub const fn outcall(&self) -> Outcall {
-        self.0
-    }
-
-    /// Uses it for the bytes with this digest. The vote may be sent once, to one relay.
-    pub const fn vote(self, request: Digest) -> OutcallVote {
-        self.0.vote(request)
-    }
-}
+use crate::{BatchId, Context, Outcall, Permit, Sequence};
 
 #[derive(Debug, Default)]
 pub(crate) struct Permits {

@@ -57,6 +57,22 @@ impl Outcall {
     }
 }
 
+/// The right to vote on one outcall, which a member gets at most once in all its processes.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Permit(pub(crate) Outcall);
+
+impl Permit {
+    /// The outcall that it is for.
+    pub const fn outcall(&self) -> Outcall {
+        self.0
+    }
+
+    /// Uses it for the bytes with this digest. The vote may be sent once, to one relay.
+    pub const fn vote(self, request: Digest) -> OutcallVote {
+        self.0.vote(request)
+    }
+}
+
 impl OutcallVote {
     /// Rule 99: the record with which a relay says that the outcall got this response.
     pub fn record(self, response: Body, relay: &SecretKey) -> Request {
