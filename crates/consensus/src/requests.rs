@@ -139,8 +139,13 @@ impl Requests {
         }
     }
 
-    /// Rule 3: drops the waiting requests whose minute is over.
-    pub(crate) fn drop_lapsed(&mut self, cx: &Context) {
+    /// Rule 3: drops the waiting requests whose minute is over. Rule 99: that of the `awaited` record
+    /// begins anew, since nobody could submit it again.
+    pub(crate) fn drop_lapsed(&mut self, cx: &Context, awaited: Option<Outcall>) {
+        let record = awaited.and_then(|it| self.record_of(it));
+        if let Some(held) = record.and_then(|id| self.held.get_mut(&id)) {
+            held.since = cx.time.unix;
+        }
         let over = |held: &&Held| held.since.after(REQUEST_LIFETIME) < cx.time.unix;
         let calling = self.calling.values().map(|id| &self.held[id]);
         let lapsed = self.queue().chain(calling).filter(over);

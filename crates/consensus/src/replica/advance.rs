@@ -83,7 +83,7 @@ impl Replica {
 
     /// Drops the requests that have lapsed, and the batches that no vote names any more.
     fn tidy(&mut self) {
-        self.requests.drop_lapsed(&self.cx);
+        self.requests.drop_lapsed(&self.cx, self.state.awaited());
         let named: Vec<BatchId> = self.named().map(|(id, _)| id).collect();
         self.batches.retain(|id| named.contains(id));
     }
