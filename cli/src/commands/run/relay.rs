@@ -64,6 +64,7 @@ impl Relay {
 
     fn manifest(&self, service: &ByzantineService) -> ByzantineService {
         let mut own = ByzantineService::new(&*service.metadata.name, Application::new(LOCAL_IMAGE));
+        own.spec.app.timeout.clone_from(&service.spec.app.timeout);
         own.metadata
             .namespace
             .clone_from(&service.metadata.namespace);

@@ -47,6 +47,20 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, outbound: &Outbound) {
         let next = "use another port, such as 8080";
         findings.add("spec.app.port", taken.port, why, next);
     }
+    for (i, upstream) in outbound.upstreams.iter().enumerate() {
+        let both = upstream.timeout.duration().zip(spec.app.timeout.duration());
+        if both.is_some_and(|(own, app)| own >= app) {
+            let why =
+                "spec.app.timeout would end the request first, and lose the upstream's response";
+            let next = "lower it, or raise spec.app.timeout";
+            findings.add(
+                format!("{UPSTREAMS}[{i}].timeout"),
+                &upstream.timeout,
+                why,
+                next,
+            );
+        }
+    }
     names(findings, spec, outbound);
 }
 
@@ -147,7 +161,7 @@ mod tests {
                 "upstreams": [
                     {"name": "mail", "env": "MAIL", "url": "http://mail.example"},
                     {"name": "pay", "env": "PAY", "url": "https://pay.example:8443/v1/",
-                     "timeout": "30s", "credential": {"header": "X-Api-Key", "file": "/k"}},
+                     "timeout": "29s", "credential": {"header": "X-Api-Key", "file": "/k"}},
                 ],
             },
         });
@@ -176,7 +190,8 @@ mod tests {
             ("outbound.upstreams[1].env", json!("MAIL")),
             ("outbound.upstreams[1].env", json!("OWN")),
             ("outbound.upstreams[1].env", json!("PORT")),
-            ("outbound.upstreams[1].timeout", json!("31s")),
+            ("outbound.upstreams[1].timeout", json!("30s")),
+            ("outbound.upstreams[1].timeout", json!("10ms")),
             ("outbound.upstreams[1].credential.header", json!("HOST")),
         ] {
             let pointer = format!("/{field}").replace(['.', '['], "/");
