@@ -90,13 +90,13 @@ outcomes! {
     /// Too few apps asked for the same bytes within 2 s.
     NoQuorum "no_quorum" "Read the relay's log, which names the fields that differ, and run byz doctor.";
     /// No response was ordered in time, and the call may have run.
-    Overdue "overdue" "Check whether the relay or several replicas have restarted.";
+    Overdue "overdue" "Check whether the request has exceeded spec.app.timeout, or the relay or several replicas have restarted.";
     /// The request had already made 16 outcalls, or one of its earlier outcalls had no record. Nothing was sent.
     Closed "closed" "Make fewer outcalls in one request, or fix the earlier failure.";
     /// This app asked for other bytes than the relay has sent.
     Differing "differing" "Run byz doctor to find what is not deterministic.";
-    /// The app closed its connection before the outcome was known, and is rebuilt.
-    HungUp "hung_up" "Raise the app's own timeout above the upstream's timeout plus 8 s.";
+    /// The app closed its connection, or responded, before the outcome was known, and is rebuilt.
+    HungUp "hung_up" "Await each outcall, and raise the app's own timeout above the upstream's timeout plus 8 s.";
     /// The app called outside a write to one of spec.outbound.paths, and got a 503. Nothing was sent.
     NotCalling "not_calling" "Add the request's path to spec.outbound.paths. Reads, starts and background jobs cannot call.";
     /// The app's request was invalid or larger than 1 MiB. Nothing was sent.

@@ -1,18 +1,22 @@
 //! Answers the app's outcalls from the log, during each execution of a request.
 //!
-//! The k-th outcall of the calling request at s gets what was committed at s+k, in the first execution
-//! and in every replay. Only the first has its bytes voted for.
+//! An outcall gets the first unused record of its request that has its digest, in the first execution and
+//! in every replay. So neither the order in which outcalls arrive nor a stray one changes what another
+//! gets. Only the first execution has its bytes voted for.
 
 pub(in crate::executor) mod log;
 pub(in crate::executor) mod ports;
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use byzantine_consensus::limits::OUTCALLS;
 use byzantine_consensus::{BatchId, Execution, ExecutionItem, Outcall, OutcallVote, Sequence};
 use byzantine_determinism::UpstreamFile;
+use byzantine_proof::Digest;
 use byzantine_status::OutcallOutcome;
 use http::HeaderValue;
 
@@ -30,13 +34,13 @@ use ports::{Asked, Desk, Ports};
 const MARGIN: Duration = Duration::from_secs(3);
 
 /// An app that responds while an outcall has waited this long has given it up. One that responds sooner,
-/// and keeps the connection, has left the outcall to a background task.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// and keeps the connection, has not awaited it, and would be rebuilt for every such request.
+const PATIENCE: Duration = Duration::from_millis(100);
 
 /// How long the outcome is awaited after the app has hung up, so that its next execution need not wait.
 const OUTCOME_WAIT: Duration = Duration::from_mins(1);
 
-/// Added to the response of an app that has asked for other bytes than the record names. The response
+/// Added to the response of an app that has asked for other bytes in place of recorded ones. The response
 /// then differs from the certified one, even if the app has hidden its 504.
 const DIFFERING: &str = "outcall-differs";
 
@@ -48,8 +52,8 @@ pub(in crate::executor) struct Outcalls {
     log: OutcallLog,
     /// The batch that the app executes in its turn, and whose responses are this member's votes.
     live: Option<Sequence>,
-    /// The last such calling request, and how many outcalls it has made.
-    made: Mutex<Option<(BatchId, Arc<AtomicU8>)>>,
+    /// The last such calling request, and how many of its positions the app has looked at.
+    reached: Mutex<Option<(BatchId, Arc<AtomicU8>)>>,
 }
 
 /// One execution of one request.
@@ -61,20 +65,21 @@ pub(in crate::executor) struct Attempt {
     log: OutcallLog,
     rules: Arc<HttpRules>,
     request: String,
-    /// Absent unless the request is a calling one.
-    next: Option<Outcall>,
-    made: Arc<AtomicU8>,
+    is_calling: bool,
     is_live: bool,
-    /// Whether an earlier outcall had no usable record.
-    is_closed: bool,
-    has_differed: bool,
+    /// The position after the records that were read. Absent once the request is known to be closed.
+    next: Option<Outcall>,
+    reached: Arc<AtomicU8>,
+    /// The digests and bodies of the records that were read, and that no outcall has got.
+    unused: Vec<(Digest, Bytes)>,
+    /// Whether an outcall has got no record.
+    has_missed: bool,
     pending: Option<Pending>,
 }
 
 /// The outcall for which the app waits.
 struct Pending {
     asked: Asked,
-    outcall: Outcall,
     since: Instant,
     /// Whether its outcome was not known at once.
     has_waited: bool,
@@ -96,7 +101,7 @@ impl Outcalls {
             telemetry,
             log,
             live: None,
-            made: Mutex::default(),
+            reached: Mutex::default(),
         }
     }
 
@@ -109,9 +114,9 @@ impl Outcalls {
         self.live = batch.map(|it| it.sequence);
         let claim = batch.and_then(|it| OutcallVote::claimed_by(&it.items.first()?.request));
         if let (Some(claim), Some(telemetry)) = (claim, &self.telemetry)
-            && let Some((batch, made)) = &*lock(&self.made)
+            && let Some((batch, reached)) = &*lock(&self.reached)
             && *batch == claim.outcall.batch
-            && made.load(Ordering::Relaxed) < claim.outcall.number
+            && reached.load(Ordering::Relaxed) < claim.outcall.number
         {
             telemetry.note_outcall("", OutcallOutcome::Unused, None, None);
         }
@@ -127,9 +132,9 @@ impl Outcalls {
         let (batch, is_live) = (BatchId { sequence, digest }, self.live == Some(sequence));
         let agreed = rules.outcalls.as_ref();
         let is_calling = agreed.is_some_and(|it| it.is_calling(&request.method, &request.target));
-        let made = Arc::default();
+        let reached = Arc::default();
         if is_calling && is_live {
-            *lock(&self.made) = Some((batch, Arc::clone(&made)));
+            *lock(&self.reached) = Some((batch, Arc::clone(&reached)));
         }
         Attempt {
             ports: Arc::clone(&self.ports),
@@ -138,11 +143,12 @@ impl Outcalls {
             log: self.log.clone(),
             rules,
             request: summary(item),
-            next: is_calling.then(|| Outcall::first(batch)),
-            made,
+            is_calling,
             is_live,
-            is_closed: false,
-            has_differed: false,
+            next: Some(Outcall::first(batch)),
+            reached,
+            unused: Vec::new(),
+            has_missed: false,
             pending: None,
         }
     }
@@ -150,7 +156,7 @@ impl Outcalls {
 
 impl Attempt {
     pub(in crate::executor) const fn is_calling(&self) -> bool {
-        self.next.is_some()
+        self.is_calling
     }
 
     /// Answers outcalls until `call`, which sends the request to the app, has ended. `is_rebuilt` says
@@ -180,12 +186,20 @@ impl Attempt {
         // What an app does without the outcome depends on timing, so it is no result of the call.
         let ended_itself = (result.as_ref().err())
             .is_none_or(|it| it.is_final() || matches!(it, CallFailure::TimedOut));
-        if let Some(pending) = self.pending.take().filter(|_| ended_itself)
-            && (pending.since.elapsed() >= PATIENCE || pending.has_hung_up())
+        let has_given_up = |it: &Pending| it.has_waited && it.since.elapsed() >= PATIENCE;
+        if ended_itself
+            && (self.pending.as_ref()).is_some_and(|it| has_given_up(it) || it.has_hung_up())
         {
-            return Err(self.hung_up(pending).await);
+            self.count(OutcallOutcome::HungUp, None);
+            let _ = tokio::time::timeout(OUTCOME_WAIT, self.find_record()).await;
+            return Err(CallFailure::WithoutOutcome);
         }
-        if let (true, Ok(received)) = (self.has_differed, &mut result) {
+        if let (true, Ok(received)) = (self.has_missed && !self.unused.is_empty(), &mut result) {
+            let call = &self.request;
+            tracing::warn!(
+                call,
+                "the app asked for other outcalls than the recorded ones"
+            );
             let headers = &mut received.response.headers;
             headers.insert(DIFFERING, HeaderValue::from_static("1"));
         }
@@ -194,83 +208,103 @@ impl Attempt {
 
     /// Returns only if this execution cannot go on.
     async fn answer_all(&mut self, desk: &mut Desk) -> CallFailure {
+        // An app that goes on during such a wait has given its outcall up too, as in a retry.
+        let mut last_wait: Option<Range<Instant>> = None;
         loop {
             let asked = desk.next().await;
-            let agreed = self.rules.outcalls.as_ref();
+            let agreed = self.rules.outcalls.as_ref().filter(|_| self.is_calling);
             let is_agreed =
                 agreed.is_some_and(|it| it.upstreams().contains(&asked.request.upstream));
-            let Some(outcall) = self.next.filter(|_| is_agreed) else {
-                self.count(&asked, OutcallOutcome::NotCalling, None);
-                asked.respond(OutcallResponse::not_calling());
-                continue;
+            let is_early = last_wait
+                .as_ref()
+                .is_some_and(|it| it.contains(&asked.arrived));
+            self.pending = Some(Pending {
+                asked,
+                since: Instant::now(),
+                has_waited: false,
+            });
+            let response = if is_agreed && is_early {
+                self.count(OutcallOutcome::HungUp, None);
+                Err(Lost)
+            } else if is_agreed {
+                self.answer().await
+            } else {
+                self.count(OutcallOutcome::NotCalling, None);
+                Ok(OutcallResponse::not_calling())
             };
-            self.next = Some(outcall.next());
-            self.made.store(outcall.number, Ordering::Relaxed);
-            if self.is_closed || outcall.number > OUTCALLS {
-                self.count(&asked, OutcallOutcome::Closed, None);
-                asked.respond(OutcallResponse::unrecorded());
-            } else if let Err(failure) = self.answer(asked, outcall).await {
-                return failure;
+            match (response, self.pending.take()) {
+                (Ok(response), Some(pending)) => {
+                    if pending.has_waited {
+                        last_wait = Some(pending.since + PATIENCE..Instant::now());
+                    }
+                    pending.asked.respond(response);
+                }
+                _ => return CallFailure::WithoutOutcome,
             }
         }
     }
 
-    /// Rule 100: gives the app the outcome that the log has, or will have.
-    async fn answer(&mut self, asked: Asked, outcall: Outcall) -> Result<(), CallFailure> {
+    /// Rule 100: the outcome that the log has for the pending outcall, or will have.
+    async fn answer(&mut self) -> Result<OutcallResponse, Lost> {
+        let since = Instant::now();
         self.set_waiting(true);
-        let (request, since) = (Arc::clone(&asked.request), Instant::now());
-        let deadline = since + asked.timeout + MARGIN;
-        let pending = self.pending.insert(Pending {
-            asked,
-            outcall,
-            since,
-            has_waited: false,
-        });
-        let (log, votes) = (&self.log, self.is_live);
-        let undecided = || {
-            pending.has_waited = true;
-            if votes {
-                log.ask(outcall, Arc::clone(&request));
-            }
-        };
-        let outcome = log.outcome(outcall, deadline, undecided).await;
-        let pending = self.pending.take().expect("it was inserted above");
-        let record = outcome.map_err(|Lost| CallFailure::WithoutOutcome)?;
-        if pending.has_hung_up() {
-            return Err(self.hung_up(pending).await);
+        let found = self.find_record().await?;
+        if self.pending.as_ref().is_some_and(Pending::has_hung_up) {
+            self.count(OutcallOutcome::HungUp, None);
+            return Err(Lost);
         }
-        self.is_closed = record.as_ref().is_none_or(|it| it.0 != request.digest());
-        let (response, outcome) = match record {
-            None => (OutcallResponse::unrecorded(), self.log.why_none(outcall)),
-            Some(_) if self.is_closed => (OutcallResponse::unrecorded(), OutcallOutcome::Differing),
-            Some((_, body)) => OutcallResponse::of_record(&body),
+        self.has_missed |= found.is_err();
+        let (response, outcome) = match found {
+            Ok(body) => OutcallResponse::of_record(&body),
+            Err(why) if self.unused.is_empty() => (OutcallResponse::unrecorded(), why),
+            Err(_) => (OutcallResponse::unrecorded(), OutcallOutcome::Differing),
         };
-        if outcome == OutcallOutcome::Differing {
-            self.has_differed = true;
-            let (upstream, call) = (&request.upstream, &self.request);
-            tracing::warn!(
-                upstream,
-                call,
-                "the app asked for another outcall than the recorded one"
-            );
-        }
-        self.count(&pending.asked, outcome, Some(since.elapsed()));
+        let took = (outcome != OutcallOutcome::Closed).then(|| since.elapsed());
+        self.count(outcome, took);
         self.set_waiting(false);
-        pending.asked.respond(response);
-        Ok(())
+        Ok(response)
     }
 
-    async fn hung_up(&self, pending: Pending) -> CallFailure {
-        self.count(&pending.asked, OutcallOutcome::HungUp, None);
-        let deadline = pending.since + pending.asked.timeout + MARGIN;
-        let outcome = self.log.outcome(pending.outcall, deadline, || {});
-        let _ = tokio::time::timeout(OUTCOME_WAIT, outcome).await;
-        CallFailure::WithoutOutcome
+    /// The body of the pending outcall's record, or why there is none. At each position that is not decided
+    /// yet, a live execution asks for that outcall.
+    async fn find_record(&mut self) -> Result<Result<Bytes, OutcallOutcome>, Lost> {
+        let pending = self.pending.as_mut().ok_or(Lost)?;
+        let (request, limit) = (
+            Arc::clone(&pending.asked.request),
+            pending.asked.timeout + MARGIN,
+        );
+        let digest = request.digest();
+        loop {
+            if let Some(position) = self.unused.iter().position(|it| it.0 == digest) {
+                return Ok(Ok(self.unused.remove(position).1));
+            }
+            let Some(outcall) = self.next.filter(|it| it.number <= OUTCALLS) else {
+                return Ok(Err(OutcallOutcome::Closed));
+            };
+            self.reached.store(outcall.number, Ordering::Relaxed);
+            let undecided = || {
+                pending.has_waited = true;
+                if self.is_live {
+                    self.log.ask(outcall, Arc::clone(&request));
+                }
+            };
+            let record = self
+                .log
+                .outcome(outcall, Instant::now() + limit, undecided)
+                .await?;
+            self.next = record.is_some().then(|| outcall.next());
+            match record {
+                Some(record) => self.unused.push(record),
+                None => return Ok(Err(self.log.why_none(outcall))),
+            }
+        }
     }
 
-    fn count(&self, asked: &Asked, outcome: OutcallOutcome, took: Option<Duration>) {
-        if let Some(telemetry) = &self.telemetry {
-            telemetry.note_outcall(&asked.request.upstream, outcome, Some(&self.request), took);
+    /// Counts the pending outcall.
+    fn count(&self, outcome: OutcallOutcome, took: Option<Duration>) {
+        if let (Some(telemetry), Some(pending)) = (&self.telemetry, &self.pending) {
+            let upstream = &pending.asked.request.upstream;
+            telemetry.note_outcall(upstream, outcome, Some(&self.request), took);
         }
     }
 
@@ -283,7 +317,7 @@ impl Attempt {
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        if self.made.load(Ordering::Relaxed) > 0 {
+        if self.reached.load(Ordering::Relaxed) > 0 {
             self.set_waiting(false);
         }
     }

@@ -270,6 +270,26 @@ async fn apps_that_hang_up_are_rebuilt_and_get_the_response() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_response_counts_for_which_an_app_has_left_an_outcall_open() {
+    let payer = Payer::new("Memory");
+    let service = started(&payer).await;
+    // After its timeout the app responds, or goes on to a second outcall.
+    for calls in [1, 2] {
+        let (before, key) = (payer.upstream.count(), format!("left-{calls}"));
+        payer.upstream.hold();
+        let order = json!({"calls": calls, "timeout": 0.6, "abandon": true});
+        let releasing = async {
+            payer.upstream.reached(before + 1).await;
+            tokio::time::sleep(Duration::from_millis(1500)).await;
+            payer.upstream.release();
+        };
+        let (results, ()) = tokio::join!(pay(&service, &order, &key), releasing);
+        assert_eq!(statuses(&results), vec![201; calls]);
+        assert_eq!(payer.upstream.count(), before + calls);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stateless_app_that_hangs_up_finishes_before_its_next_execution() {
     let payer = Payer::new("None");
     let service = started(&payer).await;
@@ -289,6 +309,25 @@ async fn a_stateless_app_that_hangs_up_finishes_before_its_next_execution() {
         (statuses(&results), payer.upstream.count()),
         (vec![201; 3], 3)
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_may_make_its_outcalls_in_another_order_and_among_stray_ones() {
+    let payer = Payer::new("Memory");
+    let mut service = started(&payer).await;
+    let [at_first, later] =
+        ["at-first", "later"].map(|it| payer.manifest_file().with_file_name(it));
+    fs::write(&at_first, "").unwrap();
+    for (key, stray) in [("vanishing", &at_first), ("appearing", &later)] {
+        let order = json!({"calls": 3, "reverse": later, "stray": stray});
+        assert_eq!(statuses(&pay(&service, &order, key).await), [201; 3]);
+    }
+    let before = files_are_equal(&mut service, "before").await;
+    service.stop().await;
+    fs::rename(at_first, later).unwrap();
+    start(&mut service).await;
+    assert_eq!(files_are_equal(&mut service, "after").await, before);
+    assert_eq!(payer.upstream.count(), 7);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, Shutdown, SocketAddr};
 use std::os::fd::AsFd as _;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_config::Upstream;
@@ -83,6 +83,7 @@ pub(in crate::executor) struct Asked {
     pub(in crate::executor) request: Arc<OutcallRequest>,
     /// That of its upstream.
     pub(in crate::executor) timeout: Duration,
+    pub(super) arrived: Instant,
     socket: std::net::TcpStream,
     reply: oneshot::Sender<OutcallResponse>,
 }
@@ -251,6 +252,7 @@ impl Shared {
         let asked = Asked {
             request: Arc::clone(&request),
             timeout: upstream.timeout,
+            arrived: Instant::now(),
             socket: stream.as_fd().try_clone_to_owned()?.into(),
             reply,
         };

@@ -6,6 +6,9 @@ The fields of a POST, all optional:
   padding  how many bytes the upstream should add to its response
   timeout  the client's timeout for the first outcall, in seconds
   pause    how many seconds to sleep after a failed outcall
+  abandon  if true, a failed outcall keeps its connection open
+  reverse  a file; if it exists, the outcalls are made last to first
+  stray    a file; if it exists, a further outcall comes first, and its result is ignored
   forget   if true, nothing is stored
   differ   the replicas that ask for other bytes
   poison   a file; if it exists, the app crashes after its outcalls
@@ -24,6 +27,7 @@ from typing import Any
 
 URL = os.environ.get("PAYMENTS_URL", sys.argv[1])
 RESULTS = Path("results.json")
+ABANDONED: list[object] = []
 
 
 def stored() -> list[object]:
@@ -42,6 +46,8 @@ def charge(order: dict[str, Any], number: int, timeout: float | None) -> dict[st
         response = connection.getresponse()
         return {"status": response.status, "body": response.read().decode()}
     except (OSError, http.client.HTTPException) as error:
+        if order.get("abandon") and connection.sock:
+            ABANDONED.append(connection.sock.dup())
         connection.close()
         time.sleep(order.get("pause", 0))
         return {"error": type(error).__name__}
@@ -53,10 +59,14 @@ class Payer(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         order = json.loads(self.rfile.read(int(self.headers["content-length"])))
         earlier = stored()
-        results = [
-            charge(order, len(earlier) + it, None if it else order.get("timeout"))
-            for it in range(order.get("calls", 1))
-        ]
+        numbers = range(order.get("calls", 1))
+        if os.path.exists(order.get("stray", "")):
+            charge(order, -1, None)
+        made = {
+            it: charge(order, len(earlier) + it, None if it else order.get("timeout"))
+            for it in sorted(numbers, reverse=os.path.exists(order.get("reverse", "")))
+        }
+        results = [made[it] for it in numbers]
         if os.path.exists(order.get("poison", "")):
             os._exit(1)
         if not order.get("forget"):
