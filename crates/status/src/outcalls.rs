@@ -95,8 +95,10 @@ outcomes! {
     Closed "closed" "Make fewer outcalls in one request, or fix the earlier failure.";
     /// This app asked for other bytes than the relay has sent.
     Differing "differing" "Run byz doctor to find what is not deterministic.";
-    /// The app closed its connection, or responded, before the outcome was known, and is rebuilt.
+    /// The app closed its connection, or responded, before the outcome was known. Its response does not count.
     HungUp "hung_up" "Await each outcall, and raise the app's own timeout above the upstream's timeout plus 8 s.";
+    /// The app called while another outcall was waiting, so a replay may differ. It has another outcome too.
+    Overlapping "overlapping" "Await each outcall before the next, and make none in the background.";
     /// The app called outside a write to one of spec.outbound.paths, and got a 503. Nothing was sent.
     NotCalling "not_calling" "Add the request's path to spec.outbound.paths. Reads, starts and background jobs cannot call.";
     /// The app's request was invalid or larger than 1 MiB. Nothing was sent.

@@ -275,7 +275,9 @@ impl Executor {
                     .await;
                 let is_lost = match failure {
                     // A stateless app can neither undo a write, nor recognize a second attempt.
-                    CallFailure::OnReuse => !safe && self.app.kind() == StateKind::None,
+                    CallFailure::OnReuse | CallFailure::WithoutOutcome => {
+                        !safe && self.app.kind() == StateKind::None
+                    }
                     _ => matches!(failure, CallFailure::TimedOut),
                 };
                 is_lost.then_some(None)

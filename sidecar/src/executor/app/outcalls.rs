@@ -22,7 +22,7 @@ use http::HeaderValue;
 
 use super::failure::CallFailure;
 use super::stamp::summary;
-use crate::message::outcall::OutcallResponse;
+use crate::message::outcall::{OutcallRequest, OutcallResponse};
 use crate::message::response::Received;
 use crate::message::rules::HttpRules;
 use crate::runtime::tasks::lock;
@@ -171,7 +171,7 @@ impl Attempt {
             biased;
             result = &mut call => result,
             failure = self.answer_all(&mut desk) => {
-                // A handler that went on would take the positions of the next execution.
+                // A handler that went on would take the positions of the next request.
                 if !is_rebuilt {
                     self.set_waiting(false);
                     tokio::select! {
@@ -191,7 +191,11 @@ impl Attempt {
             && (self.pending.as_ref()).is_some_and(|it| has_given_up(it) || it.has_hung_up())
         {
             self.count(OutcallOutcome::HungUp, None);
-            let _ = tokio::time::timeout(OUTCOME_WAIT, self.find_record()).await;
+            // With a 504, a handler that goes on might try again.
+            let found = tokio::time::timeout(OUTCOME_WAIT, self.find_record()).await;
+            if let (Ok(Ok(Ok(body))), Some(pending)) = (found, self.pending.take()) {
+                pending.asked.respond(OutcallResponse::of_record(&body).0);
+            }
             return Err(CallFailure::WithoutOutcome);
         }
         if let (true, Ok(received)) = (self.has_missed && !self.unused.is_empty(), &mut result) {
@@ -208,22 +212,26 @@ impl Attempt {
 
     /// Returns only if this execution cannot go on.
     async fn answer_all(&mut self, desk: &mut Desk) -> CallFailure {
-        // An app that goes on during such a wait has given its outcall up too, as in a retry.
-        let mut last_wait: Option<Range<Instant>> = None;
+        let mut last_wait: Option<(Arc<OutcallRequest>, Range<Instant>)> = None;
         loop {
             let asked = desk.next().await;
+            let (upstream, arrived) = (&asked.request.upstream, asked.arrived);
             let agreed = self.rules.outcalls.as_ref().filter(|_| self.is_calling);
-            let is_agreed =
-                agreed.is_some_and(|it| it.upstreams().contains(&asked.request.upstream));
-            let is_early = last_wait
-                .as_ref()
-                .is_some_and(|it| it.contains(&asked.arrived));
+            let is_agreed = agreed.is_some_and(|it| it.upstreams().contains(upstream));
+            let overlapped = last_wait.as_ref().filter(|it| arrived < it.1.end);
+            // An app that calls again after such a time has given the earlier outcall up.
+            let is_retry = overlapped.is_some_and(|(earlier, wait)| {
+                earlier.upstream == *upstream && arrived >= wait.start + PATIENCE
+            });
             self.pending = Some(Pending {
                 asked,
                 since: Instant::now(),
                 has_waited: false,
             });
-            let response = if is_agreed && is_early {
+            if overlapped.is_some() && !is_retry {
+                self.count(OutcallOutcome::Overlapping, None);
+            }
+            let response = if is_agreed && is_retry {
                 self.count(OutcallOutcome::HungUp, None);
                 Err(Lost)
             } else if is_agreed {
@@ -235,7 +243,8 @@ impl Attempt {
             match (response, self.pending.take()) {
                 (Ok(response), Some(pending)) => {
                     if pending.has_waited {
-                        last_wait = Some(pending.since + PATIENCE..Instant::now());
+                        let request = Arc::clone(&pending.asked.request);
+                        last_wait = Some((request, pending.since..Instant::now()));
                     }
                     pending.asked.respond(response);
                 }

@@ -113,6 +113,18 @@ async fn strike(service: &Service, victim: Victim) {
     }
 }
 
+/// A relay or a replica that has just been killed may still be missing.
+async fn until_outcalls_work(service: &Service, key: &str) {
+    for number in 0.. {
+        let results = pay(service, &json!({}), &format!("{key}-{number}")).await;
+        if statuses(&results) == [201] {
+            return;
+        }
+        assert!(number < 50, "outcalls do not work again: {results}");
+    }
+}
+
+/// The assertions hold wherever a slow machine lets the victim be hit.
 async fn survives_at_each_step(victim: Victim) {
     let mut payer = Payer::new("Directory");
     payer.manifest["spec"]["outbound"]["upstreams"][0]["timeout"] = json!("3s");
@@ -128,14 +140,7 @@ async fn survives_at_each_step(victim: Victim) {
         Step::SecondSent,
         Step::Answered,
     ] {
-        // On a slow machine, votes may expire. The assertions hold wherever the victim is hit.
-        for number in 0.. {
-            let results = pay(&service, &json!({}), &format!("{step:?}-{number}")).await;
-            if statuses(&results) == [201] {
-                break;
-            }
-            assert!(number < 50, "outcalls do not work again: {results}");
-        }
+        until_outcalls_work(&service, &format!("{step:?}")).await;
         let (before, pid) = (upstream.count(), relay.pid().await);
         let (is_answered, mut answered) = tokio::sync::watch::channel(false);
         match step {
@@ -290,24 +295,33 @@ async fn no_response_counts_for_which_an_app_has_left_an_outcall_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stateless_app_that_hangs_up_finishes_before_its_next_execution() {
+async fn a_stateless_app_that_hangs_up_is_not_called_again() {
     let payer = Payer::new("None");
     let service = started(&payer).await;
-    payer.upstream.hold();
-    let order = json!({"calls": 3, "timeout": 1, "pause": 3, "forget": true});
-    let releasing = async {
-        payer.upstream.reached(1).await;
-        // Unless the machine is slow, the first outcome is committed during the handler's pause, and an
-        // early second execution would wait for the next when that ends.
-        tokio::time::sleep(Duration::from_millis(1500)).await;
-        payer.upstream.hold_after(1);
-        tokio::time::sleep(Duration::from_secs(4)).await;
-        payer.upstream.release();
-    };
-    let (results, ()) = tokio::join!(pay(&service, &order, "slow"), releasing);
+    // The first order responds at its timeout, and the second goes on to a further outcall.
+    for (calls, pause) in [(1, 0), (2, 2)] {
+        let order =
+            json!({"calls": calls, "timeout": 0.5, "pause": pause, "note": calls, "forget": true});
+        let (before, call) = (
+            payer.upstream.count(),
+            Call::post("/pay", &order, format!("k{calls}")),
+        );
+        payer.upstream.hold();
+        let releasing = async {
+            payer.upstream.reached(before + 1).await;
+            tokio::time::sleep(Duration::from_millis(1500)).await;
+            payer.upstream.release();
+        };
+        let client = service.following(None);
+        let (response, ()) = tokio::join!(client.call(&call, 0), releasing);
+        // On a slow machine the app's timeout may come after the release.
+        let sent = if response.status() == 502 { 1 } else { calls };
+        assert_eq!(payer.upstream.count(), before + sent);
+        assert!(response.status() == 502 || statuses(&response.json()) == vec![201; calls]);
+    }
     assert_eq!(
-        (statuses(&results), payer.upstream.count()),
-        (vec![201; 3], 3)
+        statuses(&pay(&service, &json!({"forget": true}), "next").await),
+        [201]
     );
 }
 
