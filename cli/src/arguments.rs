@@ -175,7 +175,7 @@ pub(crate) enum Command {
     /// Restore an online backup, or continue a service that is stuck
     Recover(RecoverArguments),
     /// Check whether a program behaves the same on every replica
-    Doctor(DoctorArguments),
+    Doctor(Box<DoctorArguments>),
     /// Compare the replicas' ledgers, or replay one against the app
     Audit(AuditArguments),
     /// Compare latency and throughput with the unreplicated app

@@ -76,7 +76,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Policy(arguments) => block_on(policy::execute(arguments)),
         Command::Status(arguments) => block_on(status::execute(arguments)),
         #[cfg(target_os = "linux")]
-        Command::Doctor(arguments) => block_on(doctor::execute(arguments)),
+        Command::Doctor(arguments) => block_on(doctor::execute(*arguments)),
         #[cfg(target_os = "linux")]
         Command::Audit(arguments) => block_on(audit::execute(&arguments)),
         #[cfg(target_os = "linux")]

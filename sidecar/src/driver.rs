@@ -54,7 +54,8 @@ use retention::Maintenance;
 use world::DriverIo;
 
 pub(crate) use approval::{Proposal, Successor};
-pub(crate) use configuration::{Backlog, ConfigurationParts, Inheritance, Offers};
+use configuration::Backlog;
+pub(crate) use configuration::{ConfigurationParts, Inheritance, Offers};
 pub use history::CallHistory;
 pub use inbox::Inbox;
 pub use journal::{JournalLog, Opening};

@@ -45,7 +45,7 @@ use tokio::task::JoinSet;
 
 use crate::admin::{ConfiguredAdmin, WaitingAdmin, while_opening};
 use crate::config::{self, Behavior};
-use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapshot};
+use crate::driver::{CallHistory, Inheritance, Offers, Proposal, Snapshot};
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
@@ -358,12 +358,7 @@ impl Foundation {
             .with_restart_points(self.restart_points(&shared)?)
             .with_readers(self.readers(&shared))?;
         shared.causes = executor.causes();
-        let inheritance = Inheritance {
-            outcomes,
-            stop,
-            backlog: Backlog::default(),
-        };
-        let active = opened.start(&shared, inheritance)?;
+        let active = opened.start(&shared, Inheritance::first(outcomes, stop))?;
         let fronts = watch::Sender::new(Arc::clone(&active.front));
         let admins = watch::Sender::new(Arc::clone(&active.admin));
         let gateway = self.gateway(&active.gateway, fronts.subscribe());

@@ -288,7 +288,7 @@ async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
             _ = phase.wait_for(|phase| *phase > Phase::Running) => {}
         }
     }
-    let ended = reconciler.finish().await;
+    let ended = Box::pin(reconciler.finish()).await;
     for task in relaying.into_iter().chain([watching]) {
         // It ends with the phase; a panic of its own changes nothing here.
         let _ = task.await;

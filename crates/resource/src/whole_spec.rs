@@ -349,6 +349,7 @@ mod tests {
     use crate::outbound::{OutboundReplays, Relay, Upstream};
 
     #[test]
+    #[expect(clippy::too_many_lines, reason = "it lists every addition")]
     fn additions_are_read_from_their_sections_and_written_back_there() {
         let ledger = json!({"history": "Bounded", "archive": {"claimName": "old"}, "size": "1Gi"});
         let state = json!({

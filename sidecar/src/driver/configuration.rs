@@ -78,6 +78,20 @@ pub(crate) struct Inheritance {
     pub(crate) backlog: Backlog,
 }
 
+impl Inheritance {
+    /// What the first driver of a process begins with.
+    pub(crate) fn first(
+        outcomes: mpsc::Receiver<(Sequence, Vec<Outcome>)>,
+        stop: mpsc::Receiver<()>,
+    ) -> Self {
+        Self {
+            outcomes,
+            stop,
+            backlog: Backlog::default(),
+        }
+    }
+}
+
 impl ConfigurationParts {
     /// A configuration that nothing ends.
     pub(super) fn permanent(members: Members) -> Self {

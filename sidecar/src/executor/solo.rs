@@ -59,8 +59,8 @@ pub struct SoloApp {
     blobs: Arc<BlobStore>,
     instance: Instance,
     occasion: Occasion,
-    app: App,
-    ports: Option<Ports>,
+    app: Box<App>,
+    ports: Option<Box<Ports>>,
     outcalls: Mutex<Vec<SoloOutcall>>,
 }
 
@@ -137,7 +137,7 @@ impl SoloApp {
         let instances = Instances::supervised(directory.join("instance"));
         Ok(Self {
             instance: instances.advance(),
-            app: app.clone(),
+            app: Box::new(app.clone()),
             ports: None,
             outcalls: Mutex::default(),
             caller: Caller::new(CallerParts {
@@ -165,14 +165,14 @@ impl SoloApp {
     /// # Errors
     /// If a port is taken, or a file cannot be written.
     pub fn open_upstreams(mut self, upstreams: &[Upstream]) -> Result<Self, SidecarError> {
-        self.ports = Ports::open(upstreams)?;
+        self.ports = Ports::open(upstreams)?.map(Box::new);
         self.caller.inputs().lead_to(&self.app, upstreams)?;
         Ok(self)
     }
 
     /// The outcalls since the last look.
     pub fn take_outcalls(&self) -> Vec<SoloOutcall> {
-        let refusals = self.ports.iter().flat_map(Ports::take_refusals);
+        let refusals = self.ports.iter().flat_map(|it| it.take_refusals());
         let outside = refusals.filter_map(|it| it.request).map(|it| SoloOutcall {
             request: Arc::unwrap_or_clone(it),
             is_in_write: false,
@@ -222,7 +222,7 @@ impl SoloApp {
         let is_write = matches!(&*request.method, "POST" | "PUT" | "PATCH" | "DELETE");
         let desk = self
             .ports
-            .as_ref()
+            .as_deref()
             .filter(|_| is_write)
             .map(Ports::open_desk);
         let waiting = self.caller.inputs().upstreams();

@@ -182,14 +182,11 @@ impl<S: Surroundings> Relay<S> {
             if let Some((.., reply)) = locked.last.as_ref().filter(|it| it.0 == vote) {
                 return Ok(reply.clone());
             }
-            let voter = Voter {
+            let own = Voter {
                 request: Arc::clone(&request),
                 reply,
             };
-            if locked
-                .count
-                .add(member, vote, voter, self.started.elapsed())
-            {
+            if locked.count.add(member, vote, own, self.started.elapsed()) {
                 // In a task of its own, so that no voter can interrupt it.
                 tokio::spawn(Arc::clone(self).send(Arc::clone(votes), vote, request));
             }

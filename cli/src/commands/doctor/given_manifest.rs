@@ -61,7 +61,9 @@ impl GivenManifest {
         fill(&mut arguments.reads.read_paths, &http.read_paths);
         fill(&mut arguments.unordered_paths, &http.unordered_paths);
         if arguments.drop_response_header.is_empty() {
-            arguments.drop_response_header = http.drop_response_headers.clone();
+            arguments
+                .drop_response_header
+                .clone_from(&http.drop_response_headers);
             taken.push("spec.http.dropResponseHeaders");
         }
         if arguments.host.is_none() {

@@ -83,7 +83,7 @@ enum Purpose<'a> {
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
     instance: Instance,
-    solo: SoloApp,
+    solo: Box<SoloApp>,
     copy: &'a ProjectCopy,
     control: Control,
     at_start: Listing,
@@ -231,7 +231,7 @@ impl<'a> Subject<'a> {
         let mut subject = Self {
             settings,
             instance: Instance::start(&launch.build()?, port).await?,
-            solo,
+            solo: Box::new(solo),
             copy,
             control: Control::of(&home),
             at_start,

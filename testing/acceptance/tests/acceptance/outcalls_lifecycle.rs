@@ -194,8 +194,8 @@ async fn a_void_lists_the_records_and_leaves_them() {
     service.spawn();
     let mut blocked = None;
     for replica in service.replicas() {
-        let blocker = async || service.voids(replica).await?.blocked_by;
-        blocked = Some(eventually("the replay stops", blocker).await);
+        let seen = async || service.voids(replica).await?.blocked_by;
+        blocked = Some(eventually("the replay stops", seen).await);
     }
     let blocked = blocked.unwrap();
     let (record, _) = blocked.records[0].split_once(' ').unwrap();

@@ -299,8 +299,8 @@ impl World {
         vote: OutcallVote,
         voter: Voter,
     ) -> Result<(), Violation> {
-        let (now, stage) = (self.now, &self.stages[configuration]);
-        let membership = stage.chain.current().membership().clone();
+        let (now, own) = (self.now, &self.stages[configuration]);
+        let membership = own.chain.current().membership().clone();
         let is_current = membership.epoch() == self.newest().chain.current().membership().epoch();
         self.crash_relay(relay);
         let found = self.calling().relays.get_mut(relay);

@@ -129,10 +129,14 @@ async fn the_relay_alone_sets_the_host_the_framing_and_the_credential() {
     let names = "host host authorization authorization content-length transfer-encoding connection \
                  upgrade expect te user-agent accept-encoding proxy-authorization x-forwarded-host \
                  x_original_url idempotency-key";
-    let sent = outcall("POST", "/pay?a=private", &Vec::from_iter(names.split(' ')));
+    let sent = outcall(
+        "POST",
+        "/pay?a=private",
+        &names.split(' ').collect::<Vec<_>>(),
+    );
     assert_eq!(Scene::new(&mock.url()).send(sent).await, Ok(200));
     let heads = mock.heads();
-    let mut lines = Vec::from_iter(heads[0].trim_end().lines());
+    let mut lines: Vec<_> = heads[0].trim_end().lines().collect();
     lines.sort_unstable();
     let expected = [
         "POST /base/pay?a=private HTTP/1.1",
