@@ -47,6 +47,12 @@ pub(super) async fn outlast(
     let exchanges = &subject.settings().exchanges;
     let rounds = series.of(0, exchanges.len());
     let errors: Option<Vec<_>> = rounds.map(|it| early_status(it.status())).collect();
+    // The doctor's own 504 explains such an error, and more writes would change the instance's files.
+    let (callers, first) = (
+        subject.settings().outcalls.callers(),
+        exchanges[0].to_string(),
+    );
+    let errors = errors.filter(|_| callers.iter().all(|it| it.request != first));
     let Some(&[status, ..]) = errors.as_deref() else {
         return Ok(None);
     };

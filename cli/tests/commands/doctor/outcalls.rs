@@ -26,6 +26,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if way == 'twice': status = max(end(begin()), end(begin()))
         if way == 'own': end(begin('private' + os.environ['BYZANTINE_REPLICA']))
         if way == 'together': [end(it) for it in [begin(), begin()]]
+        if way == 'stored':
+            with open('orders', 'a') as orders: status = 502; orders.write(str(end(begin())))
         self.send_response(status)
         self.end_headers()
     do_POST = do_GET
@@ -74,7 +76,12 @@ fn equal_outcalls_get_a_504_and_their_requests_are_listed() {
     let (code, text) = examine(
         "",
         "never",
-        &["POST /pay/random", "POST /pay/twice", "GET /"],
+        &[
+            "POST /pay/stored",
+            "POST /pay/random",
+            "POST /pay/twice",
+            "GET /",
+        ],
     );
     for line in [
         "status     POST /pay/random: 504",
@@ -88,6 +95,7 @@ fn equal_outcalls_get_a_504_and_their_requests_are_listed() {
         assert!(text.contains(line), "{line}\n{text}");
     }
     assert!(code == 0 && !text.contains("warnings"), "{text}");
+    assert!(!text.contains("\ndiffering "), "{text}");
 }
 
 #[test]
