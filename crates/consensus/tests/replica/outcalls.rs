@@ -251,9 +251,9 @@ fn the_window_keeps_slots_for_the_closing_batch_and_a_resolve() {
 #[test]
 fn a_primary_that_lacks_the_latest_certificate_proposes_no_record_beyond_its_window() {
     let mut group = calling_in(4);
-    group
-        .network
-        .lose(|it| (it.is("ATTEST") || it.is("ENTRIES")) && it.to == 1);
+    // The next primary can neither execute these requests nor fetch their entries.
+    group.pause(&[1], true);
+    group.network.lose(|it| it.is("ENTRIES") && it.to == 1);
     group.serve(0, 3);
     group.pause(ALL, true);
     group.submit(0, &pay("a"));
