@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::programs::repository;
+use crate::programs::{profile_directory, repository};
 use crate::{locks, size};
 
 const BUILD_SCRIPT: &str = "install.sh";
@@ -119,9 +119,7 @@ pub fn run(command: &mut Command) -> Result<(), String> {
 
 /// Where cargo lets integration tests keep files: `tmp`, beside the directory of the profile.
 fn kept() -> PathBuf {
-    let own = std::env::current_exe().expect("a running program has a path");
-    let profile = own.ancestors().find(|path| path.join("deps").is_dir());
-    profile
+    profile_directory()
         .expect("this program runs from cargo's target directory")
         .with_file_name("tmp")
 }

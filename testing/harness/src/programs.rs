@@ -9,16 +9,23 @@ pub const PROGRAMS_VARIABLE: &str = "BYZANTINE_PROGRAMS";
 pub fn program(name: &str) -> PathBuf {
     let own = std::env::current_exe().expect("a running program has a path");
     let given = std::env::var_os(PROGRAMS_VARIABLE).map(PathBuf::from);
-    // Tests lie one directory below the programs.
-    let beside = own.ancestors().skip(1).take(2).map(Path::to_owned);
     let mut paths = given
         .into_iter()
-        .chain(beside)
+        .chain(own.parent().map(Path::to_owned))
+        .chain(profile_directory())
         .map(|directory| directory.join(name));
     let built = paths.find(|path| path.is_file());
     built.unwrap_or_else(|| {
         panic!("the program {name} is not built: run `cargo build --workspace --bins` first")
     })
+}
+
+/// The directory of the profile in which Cargo has built this program, such as `target/debug`.
+pub fn profile_directory() -> Option<PathBuf> {
+    let own = std::env::current_exe().expect("a running program has a path");
+    let mut above = own.ancestors();
+    let profile = above.find(|path| path.join(".cargo-lock").is_file());
+    profile.map(Path::to_owned)
 }
 
 pub fn repository() -> &'static Path {
