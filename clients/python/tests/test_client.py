@@ -28,7 +28,7 @@ FRAMING = ("connection", "content-length", "transfer-encoding")
 class Proxy(ThreadingHTTPServer):
     """A forward proxy for GET, which notes the URLs that it is asked for."""
 
-    def __init__(self, reply: Callable[["Handler"], Reply]) -> None:
+    def __init__(self, reply: Callable[[Handler], Reply]) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.url, self.reply, self.asked = f"http://127.0.0.1:{self.server_port}", reply, []
 
@@ -180,7 +180,7 @@ def test_the_warning_about_the_transport_and_its_remedy_are_true(service: Servic
             get(httpx.Client(transport=transport, proxy=proxy.url, event_hooks=hooks), url)
 
 
-# httpx would ignore most of these without a word. `proxies` and `app` are routes in httpx 0.27.
+# httpx would ignore most of these without a word. `proxies` and `app` were once its routes.
 @pytest.mark.parametrize(
     "name", ["app", "cert", "http1", "http2", "limits", "proxies", "trust_env", "verify"]
 )

@@ -31,7 +31,7 @@ class WatchedWire(httpx.AsyncHTTPTransport):
         self.under_way.append(replica)
         try:
             return await super().handle_async_request(request)
-        except (httpx.ReadError, httpx.RemoteProtocolError):
+        except httpx.ReadError, httpx.RemoteProtocolError:
             self.cut_off += 1
             raise
         finally:

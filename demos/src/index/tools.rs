@@ -139,8 +139,8 @@ pub(crate) fn replay(index: &Service, auditor: &str) -> (Option<i32>, Value) {
 fn python() -> PathBuf {
     let runs = |code: &str| run(Command::new("python3").args(["-c", code])).is_ok();
     assert!(
-        runs("import tomllib"),
-        "this demo needs Python 3.11 or later as `python3`; on Debian: apt-get install python3"
+        runs("import sys; sys.exit(sys.version_info < (3, 15))"),
+        "this demo needs Python 3.15 or later as `python3`"
     );
     let has_packages = "import sys; sys.path[0] = sys.argv[1]; import byzantine";
     let mut probe = Command::new("python3");
@@ -154,7 +154,7 @@ fn python() -> PathBuf {
     );
     assert!(
         runs("import venv, ensurepip"),
-        "{missing}, or venv to install them; on Debian: apt-get install python3-venv"
+        "{missing}, or the module venv to install them"
     );
     let list = fs::read_to_string(repository().join("clients/python/tests/requirements.txt"));
     let list = list.expect("the client lists its requirements");

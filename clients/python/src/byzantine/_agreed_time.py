@@ -61,7 +61,7 @@ class AgreedTime:
             nonlocal missing
             try:
                 certified = await self._ask(server)
-            except (Unavailable, Refused, ValueError, VerificationError):
+            except Unavailable, Refused, ValueError, VerificationError:
                 return
             self._latest_ms, missing = max(self._latest_ms, certified), missing - 1
             if missing == 0:

@@ -6,7 +6,7 @@ options that choose no route, and put a proxy below the verifier.
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from http.cookiejar import CookieJar
-from typing import Any, ClassVar, TypedDict, TypeVar, Unpack, cast
+from typing import Any, ClassVar, TypedDict, Unpack, cast
 
 import httpx
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -20,8 +20,6 @@ from ._retry_key import reporting_key
 from ._text import require
 from ._transport import DEADLINE, AsyncTransport
 from ._tree import Checkpoint
-
-T = TypeVar("T")
 
 
 class Options(TypedDict, total=False):
@@ -92,7 +90,7 @@ class Verifying:
         """The largest checkpoint seen."""
         return self._verifier.checkpoint
 
-    def _only_verifier(self, chosen: T) -> T:
+    def _only_verifier[T](self, chosen: T) -> T:
         """httpx has no public way to change a client's route, but libraries patch private ones."""
         if chosen is not self._verifier:
             raise RuntimeError(

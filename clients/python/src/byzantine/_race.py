@@ -7,13 +7,10 @@ so nothing that one does, or leaves undone, holds up another for longer than `pa
 import math
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Generic, TypeVar
 
 import anyio
 
 from ._errors import VerificationError
-
-T = TypeVar("T")
 
 # More than one, since an address may be a load balancer with honest gateways behind it.
 MAX_REFUSALS = 3
@@ -33,7 +30,7 @@ class Refused(Exception):
     """A server answered, but not what is wanted, and is unlikely to do better."""
 
 
-class Race(Generic[T]):
+class Race[T]:
     def __init__(
         self,
         ask: Callable[[str], Awaitable[T]],

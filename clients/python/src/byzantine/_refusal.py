@@ -38,7 +38,7 @@ async def size_refusal(wire: httpx.AsyncBaseTransport, server: str, length: int)
     try:
         response = await page(wire, server, SERVICE_PAGE, MAX_SERVICE_BYTES)
         limit = json.loads(response.body)["maxBodyBytes"]
-    except (Unavailable, Refused, ValueError, KeyError, TypeError, RecursionError):
+    except Unavailable, Refused, ValueError, KeyError, TypeError, RecursionError:
         return None
     if not isinstance(limit, int) or length <= limit:
         return None

@@ -28,7 +28,7 @@ class Checkpoint:
         roots = _climb(sha256("\0" + leaf), index, self.size - 1, path)
         return index < self.size and roots is not None and roots[1] == self.root
 
-    def is_consistent_with(self, other: "Checkpoint", path: Sequence[bytes]) -> bool:
+    def is_consistent_with(self, other: Checkpoint, path: Sequence[bytes]) -> bool:
         """Whether `path` shows that the larger of the two logs begins with the smaller."""
         old, new = sorted((self, other), key=lambda checkpoint: checkpoint.size)
         if old.origin != new.origin or old.size == 0:

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Generic, Literal, TypeVar
+from typing import Literal
 
 from ._errors import VerificationError, failing_as
 from ._fields import FieldBlock, Fields
@@ -20,11 +20,8 @@ from ._tree import Checkpoint
 Freshness = Literal["unbound", "gateway-key", "own-key"]
 
 
-AnyLeaf = TypeVar("AnyLeaf", Leaf, LegacyLeaf)
-
-
 @dataclass(frozen=True)
-class _Certified(Generic[AnyLeaf]):
+class _Certified[AnyLeaf: (Leaf, LegacyLeaf)]:
     """The part of a result that both proof formats share."""
 
     leaf: AnyLeaf
