@@ -12,7 +12,7 @@ const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
 const SHORT_BYTES = 16 * 1024
 const SIGNATURES_PER_KEY = 64
 
-/** Only from Node 20.16 on, not where it is emulated. Browsers could not load an import of it. */
+/** Only in Node, not where it is emulated. Browsers could not load an import of it. */
 const nodeCrypto =
   /^Node/.test(globalThis.navigator?.userAgent ?? 'Node') &&
   /** @type {any} */ (globalThis).process?.getBuiltinModule?.('node:crypto')
@@ -85,7 +85,7 @@ export async function importKey(format, bytes, usage) {
   try {
     return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
   } catch (cause) {
-    const remedy = 'Use Chrome 137, Firefox 129, Safari 17, Node 20 or later, or `byz proxy`'
+    const remedy = 'Use Chrome 137, Firefox 129, Safari 17, Node 26 or later, or `byz proxy`'
     throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle does not support Ed25519. ${remedy}`, {
       cause,
     })
