@@ -1,6 +1,6 @@
 module cometbft
 
-go 1.26
+go 1.27
 
 require (
 	github.com/DataDog/zstd v1.5.7 // indirect

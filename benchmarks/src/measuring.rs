@@ -29,7 +29,7 @@ pub(crate) fn build_go_programs(directory: &Path) -> Result<(), String> {
     go.args(["build", "-buildvcs=false", "-o"]).arg(directory);
     go.current_dir(repository().join("benchmarks/apps"));
     run(go.arg("./...").env("CGO_ENABLED", "0")).map_err(|error| {
-        format!("cannot build the Go programs: {error}\nInstall Go 1.22 or later.")
+        format!("cannot build the Go programs: {error}\nInstall Go 1.27 or later.")
     })
 }
 

@@ -1,17 +1,18 @@
 module byzantine.dev/interop
 
-go 1.25.0
+go 1.27.0
 
 require (
-	filippo.io/torchwood v0.6.1
+	filippo.io/torchwood v0.11.0
 	github.com/transparency-dev/formats v0.1.1
 	github.com/transparency-dev/merkle v0.0.2
-	golang.org/x/mod v0.36.0
-	sigsum.org/sigsum-go v0.14.1
+	golang.org/x/mod v0.44.0
+	sigsum.org/sigsum-go v1.0.0
 )
 
 require (
-	filippo.io/mldsa v0.0.0-20260215214346-43d0283efc3e // indirect
-	golang.org/x/crypto v0.52.0 // indirect
-	golang.org/x/sync v0.20.0 // indirect
+	filippo.io/edwards25519 v1.2.0 // indirect
+	filippo.io/mldsa v1.0.0 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 )

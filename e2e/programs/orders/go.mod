@@ -1,3 +1,3 @@
 module orders
 
-go 1.20
+go 1.27

@@ -82,7 +82,7 @@ fn build(source: &Path, scratch: &Path) -> String {
     let mut go = Command::new("go");
     go.args(["build", "-buildvcs=false", "-o"]).arg(&program);
     let built = run(go.current_dir(source).env("CGO_ENABLED", "0"));
-    built.expect("Go 1.22 or later is on PATH, as .ci/run arranges");
+    built.expect("Go 1.27 or later is on PATH, as .ci/run arranges");
     text(&program)
 }
 

@@ -15,7 +15,7 @@ func bySigsum(trusted policy, claim proof.TLogProof, leaf []byte) verdict {
 	// Not head.Verify, which assumes the origin of a Sigsum log.
 	text, key := []byte(head.FormatCheckpoint(head.Origin)), sigsumKey(trusted.log)
 	named := head.KeyId == checkpoint.NewLogKeyId(trusted.origin, key)
-	if err != nil || !named || !crypto.Verify(key, text, &head.Signature) {
+	if err != nil || !named || !key.Verify(text, &head.Signature) {
 		return badCheckpoint
 	}
 	_, signatures, _ := bytes.Cut(claim.Checkpoint, []byte("\n\n"))
