@@ -39,6 +39,7 @@ jobs:
           # Earlier releases are built from the history.
           fetch-depth: 0
           persist-credentials: false
+      - uses: ./.github/actions/runtimes
       - uses: azure/setup-helm@v4
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -80,6 +81,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/runtimes
       - uses: azure/setup-helm@v4
       - uses: mamba-org/setup-micromamba@v2
         with:
