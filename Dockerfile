@@ -7,7 +7,7 @@
 
 ARG PROGRAMS=compiled
 # Needs cargo, a C compiler, binutils, bash and glibc.
-ARG RUST_IMAGE=docker.io/library/rust:1.95.0-bookworm
+ARG RUST_IMAGE=docker.io/library/rust:1.100.1-bookworm
 # Must be empty or have the same glibc as the programs, whose libraries are copied over it.
 ARG BASE_IMAGE=scratch
 

@@ -123,7 +123,7 @@ fn main() {
 /// program that loads it, and the launcher needs none.
 fn compiler(output: &Path) -> Command {
     let mut build = cc::Build::new();
-    build.opt_level(2).pic(true).debug(false).std("gnu17");
+    build.opt_level(2).pic(true).debug(false).std("gnu2x");
     build
         .flag("-fno-stack-protector")
         .flag("-fvisibility=hidden");

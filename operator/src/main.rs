@@ -27,6 +27,7 @@ async fn begin() -> Result<(), OperatorError> {
     let environment = Environment::read(|name| std::env::var(name).ok())?;
     log(&environment);
     // Only the first installation counts; a library that came before chose the same.
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     program::run(environment).await
 }

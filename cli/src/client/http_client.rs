@@ -217,6 +217,7 @@ fn broken(error: &(dyn std::error::Error + 'static)) -> TransportError {
 }
 
 fn tls() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let tls = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     tls.expect("ring has what these versions need")

@@ -18,6 +18,7 @@ const ANSWER: &str = "HTTP/1.1 409 Conflict\r\ncontent-type: application/problem
 
 /// The port of a server for `localhost`, which lasts as long as the test.
 fn server(certified: &CertifiedKey<rcgen::KeyPair>) -> u16 {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap();

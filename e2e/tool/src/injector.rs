@@ -31,6 +31,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 pub(crate) async fn serve(host: &str, image: &str) -> Result<Infallible, Failure> {
     let made = rcgen::generate_simple_self_signed(vec![host.to_owned()])?;
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der())?;
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

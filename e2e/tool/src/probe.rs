@@ -46,6 +46,7 @@ fn config() -> Result<ClientConfig, String> {
     let made = rcgen::generate_simple_self_signed(vec!["byzantine".to_owned()]);
     let made = made.map_err(|error| error.to_string())?;
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der())?;
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(ring::default_provider());
     ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&[&rustls::version::TLS13])

@@ -1,15 +1,16 @@
 //! Columns that hold JSON.
 
-use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ToSql, ToSqlOutput, ValueRef};
+use rusqlite::types::{Assign, FromSql, FromSqlError, FromSqlResult, ToSql, ValueRef};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub(crate) struct Json<T>(pub(crate) T);
 
 impl<T: Serialize> ToSql for Json<T> {
-    fn to_sql(&self) -> rusqlite::Result<ToSqlOutput<'_>> {
-        let text = serde_json::to_string(&self.0).map(ToSqlOutput::from);
-        text.map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))
+    fn to_sql(&self, assign: Assign<'_>) -> rusqlite::Result<()> {
+        let text = serde_json::to_string(&self.0);
+        let text = text.map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+        text.into_sql(assign)
     }
 }
 

@@ -181,6 +181,7 @@ impl Operator {
             let added = authorities.add(certificate);
             added.map_err(|error| self.distrusted(error))?;
         }
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])

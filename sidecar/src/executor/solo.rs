@@ -307,7 +307,7 @@ async fn fail_outcalls(
     noted: &Mutex<Vec<SoloOutcall>>,
 ) -> Infallible {
     let Some(mut desk) = desk else {
-        return std::future::pending().await;
+        match std::future::pending::<Infallible>().await {}
     };
     loop {
         let asked = desk.next().await;

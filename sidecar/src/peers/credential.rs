@@ -28,6 +28,7 @@ impl Credential {
         let parameters = CertificateParams::new(Vec::new())?;
         let pair = KeyPair::try_from(&private_key(&key.seed()))?;
         Ok(Self {
+            #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
             provider: Arc::new(rustls::crypto::ring::default_provider()),
             certificate: parameters.self_signed(&pair)?.der().clone(),
             seed: key.seed(),

@@ -37,7 +37,7 @@ impl Charge {
     pub(super) fn grow_to(&mut self, length: u64) -> bool {
         let more = length.saturating_sub(self.bytes);
         let take = |free: u64| free.checked_sub(more).filter(|left| *left >= length);
-        let granted = more == 0 || self.quota.0.fetch_update(Relaxed, Relaxed, take).is_ok();
+        let granted = more == 0 || self.quota.0.try_update(Relaxed, Relaxed, take).is_ok();
         if granted {
             self.bytes += more;
         }

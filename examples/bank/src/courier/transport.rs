@@ -28,6 +28,7 @@ pub(super) struct Transport {
 impl Transport {
     /// With `tls`, it trusts the system's certificate authorities.
     pub(super) fn new(tls: bool, timeout: Duration) -> Result<Self, String> {
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider);
         let config = config.with_safe_default_protocol_versions();

@@ -171,6 +171,7 @@ pub(crate) fn tls(certificate: &Path) -> TlsAcceptor {
     let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n");
     std::fs::write(certificate, pem).unwrap();
     let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider);
     let config = config

@@ -68,6 +68,7 @@ impl Material {
         now: Timestamp,
     ) -> Result<ServerConfig, AuthorityError> {
         let (certificate, key) = self.issue(names, now)?;
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -173,6 +174,7 @@ mod tests {
         for certificate in CertificateDer::pem_slice_iter(bundle.as_bytes()) {
             roots.add(certificate.unwrap()).unwrap();
         }
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
         let seconds = u64::try_from(now.as_second()).unwrap();

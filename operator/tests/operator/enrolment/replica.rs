@@ -149,6 +149,7 @@ pub(crate) async fn send(service: &Service, head: &str, body: &str) -> (u16, Val
     for certificate in CertificateDer::pem_file_iter(service.ca_file()).unwrap() {
         roots.add(certificate.unwrap()).unwrap();
     }
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])

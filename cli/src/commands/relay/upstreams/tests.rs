@@ -69,6 +69,7 @@ fn answer(
 }
 
 fn server(certified: &CertifiedKey<KeyPair>) -> Arc<ServerConfig> {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap();
