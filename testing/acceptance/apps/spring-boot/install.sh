@@ -1,2 +1,2 @@
 #!/bin/sh
-mvn --batch-mode --quiet package >&2
+mvn --batch-mode --quiet package "$@" >&2

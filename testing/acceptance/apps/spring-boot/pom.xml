@@ -3,19 +3,18 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.6</version>
+    <version>4.2.1</version>
   </parent>
   <groupId>dev.byzantine</groupId>
   <artifactId>shop</artifactId>
   <version>1</version>
   <properties>
-    <!-- H2 2.3.232, the default, can lose committed rows when it compacts its file at a clean shutdown. -->
-    <h2.version>2.4.240</h2.version>
+    <java.version>25</java.version>
   </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-web</artifactId>
+      <artifactId>spring-boot-starter-webmvc</artifactId>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

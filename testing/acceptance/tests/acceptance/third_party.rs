@@ -15,7 +15,7 @@ use byzantine_harness::{Launch, Service};
 use byzantine_proof::SavedResponse;
 
 /// From `PyPI`; served by waitress, a WSGI server in pure Python.
-const HTTPBIN: [&str; 2] = ["httpbin==0.10.2", "waitress==3.0.2"];
+const HTTPBIN: [&str; 2] = ["httpbin==0.10.4", "waitress==3.1.1"];
 
 /// From npm.
 const JSON_SERVER: &str = "json-server@0.17.4";

@@ -7,7 +7,7 @@ use byzantine_harness::installed::{installed, python_packages};
 use byzantine_harness::programs::repository;
 
 /// From `PyPI`, with its own parser.
-const GUNICORN: [&str; 1] = ["gunicorn==23.0.0"];
+const GUNICORN: [&str; 1] = ["gunicorn==27.0.1"];
 
 /// A server behind `byz run`.
 #[derive(Debug, Clone, Copy)]
