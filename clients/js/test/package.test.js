@@ -26,6 +26,7 @@ const TSC = [
   '--typeRoots',
   `${PACKAGE}/node_modules/@types`,
   ...'--noEmit --strict --skipDefaultLibCheck --module nodenext --lib es2023'.split(' '),
+  ...['--types', 'node'],
 ]
 
 test('byzantine.js is under 17 kB, minified and gzipped', async (t) => {
