@@ -264,6 +264,7 @@ impl Client {
     ///
     /// A gateway that does not respond is noted at once, and once. One that refuses or does not
     /// verify is noted only when another has served the request: until then the fault may be ours.
+    #[expect(clippy::result_large_err, reason = "it ends a network call")]
     pub(crate) async fn call(
         &self,
         request: &Request<Body>,

@@ -142,7 +142,7 @@ impl Report {
         for &system in &systems {
             let cells = columns.iter().map(|(load, column)| {
                 let figure = self.figure(system, *load, *column);
-                figure.map(number).unwrap_or_default()
+                figure.map_or_default(number)
             });
             table.row(self.label(system), cells);
         }

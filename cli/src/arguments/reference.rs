@@ -172,7 +172,7 @@ fn values(argument: &Arg) -> Vec<String> {
 /// The text after the options: paragraphs, and indented blocks under a title.
 fn notes(command: &Command, heading: impl Fn(&str) -> String) -> Vec<String> {
     let text = command.get_after_long_help().or(command.get_after_help());
-    let text = text.map(ToString::to_string).unwrap_or_default();
+    let text = text.map_or_default(ToString::to_string);
     let block = |paragraph: &str| match paragraph.split_once(":\n  ") {
         Some((title, lines)) => {
             let (title, lines) = (heading(&escaped(title)), lines.replace("\n  ", "\n"));
@@ -184,7 +184,7 @@ fn notes(command: &Command, heading: impl Fn(&str) -> String) -> Vec<String> {
 }
 
 fn prose(text: Option<&StyledStr>) -> String {
-    escaped(&text.map(ToString::to_string).unwrap_or_default())
+    escaped(&text.map_or_default(ToString::to_string))
 }
 
 /// Plain text as Markdown, with its code spans kept.

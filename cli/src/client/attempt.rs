@@ -92,7 +92,7 @@ impl Client {
             self.verify(policy, &sent, &incoming, proof, read.is_some())
         };
         let inline = read.or_else(|| incoming.headers().get(PROOF_HEADER));
-        let mut proof = inline.map(|it| it.as_bytes().to_vec()).unwrap_or_default();
+        let mut proof = inline.map_or_default(|it| it.as_bytes().to_vec());
         let mut policy = self.epochs.current();
         let (mut result, mut text) = (verify(&policy, None), None);
         if let Err(VerifyError::NoProof { link: Some(link) }) = &result {

@@ -14,6 +14,7 @@ const SERVICE_PAGE: &str = "/.well-known/byzantine/service";
 impl Client {
     /// Fails if the gateways agree that a body of this length is too large. As with any refusal,
     /// that takes more of them than may be faulty.
+    #[expect(clippy::result_large_err, reason = "it ends a network call")]
     pub(crate) async fn check_size(&self, length: u64) -> Result<(), CallFailure> {
         if length <= ASK_ABOVE_BYTES {
             return Ok(());

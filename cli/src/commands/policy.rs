@@ -212,7 +212,7 @@ fn compare(policy: &Policy, known: &Epochs, failure: Option<impl Display>) -> Ex
     } else if known.policies().contains(policy) {
         output::print(format_args!("{found} follows from the pinned {pinned}"));
     } else {
-        let cause = failure.map(|it| format!("\n  {it}")).unwrap_or_default();
+        let cause = failure.map_or_default(|it| format!("\n  {it}"));
         output::note(format_args!(
             "error: the policies differ: {pinned} is pinned, {found} was found{cause}\n  next: ask \
              the operator which one is current, without going through this gateway",

@@ -220,7 +220,7 @@ fn service_words(arguments: &StatusArguments) -> String {
         return " --config FILE".to_owned();
     }
     let directory = arguments.data.clone().or_else(|| data::find(None).ok());
-    directory.as_deref().map(data_words).unwrap_or_default()
+    directory.as_deref().map_or_default(data_words)
 }
 
 fn as_json(page: &Page<'_>) -> Value {

@@ -170,7 +170,7 @@ impl Exchange {
     ) -> Result<Request<Bytes>, CliError> {
         let mut request = self.request("http://app", ordinal)?;
         let target = request.uri().path_and_query().cloned();
-        *request.uri_mut() = target.map(Uri::from).unwrap_or_default();
+        *request.uri_mut() = target.map_or_default(Uri::from);
         let headers = request.headers_mut();
         headers.extend(fields.clone());
         headers.insert(header::HOST, host.clone());

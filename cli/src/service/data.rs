@@ -165,7 +165,7 @@ impl Identity {
 
     fn hosts(&self) -> Vec<String> {
         let http = serde_json::from_str::<Http>(&self.http);
-        http.map(|http| http.hosts).unwrap_or_default()
+        http.map_or_default(|http| http.hosts)
     }
 
     /// The fields, with those of `http` one by one, except for the hosts.

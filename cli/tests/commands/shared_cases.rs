@@ -200,7 +200,7 @@ impl Scene {
         if let Some(proxy) = proxy {
             return proxy.send(method, path, key);
         }
-        let key = key.map(|it| format!("--key {it}")).unwrap_or_default();
+        let key = key.map_or_default(|it| format!("--key {it}"));
         self.byz(&format!("call -i {method} URL{path} {key}")).1
     }
 }

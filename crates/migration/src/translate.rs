@@ -234,7 +234,6 @@ impl Translation<'_> {
             ..stored.clone()
         };
         let base = RequestRules::new(dropped.clone(), BODY_BYTES).check(&canonical);
-        base.map(|it| (Some(it.digest), it.fields))
-            .unwrap_or_default()
+        base.map_or_default(|it| (Some(it.digest), it.fields))
     }
 }

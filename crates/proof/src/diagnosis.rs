@@ -171,7 +171,7 @@ fn with_line_ends(body: &[u8], end: &[u8]) -> Vec<u8> {
     for line in body.split_inclusive(|byte| *byte == b'\n') {
         let bare = line.strip_suffix(b"\r\n").or(line.strip_suffix(b"\n"));
         converted.extend(bare.unwrap_or(line));
-        converted.extend(bare.map(|_| end).unwrap_or_default());
+        converted.extend(bare.map_or_default(|_| end));
     }
     converted
 }

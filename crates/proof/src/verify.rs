@@ -288,7 +288,7 @@ pub(crate) fn check_signatures(
         policy.claimed(line).is_none() && policy.checked().check(checkpoint, line, verifies)
     };
     if !log.is_some_and(is_of_log) {
-        let name = log.map(|line| line.name.clone()).unwrap_or_default();
+        let name = log.map_or_default(|line| line.name.clone());
         return Err(VerifyError::Signature { name });
     }
     let (lines, needed, mut signers) = (lines.as_slice(), policy.quorum(), Vec::new());

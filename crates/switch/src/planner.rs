@@ -253,7 +253,7 @@ impl<'a> Planner<'a> {
             return Ok(());
         }
         let cause = cause.filter(|it| !it.is_empty());
-        let cause = cause.map(|it| format!(": {it}")).unwrap_or_default();
+        let cause = cause.map_or_default(|it| format!(": {it}"));
         let stage = attempt.stage;
         Err(format!(
             "{stage:?} took longer than rollout.maxPause{cause}"

@@ -65,7 +65,7 @@ pub(super) fn is_reconnecting(assessment: &Assessment<'_>) -> bool {
 pub(super) fn summary(assessment: &Assessment<'_>) -> String {
     let current = assessment.situation.pinned.configuration.as_ref();
     let Some((intent, next)) = &assessment.succession.next else {
-        return current.map(reached).unwrap_or_default();
+        return current.map_or_default(reached);
     };
     match (intent, next) {
         _ if losses::quorum(assessment.situation).is_some() => "Held back".to_owned(),

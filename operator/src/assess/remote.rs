@@ -69,7 +69,7 @@ pub(super) fn local_members(situation: &Situation<'_>) -> Vec<LocalMember> {
         LocalMember {
             ordinal,
             address: address(situation, ordinal),
-            keys: keys.as_ref().map(in_base64).unwrap_or_default(),
+            keys: keys.as_ref().map_or_default(in_base64),
             fingerprint: fingerprints.of(ordinal).cloned().unwrap_or_default(),
             incarnation,
         }

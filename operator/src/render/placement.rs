@@ -22,7 +22,7 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 pub(crate) fn node_selector(spec: &Spec, ordinal: u32) -> Option<BTreeMap<String, String>> {
     let mut nodes = spec.template.node_selector.clone();
     let own = spec.override_of(ordinal);
-    nodes.extend(own.map(|own| own.node_selector.clone()).unwrap_or_default());
+    nodes.extend(own.map_or_default(|own| own.node_selector.clone()));
     Some(nodes).filter(|it| !it.is_empty())
 }
 

@@ -405,7 +405,7 @@ impl Replayer {
                 return self.found(replay.health, item, how, remedy);
             }
         };
-        let (app, occasion) = (&mut replay.app, Occasion::of(batch, &*self.history));
+        let (app, occasion) = (&mut *replay.app, Occasion::of(batch, &*self.history));
         let request = app
             .begin_when_readable(call.ordered, occasion, replay.health)
             .await;

@@ -289,7 +289,7 @@ impl SoloApp {
 
     fn explain(&self, failure: &CallFailure) -> SoloFailure {
         let causes = std::iter::successors(Some(failure as &dyn Error), |&it| it.source());
-        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        let cause = causes.last().map_or_default(ToString::to_string);
         match failure {
             _ if self.caller.client().protocol().trouble().is_some() => SoloFailure::OnlyHttp2,
             CallFailure::EventStream | CallFailure::SlowStream => SoloFailure::EventStream,

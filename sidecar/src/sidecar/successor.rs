@@ -59,7 +59,7 @@ fn read_proposal(
     let invalid = |next: Option<&Configuration>, why| {
         Proposal::Invalid(SuccessorStatus {
             number: next.map_or(0, Configuration::number),
-            digest: next.map(|it| it.digest().to_string()).unwrap_or_default(),
+            digest: next.map_or_default(|it| it.digest().to_string()),
             needed: current.membership().order_quorum(),
             detail: format!("refused: {why}"),
             ..SuccessorStatus::default()

@@ -67,7 +67,7 @@ fn has_data(path: &Path) -> bool {
 /// The behavior version that the directory's data was written with; `None` if it has no data.
 pub(crate) fn behavior(path: &Path) -> Option<Behavior> {
     let named = fs::read(path.join(FORMAT_FILE)).unwrap_or_default();
-    has_data(path).then(|| parse(&named).map(|it| it.1).unwrap_or_default())
+    has_data(path).then(|| parse(&named).map_or_default(|it| it.1))
 }
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or

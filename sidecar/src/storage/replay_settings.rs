@@ -150,13 +150,13 @@ impl ReplaySettings {
             start: config.app.determinism.as_ref().map(|it| it.start),
             restart_every: directory.map(|it| it.restart_every),
             restart_at_most: directory.and_then(|it| it.restart_at_most),
-            exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
+            exclude: directory.map_or_default(|it| it.exclude.clone()),
             base: base_digests(&config.app.secret.with_file_name(BASE_DIGESTS)),
             skipped_points: Vec::new(),
             default_at_most: restart_record::default_of(&config)?.filter(|_| seal.is_some()),
             first_seal: seal.map(|_| {
                 let seal = version_settings::first_seal(&config.data);
-                seal.map(|it| it.to_string()).unwrap_or_default()
+                seal.map_or_default(|it| it.to_string())
             }),
             data: directory.map(|_| config.data.clone()),
             state: config.app.state,

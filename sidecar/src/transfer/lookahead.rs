@@ -129,7 +129,7 @@ impl Transfer {
             follower: Follower::new(&end),
             reached: end.sequence,
             last,
-            known: earlier.map(|it| it.known).unwrap_or_default(),
+            known: earlier.map_or_default(|it| it.known),
             source: 0,
             asked: None,
             silent: 0,

@@ -107,7 +107,7 @@ fn provided(determinism: &Value) -> Vec<(&'static str, String)> {
     let environment = |(library, page): (PathBuf, PathBuf)| {
         byzantine_determinism::environment(&library, &page, None)
     };
-    paths.map(environment).unwrap_or_default()
+    paths.map_or_default(environment)
 }
 
 fn spawn(command: &mut Command, log: &Path) -> Child {

@@ -82,7 +82,7 @@ impl SimulatedDisk {
     pub fn lose_power(&self, random: &mut Random) {
         let mut platter = self.0.borrow_mut();
         let kept = random.place(platter.renamings.len() + 1);
-        let renamings: Vec<Renaming> = platter.renamings.drain(..).collect();
+        let renamings: Vec<Renaming> = std::mem::take(&mut platter.renamings);
         for renaming in renamings.into_iter().take(kept) {
             apply(&mut platter.durable_names, renaming);
         }

@@ -155,8 +155,7 @@ impl Ledger {
         self.log
             .borrow()
             .at(self.last())
-            .map(|it| it.time)
-            .unwrap_or_default()
+            .map_or_default(|it| it.time)
     }
 
     /// Its sequences from `first` on; none if that is pruned.

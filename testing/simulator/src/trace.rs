@@ -165,10 +165,7 @@ fn status(at: &Status) -> String {
         (at.suspects, " suspects"),
     ];
     let flags: String = flags.iter().filter(|it| it.0).map(|it| it.1).collect();
-    let awaits = at
-        .awaits
-        .map(|it| format!(" awaits {it}"))
-        .unwrap_or_default();
+    let awaits = at.awaits.map_or_default(|it| format!(" awaits {it}"));
     format!(
         "v{}{flags} closed {} committed {} executed {} certified {}{awaits}",
         at.view, at.closed, at.committed, at.executed, at.certified

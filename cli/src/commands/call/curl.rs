@@ -50,7 +50,7 @@ impl CurlOptions {
         let Some((short, long, next)) = self.0.map(|index| UNSUPPORTED[index]) else {
             return Ok(());
         };
-        let short = short.map(|it| format!("-{it}/")).unwrap_or_default();
+        let short = short.map_or_default(|it| format!("-{it}/"));
         let problem = format!("`byz call` does not support curl's {short}--{long}");
         Err(CliError::Usage { problem, next })
     }

@@ -78,12 +78,7 @@ impl GivenManifest {
         if arguments.max_body_bytes as u64 == Http::DEFAULT_MAX_BODY_BYTES {
             arguments.max_body_bytes = usize::try_from(http.max_body_bytes).unwrap_or(usize::MAX);
         }
-        // `byz run` would refuse to copy these too.
-        let upstreams = spec.outbound.upstreams.iter();
-        let credentials = upstreams.filter_map(|it| it.credential.as_ref());
-        let beside = path.parent().unwrap_or(Path::new(""));
-        let credentials = credentials.map(|it| beside.join(&it.file)).collect();
-        arguments.project = arguments.project.without(credentials);
+        arguments.project = arguments.project.without(credentials(&spec.outbound, path));
         let values = app.env.iter();
         let values = values.filter_map(|it| Some((it.name.clone(), it.value.clone()?)));
         Ok(Self {
@@ -106,4 +101,14 @@ fn fill(given: &mut Vec<String>, listed: &[String]) {
     if given.is_empty() {
         given.extend_from_slice(listed);
     }
+}
+
+/// The files that `byz run` would refuse to copy too.
+fn credentials(outbound: &Outbound, manifest: &Path) -> Vec<PathBuf> {
+    let beside = manifest.parent().unwrap_or(Path::new(""));
+    let all = outbound
+        .upstreams
+        .iter()
+        .filter_map(|it| it.credential.as_ref());
+    all.map(|it| beside.join(&it.file)).collect()
 }

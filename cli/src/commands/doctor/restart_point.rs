@@ -295,7 +295,7 @@ fn only_random_words_differ([before, after, other]: [&[String]; 3]) -> bool {
 
 /// The names, numbers and tokens in a response's content.
 fn words(outcome: &Outcome) -> Vec<String> {
-    let text = outcome.response().map(Response::text).unwrap_or_default();
+    let text = outcome.response().map_or_default(Response::text);
     let words = text.split(|it: char| it.is_whitespace() || "\",<>[]{}=&;".contains(it));
     words.filter(|it| !it.is_empty()).map(Into::into).collect()
 }

@@ -174,7 +174,7 @@ impl Settings {
         Ok(Self {
             outbound,
             outcalls: OutcallLog::default(),
-            variables: manifest.map(|it| it.variables.clone()).unwrap_or_default(),
+            variables: manifest.map_or_default(|it| it.variables.clone()),
             state,
             is_state_given: arguments.state.is_some() || is_crash_safe,
             state_source: manifest.map_or(
@@ -190,7 +190,7 @@ impl Settings {
             exchanges,
             health,
             start: recording.map_or_else(present, |it| it.start),
-            times: recording.map(Recording::times).unwrap_or_default(),
+            times: recording.map_or_default(Recording::times),
             slow: Vec::new(),
             read_paths: arguments.reads.read_paths.clone(),
             unordered_paths,

@@ -48,7 +48,7 @@ impl ReplicaArguments {
         let replicas = &mut service.replicas;
         replicas.retain(|it| self.from.is_none_or(|from| from == it.number));
         if replicas.is_empty() {
-            let which = self.from.map(|it| format!(" {it}")).unwrap_or_default();
+            let which = self.from.map_or_default(|it| format!(" {it}"));
             let why = format!("{} has no replica{which} here", service.name);
             return Err(failure(why, "see `byz status` for its replicas"));
         }

@@ -26,7 +26,7 @@ pub(super) fn removed(plan: &Plan) -> Result<Vec<Upstream>, CliError> {
 /// Refuses to remove an upstream unasked, or without a trial in which its calls fail.
 pub(super) fn check(plan: &Plan) -> Result<(), CliError> {
     let serving = Description::read(&plan.directory.join(SERVING_FILE))?;
-    let earlier = serving.map(|it| it.upstreams).unwrap_or_default();
+    let earlier = serving.map_or_default(|it| it.upstreams);
     let is_missing = |it: &(&str, &str)| !wired(&plan.outbound().upstreams).any(|now| now == *it);
     for (name, variable) in wired(&earlier).filter(is_missing) {
         let next = if !plan.has_manifest {

@@ -309,7 +309,7 @@ impl Description {
     /// Whether files or variables were edited, and the user wants a switch for that. After a refused
     /// or interrupted switch, only `--no-switch` starts the edited app without a trial.
     fn is_wanted(&self, plan: &Plan, serving: Option<&Self>, scan: Option<&Scan>) -> bool {
-        let mut edits = scan.map(Scan::edits).unwrap_or_default();
+        let mut edits = scan.map_or_default(Scan::edits);
         if serving.is_some_and(|serving| serving.app.env != self.app.env) {
             edits.push("spec.app.env or spec.app.agreedTiming (modified)".to_owned());
         }

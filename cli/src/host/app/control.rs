@@ -240,7 +240,7 @@ impl Session {
     /// Tells the sidecar that the app has failed with this status.
     pub(crate) async fn reply_failure(mut self, status: ExitStatus) {
         let code = status.code().or(status.signal().map(|it| 128 + it));
-        let code = code.map(|it| it.to_string()).unwrap_or_default();
+        let code = code.map_or_default(|it| it.to_string());
         let reply = format!("{}{code}", char::from(APP_FAILED));
         let _ = self.stream.write_all(reply.as_bytes()).await;
     }

@@ -447,7 +447,7 @@ impl Recorder<'_> {
         project: Option<&Path>,
         earlier: Option<&Record>,
     ) -> Result<Record, ProjectError> {
-        let purged = earlier.map(|it| it.purged.clone()).unwrap_or_default();
+        let purged = earlier.map_or_default(|it| it.purged.clone());
         let mut version = Tree::default();
         if let Some(root) = project {
             let linked = self.arguments.linked(root)?;

@@ -199,7 +199,7 @@ impl Listing {
             *totals.entry(top).or_default() += weight(&found.metadata);
         }
         let largest = totals.into_iter().max_by_key(|(_, total)| *total);
-        largest.map(|(path, _)| path).unwrap_or_default()
+        largest.map_or_default(|(path, _)| path)
     }
 }
 

@@ -70,7 +70,7 @@ impl Kubectl {
 
     /// The namespace and its context, if the namespace was found and not given.
     fn implied_place(&self) -> Option<String> {
-        let pinned = Some(self.pinned()).filter(|_| self.given_namespace().is_none())?;
+        let pinned = self.given_namespace().is_none().then_some(self.pinned())?;
         let (namespace, context) = pinned.namespace.zip(pinned.context)?;
         Some(format!("namespace {namespace} of context {context}"))
     }

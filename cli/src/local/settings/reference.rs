@@ -52,7 +52,7 @@ fn table() -> String {
             .to_owned();
     for setting in SETTINGS {
         let (flag, field) = (setting.flag, setting.field);
-        let adds = Some(" (added to)").filter(|_| setting.form == Some(Form::Additive));
+        let adds = (setting.form == Some(Form::Additive)).then_some(" (added to)");
         let with_manifest = match setting.restart {
             Restart::Forgotten | Restart::Recorded | Restart::UntilReconfigured => "No",
             _ => "Yes",

@@ -20,7 +20,7 @@ impl Demands {
         if batches.is_empty() && members.start().0 > 0 {
             batches.push(Batch::empty(members.start().next()).id());
         }
-        let last = batches.last().map(|id| id.sequence).unwrap_or_default();
+        let last = batches.last().map_or_default(|id| id.sequence);
         Self { batches, last }
     }
 }

@@ -117,7 +117,7 @@ impl Replica {
     /// What the library says about the latest request, or nothing.
     pub(crate) fn drift(&self) -> String {
         let drift = self.page.drift().expect("a readable page");
-        drift.map(|it| it.to_string()).unwrap_or_default()
+        drift.map_or_default(|it| it.to_string())
     }
 
     /// The time of the latest request.

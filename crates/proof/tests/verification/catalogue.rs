@@ -21,10 +21,7 @@ fn owned(fields: &[(&'static str, Vec<u8>)]) -> crate::vector::Fields {
 }
 
 fn request(exchange: &Exchange) -> Request {
-    let query = exchange
-        .query
-        .map(|query| format!("?{query}"))
-        .unwrap_or_default();
+    let query = exchange.query.map_or_default(|query| format!("?{query}"));
     Request {
         method: exchange.method.to_owned(),
         url: format!("http://127.0.0.1:15080{}{query}", exchange.path),

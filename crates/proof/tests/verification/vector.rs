@@ -92,9 +92,7 @@ impl Vector {
             body,
         };
         let request = self.request.as_ref();
-        let own_headers = request
-            .map(|own| borrowed(&own.headers))
-            .unwrap_or_default();
+        let own_headers = request.map_or_default(|own| borrowed(&own.headers));
         let key = request.and_then(|own| own.key.as_deref());
         let key = key.map(|key| IdempotencyKey::new(key).unwrap());
         let own = request.map(|own| OwnRequest {

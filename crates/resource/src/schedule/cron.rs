@@ -95,7 +95,7 @@ fn mistake(text: &str) -> Option<String> {
     }
     let count = fields.len();
     if count != FIELDS.len() {
-        let extra = Some(", and seconds and years are not supported").filter(|_| count > 5);
+        let extra = (count > 5).then_some(", and seconds and years are not supported");
         let extra = extra.unwrap_or_default();
         return Some(format!("it does not have five fields but {count}{extra}"));
     }

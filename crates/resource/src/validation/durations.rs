@@ -14,7 +14,9 @@ pub(super) fn check(findings: &mut Findings, path: &str, range: &DurationRange<'
     let Ok(given) = parse(text) else {
         return findings.add(path, format!("\"{text}\""), "it is not a duration", next);
     };
-    let months = Some(" (M means months; m means minutes)").filter(|_| text.contains('M'));
+    let months = text
+        .contains('M')
+        .then_some(" (M means months; m means minutes)");
     let months = months.unwrap_or_default();
     if parse(shortest).is_ok_and(|shortest| given < shortest) {
         findings.add(path, text, "it is too short", next);

@@ -61,7 +61,7 @@ fn advice(text: &str) -> String {
     };
     let spellings: Vec<&str> = sizes.iter().map(Quantity::as_str).collect();
     let is_small = sizes.iter().any(|it| it.bytes() < Some(SMALLEST_VOLUME));
-    let minimum = Some("; note that the minimum is 64Mi").filter(|_| is_small);
+    let minimum = is_small.then_some("; note that the minimum is 64Mi");
     format!(
         "write {}{}",
         spellings.join(" or "),

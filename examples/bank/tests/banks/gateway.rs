@@ -72,7 +72,7 @@ impl Network {
             self.clone(),
         );
         tokio::spawn(async move {
-            for connection in 0_u64.. {
+            for connection in 0..=u64::MAX {
                 let (stream, _) = listener.accept().await.unwrap();
                 let behavior = match behavior {
                     Behavior::Dead => continue,

@@ -85,9 +85,7 @@ impl Client {
         line: &str,
         body: &str,
     ) -> io::Result<Reply> {
-        let ordinal = ordinal
-            .map(|number| format!("byzantine-ordinal: {number}\r\n"))
-            .unwrap_or_default();
+        let ordinal = ordinal.map_or_default(|number| format!("byzantine-ordinal: {number}\r\n"));
         let length = body.len();
         let request = format!(
             "{line} HTTP/1.1\r\nhost: wallet\r\n{ordinal}content-length: {length}\r\n\r\n{body}"

@@ -135,7 +135,7 @@ impl Namespace {
     fn stall(&self) -> String {
         let status = self.observed.status();
         let stalled = status.condition("Stalled");
-        stalled.map(|it| it.message.clone()).unwrap_or_default()
+        stalled.map_or_default(|it| it.message.clone())
     }
 
     fn until(&mut self, is_so: impl Fn(&Self) -> bool) {

@@ -402,7 +402,7 @@ fn is_as_wanted(inner: &Inner) -> bool {
         .trim_start_matches("final:");
     let runs = |ordinal: u32| {
         let pod = inner.object(Kind::Pod, &names::pod(NAME, ordinal));
-        let image = pod.map(kubelet::app_image).unwrap_or_default();
+        let image = pod.map_or_default(kubelet::app_image);
         let own = format!("own:{seed}");
         kubelet::is_well(inner, ordinal) && (image == own || image == format!("final:{seed}"))
     };

@@ -175,7 +175,7 @@ mod tests {
     fn the_schedule_counts_from_a_requested_point_even_if_that_was_skipped() {
         let wish = |ordinal| (ordinal == 2).then_some(Wish::demand(1));
         let log = (1..=8).map(|it| call(it, it, wish(it))).collect::<Vec<_>>();
-        for (skipped, expected) in [(vec![], vec![2, 6]), (vec![2..=2], vec![6])] {
+        for (skipped, expected) in [(vec![], vec![2, 6]), (vec![2..=2, 9..=9], vec![6])] {
             let mut points = Points::new(4, None);
             points.skip(&skipped);
             let found = audited(points, &log);

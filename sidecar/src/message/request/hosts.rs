@@ -60,7 +60,7 @@ impl Entry {
     }
 
     fn site(&self) -> Site {
-        let port = self.port.map(|port| format!(":{port}")).unwrap_or_default();
+        let port = self.port.map_or_default(|port| format!(":{port}"));
         Site {
             https: self.https.unwrap_or(false),
             authority: format!("{}{port}", self.name),

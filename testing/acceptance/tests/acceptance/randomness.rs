@@ -103,8 +103,8 @@ fn drawn(library: &Path, page: &Path) -> String {
 
 /// Whether eight bytes are in both.
 fn shares(received: &str, computed: &str) -> bool {
-    let parts = received.as_bytes().chunks_exact(16);
+    let (parts, _) = received.as_bytes().as_chunks::<16>();
     parts
-        .into_iter()
+        .iter()
         .any(|part| computed.contains(str::from_utf8(part).unwrap()))
 }

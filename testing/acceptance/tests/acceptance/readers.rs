@@ -119,7 +119,7 @@ async fn readers(service: &Service, replica: u8) -> [Pid; 2] {
     let running = async || {
         let is_ready = metric(service, replica, "byzantine_readers_ready").await > 1.0;
         let [one, other] = [0, 1].map(|it| service.pid(replica, Part::Reader(it)));
-        Some([one?, other?]).filter(|_| is_ready)
+        is_ready.then_some([one?, other?])
     };
     eventually("two readers", running).await
 }

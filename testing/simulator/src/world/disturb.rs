@@ -93,7 +93,7 @@ impl World {
             let oddness = match manner {
                 0 => Some(Oddness::Alone(slot)),
                 // Only some of them are odd.
-                1 => Some(Oddness::Alone(slot)).filter(|_| random.chance(400)),
+                1 => random.chance(400).then_some(Oddness::Alone(slot)),
                 _ => Some(Oddness::OfThree(slot)),
             };
             place.node.executor.oddness = oddness;

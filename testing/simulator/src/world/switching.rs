@@ -249,11 +249,7 @@ impl World {
     /// Rule 47: how a member wants the pause to end.
     pub(super) fn end_of_pause(&mut self, slot: usize, is_late: bool) -> Option<Change> {
         let place = &mut self.places[slot];
-        let approvals = place
-            .node
-            .replica()
-            .map(Replica::approvals)
-            .unwrap_or_default();
+        let approvals = place.node.replica().map_or_default(Replica::approvals);
         if place.attempt.is_some_and(|it| it != Attempt::Failed)
             && is_outnumbered(dissent(approvals), &place.node.role.config.membership)
         {

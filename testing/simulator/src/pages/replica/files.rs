@@ -72,7 +72,7 @@ impl Replica {
     pub(super) fn restore(&mut self, service: &Service) {
         let newest = self.snapshots.first();
         let start = newest.map(|it| (it.holding.place, it.holding.digest, it.holding.is_vouched));
-        self.data = newest.map(|it| it.data.clone()).unwrap_or_default();
+        self.data = newest.map_or_default(|it| it.data.clone());
         self.last_point = start.map_or_else(LastPoint::default, |it| last_point(it.0));
         (self.passed, self.app) = (self.last_point.ordinal(), App::Runs);
         self.finder = PointFinder::new(service.order.schedule);
