@@ -123,6 +123,7 @@ fn main() {
 /// program that loads it, and the launcher needs none.
 fn compiler(output: &Path) -> Command {
     let mut build = cc::Build::new();
+    // C23, under the name that the cross compilers and musl-gcc of Debian 12 know too.
     build.opt_level(2).pic(true).debug(false).std("gnu2x");
     build
         .flag("-fno-stack-protector")

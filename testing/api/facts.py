@@ -51,6 +51,9 @@ class Facts:
         if trait and trait["path"] in UNSTABLE_TRAITS:
             return
         target, generics = self.syntax.type(impl["for"]), self.syntax.generics(impl["generics"])
+        if trait and trait["path"] == "StructuralPartialEq":
+            # Earlier compilers derived it without the bound that `PartialEq` has always had.
+            generics = generics.replace(": core::cmp::PartialEq", "")
         inside = replace(self, syntax=replace(self.syntax, self_type=target))
         members = [self.item(key) for key in impl["items"]]
         if trait:

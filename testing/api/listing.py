@@ -10,6 +10,14 @@ from syntax import Syntax
 
 Listing = dict[str, set[str]]
 
+# Items that the standard library now defines elsewhere, with their names in the releases' listings.
+MOVED = {
+    "alloc::io::read::Read": "std::io::Read",
+    "core::io::error::Error": "std::io::error::Error",
+    "core::io::error::Result": "std::io::error::Result",
+    "core::io::write::Write": "std::io::Write",
+}
+
 
 def build(crates: list[Json], released: Listing) -> Listing:
     """An item keeps its heading in `released` while that path leads to it, wherever it moves."""
@@ -76,7 +84,8 @@ class _Builder:
     def _name(self, ref: Ref) -> str:
         item = self._exports.item(ref)
         if not item:
-            return "::".join(self._exports.summary(ref).get("path", ["{private}"]))
+            path = "::".join(self._exports.summary(ref).get("path", ["{private}"]))
+            return MOVED.get(path, path)
         if ref not in self._exports.paths:
             # A signature can expose a type that has no public path.
             name = f"{ref.crate}::{{unexported}}::{item['name']}"

@@ -13,7 +13,7 @@ from typing import Any
 Json = dict[str, Any]
 
 # The JSON format is unstable. This is the version that the pinned toolchain writes.
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 
 
 class RustdocError(Exception):
@@ -86,7 +86,8 @@ def _is_library(message: Json) -> bool:
 def _arguments(library: Json, dependencies: list[Json], libraries: dict[str, Json]) -> list[str]:
     return [
         f"--edition={library['target']['edition']}",
-        f"-Ldependency={Path(library['filenames'][0]).parent}",
+        # Each library has a directory of its own.
+        *(f"-Ldependency={Path(it['filenames'][0]).parent}" for it in libraries.values()),
         *(f'--cfg=feature="{feature}"' for feature in library["features"]),
         *(
             f"--extern={it['name']}={libraries[it['pkg']]['filenames'][0]}"
