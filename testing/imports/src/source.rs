@@ -39,7 +39,7 @@ impl Crate {
         };
         let module = Module {
             file: root.to_owned(),
-            directory: root.parent().map(Path::to_owned).unwrap_or_default(),
+            directory: root.parent().map_or_default(Path::to_owned),
             ..Module::default()
         };
         read.add(&[], module, &parse(root, reader)?, reader)?;
