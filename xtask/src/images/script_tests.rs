@@ -25,6 +25,26 @@ fn run(directory: &Path, words: &[&str], tools: &[(&str, &str)]) -> Output {
 }
 
 #[test]
+fn a_library_from_another_directory_is_staged_beside_the_c_library_too() {
+    let scratch = Scratch::new("stage-elsewhere").unwrap();
+    let here = scratch.path();
+    fs::create_dir(here.join("gcc")).unwrap();
+    for name in ["libc.so.6", "gcc/libgcc_s.so.1"] {
+        fs::write(here.join(name), name).unwrap();
+    }
+    let ldd = "echo \"\tlibgcc_s.so.1 => $PWD/gcc/libgcc_s.so.1 (0x7f01)\"
+        echo \"\tlibc.so.6 => $PWD/libc.so.6 (0x7f02)\"";
+    let tools = [("ldd", ldd), ("strip", "touch \"$3\"")];
+    let ran = run(here, &["stage-program", "program", "staged"], &tools);
+    assert!(ran.status.success(), "{ran:?}");
+    let original = here.canonicalize().unwrap();
+    let staged = here.join("staged/libraries");
+    let staged = staged.join(original.strip_prefix("/").unwrap());
+    let found = fs::read_to_string(staged.join("libgcc_s.so.1")).unwrap();
+    assert_eq!(found, "gcc/libgcc_s.so.1");
+}
+
+#[test]
 fn libraries_are_staged_under_the_names_that_the_program_asks_for() {
     let scratch = Scratch::new("stage-program").unwrap();
     let (here, libraries) = (scratch.path(), ["libm.so.6", "ld-arch.so", "ld-debian.so"]);
