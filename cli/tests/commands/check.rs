@@ -137,9 +137,10 @@ fn a_megabyte_of_brackets_is_refused_with_little_time_and_memory() {
         ("check", "{\"a\":".repeat(200_000), nested),
         (
             "check",
-            format!("kind: A\nb: \"c\nd\"\ne: {deep}"),
+            format!("kind: A\nb: \"c\"#d\ne: {deep}"),
             "invalid YAML",
         ),
+        ("check", format!("b: \"c\nd\"\ne: {deep}"), nested),
         ("check", "[\"]\",".repeat(200_000), nested),
         ("check", "- ".repeat(500_000), nested),
         ("check", format!("[{}]", "[],".repeat(330_000)), "250000"),
