@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn invalid_yaml_is_left_to_the_library_only_in_a_small_document() {
-        let (lenient, lists) = ("a: \"b\nc\"\n", format!("d: [{}]", "[],".repeat(2000)));
+        let (lenient, lists) = ("a: \"b\"#c\n", format!("d: [{}]", "[],".repeat(2000)));
         assert_eq!(yaml_excess(&format!("{lenient}---\n{lists}")), None);
         let (_, what) = yaml_excess(&format!("{lenient}{lists}")).unwrap();
         assert!(what.starts_with("invalid YAML"), "{what}");
