@@ -144,6 +144,12 @@ pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
         "A client that has kubectl can write `{}` in place of URL.",
         pod_words(name, &arguments.kubectl).trim_start()
     ));
+    if !recovered.upstreams.is_empty() {
+        output::print(
+            "The relay is such a client: outcalls fail until its policy accepts the digest.",
+        );
+    }
+    print_outcall_risk(&recovered.upstreams, recovered.may_lose);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -158,13 +164,13 @@ async fn on_this_machine(arguments: &RecoverArguments) -> Result<(), CliError> {
     local::recover(arguments)
 }
 
-/// Warns of what a recovery to this configuration means for upstreams.
-fn print_outcall_risk(recovered: &byzantine_proof::Configuration, may_lose: bool) {
-    if let Some(agreed) = recovered.outcalls().filter(|_| may_lose) {
+/// Warns of what a recovery means for these upstreams.
+fn print_outcall_risk(upstreams: &[String], may_lose: bool) {
+    if may_lose && !upstreams.is_empty() {
         output::print(format_args!(
             "The outcalls of lost requests are not undone, and a retry repeats them. Compare the \
              app's data with that of {} before clients return.",
-            output::abridged(agreed.upstreams(), usize::MAX)
+            output::abridged(upstreams, usize::MAX)
         ));
     }
 }

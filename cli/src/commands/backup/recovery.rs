@@ -36,4 +36,21 @@ pub(crate) struct Task<'a> {
 pub(crate) struct Recovered {
     pub(crate) digest: String,
     pub(crate) may_lose: bool,
+    /// The names of the services that the app calls.
+    pub(crate) upstreams: Vec<String>,
+}
+
+impl Recovered {
+    fn new(digest: String, may_lose: bool, resource: &serde_json::Value) -> Self {
+        let listed = resource["spec"]["outbound"]["upstreams"].as_array();
+        let names = listed
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it["name"].as_str());
+        Self {
+            digest,
+            may_lose,
+            upstreams: names.map(str::to_owned).collect(),
+        }
+    }
 }

@@ -64,7 +64,8 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     ));
     let epoch = plan.chain().current().membership().epoch();
     print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
-    print_outcall_risk(plan.chain().current(), plan.may_lose());
+    let agreed = plan.chain().current().outcalls();
+    print_outcall_risk(agreed.map_or(&[], |it| it.upstreams()), plan.may_lose());
     Ok(())
 }
 

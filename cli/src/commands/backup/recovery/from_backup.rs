@@ -83,8 +83,7 @@ pub(crate) async fn recover_from_backup(
         "recovered, and {name} is starting in namespace {}.",
         kubectl.confirmed_namespace()
     ));
-    let may_lose = true;
-    Ok(Recovered { digest, may_lose })
+    Ok(Recovered::new(digest, true, &resource))
 }
 
 impl Saved {

@@ -93,10 +93,11 @@ pub(crate) async fn recover_from_survivors(
         "recovered, and {name} is starting. The old claims are kept; once it is healthy, you can \
          delete them:\n  kubectl delete {options} pvc -l {EARLIER_LABEL}={name}"
     ));
-    Ok(Recovered {
-        digest: commitment.digest,
-        may_lose: commitment.may_lose,
-    })
+    Ok(Recovered::new(
+        commitment.digest,
+        commitment.may_lose,
+        &recovery.resource,
+    ))
 }
 
 impl<'a> Recovery<'a> {
