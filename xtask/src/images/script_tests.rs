@@ -24,6 +24,16 @@ fn run(directory: &Path, words: &[&str], tools: &[(&str, &str)]) -> Output {
     bash.current_dir(directory).output().unwrap()
 }
 
+/// Stages a program whose `ldd` is this script, and returns where the libraries of `here` end up.
+fn stage(here: &Path, ldd: &str) -> std::path::PathBuf {
+    let tools = [("ldd", ldd), ("strip", "touch \"$3\"")];
+    let ran = run(here, &["stage-program", "program", "staged"], &tools);
+    assert!(ran.status.success(), "{ran:?}");
+    let original = here.canonicalize().unwrap();
+    let staged = here.join("staged/libraries");
+    staged.join(original.strip_prefix("/").unwrap())
+}
+
 #[test]
 fn a_library_from_another_directory_is_staged_beside_the_c_library_too() {
     let scratch = Scratch::new("stage-elsewhere").unwrap();
@@ -34,12 +44,7 @@ fn a_library_from_another_directory_is_staged_beside_the_c_library_too() {
     }
     let ldd = "echo \"\tlibgcc_s.so.1 => $PWD/gcc/libgcc_s.so.1 (0x7f01)\"
         echo \"\tlibc.so.6 => $PWD/libc.so.6 (0x7f02)\"";
-    let tools = [("ldd", ldd), ("strip", "touch \"$3\"")];
-    let ran = run(here, &["stage-program", "program", "staged"], &tools);
-    assert!(ran.status.success(), "{ran:?}");
-    let original = here.canonicalize().unwrap();
-    let staged = here.join("staged/libraries");
-    let staged = staged.join(original.strip_prefix("/").unwrap());
+    let staged = stage(here, ldd);
     let found = fs::read_to_string(staged.join("libgcc_s.so.1")).unwrap();
     assert_eq!(found, "gcc/libgcc_s.so.1");
 }
@@ -55,12 +60,7 @@ fn libraries_are_staged_under_the_names_that_the_program_asks_for() {
         echo \"\tlibm.so.6 => $PWD/libm.so.6 (0x7f01)\"
         echo \"\t$PWD/ld-arch.so => $PWD/resolved.so (0x7f02)\"
         echo \"\t$PWD/ld-debian.so (0x7f03)\"";
-    let tools = [("ldd", ldd), ("strip", "touch \"$3\"")];
-    let ran = run(here, &["stage-program", "program", "staged"], &tools);
-    assert!(ran.status.success(), "{ran:?}");
-    let original = here.canonicalize().unwrap();
-    let staged = here.join("staged/libraries");
-    let staged = staged.join(original.strip_prefix("/").unwrap());
+    let staged = stage(here, ldd);
     for name in libraries {
         assert_eq!(fs::read_to_string(staged.join(name)).unwrap(), name);
     }
