@@ -14,7 +14,7 @@ use crate::common::{SIDECAR_BYTES, most_memory, present_memory, seconds, target}
 const GROWTH: u64 = 10_000_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_rude_client_costs_a_polite_one_nothing() {
+async fn a_rude_client_neither_stops_a_polite_one_nor_exhausts_memory() {
     let time = seconds(15);
     // Short rounds begin cold.
     let growth = if time < Duration::from_mins(1) {

@@ -6,7 +6,7 @@ use byzantine_harness::overload::repeats;
 use crate::common::target;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_repeats_an_answered_request_delays_nobody() {
+async fn others_are_served_while_clients_repeat_answered_requests() {
     let mut service = target().start().await;
     let took = repeats::round(&service).await;
     println!("{} responses during the attack", took.len());
