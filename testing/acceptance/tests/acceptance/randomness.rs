@@ -60,7 +60,11 @@ async fn nothing_that_an_app_draws_follows_from_the_log() {
 fn public_seeds(service: &Service) -> Vec<[u8; 32]> {
     let path = service.data().join("replica-0/ledger/ledger.redb");
     let ledger = Ledger::open(&path, Arc::new(service.membership()), ReplicaId(0)).unwrap();
-    let entries = ledger.entries(Sequence(1)).unwrap().unwrap().entries;
+    // The ledger returns its entries in pieces, and a reconfiguration ends one.
+    let mut entries = Vec::new();
+    while let Some(piece) = ledger.entries(Sequence(entries.len() as u64 + 1)).unwrap() {
+        entries.extend(piece.entries);
+    }
     let batches = entries
         .iter()
         .map(|entry| Batch::decode(&entry.batch).unwrap());

@@ -57,6 +57,7 @@ async fn a_copy_with_the_old_secret_predicts_nothing_after_a_rotation() {
         secret("secret-g1e0"),
         public_seeds(&service),
     );
+    assert_eq!(log.len(), 2 * REQUESTS);
     let (earlier, later) = log.split_at(REQUESTS);
     let mut kept = Copy::start(project.path(), old.start_key()).await;
     assert_eq!(kept.draw(&old, earlier), before);
