@@ -1,4 +1,6 @@
 //! Records the results of a case between its markers in the page that has them.
+//!
+//! A case without recorded results has no markers. They are added at the end of its method.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,6 +32,8 @@ pub(crate) struct Section {
     /// The directory for a copy of the page. Without one, the page itself is rewritten.
     copy: Option<PathBuf>,
     begin: String,
+    /// The heading of the case's method, with the line ends around it.
+    heading: String,
 }
 
 impl Section {
@@ -42,6 +46,7 @@ impl Section {
             page: repository.join(if is_in_manual { MANUAL } else { METHODS }),
             copy: copy.map(Path::to_owned),
             begin,
+            heading: format!("\n### `{case}`\n"),
         };
         section.page_with("")?;
         match copy {
@@ -79,17 +84,31 @@ impl Section {
     /// The page as it is now, with `text` between this section's markers.
     fn page_with(&self, text: &str) -> Result<String, String> {
         let (page, begin) = (read(&self.page)?, &self.begin);
-        let parts = page.split_once(begin).and_then(|(before, rest)| {
-            let (old, after) = rest.split_once(END)?;
-            // Otherwise this end belongs to the next section.
-            (!old.contains("<!-- Start")).then_some((before, after))
-        });
-        let (before, after) = parts.ok_or_else(|| {
+        let results = format!("{begin}\n\n{text}\n\n{END}");
+        let written = match page.split_once(begin) {
+            Some((before, rest)) => after_end(rest).map(|it| format!("{before}{results}{it}")),
+            None => self.append(&page, &results),
+        };
+        written.ok_or_else(|| {
             let path = self.page.display();
             format!("{path} has no markers for this case; add these lines:\n{begin}\n{END}")
-        })?;
-        Ok(format!("{before}{begin}\n\n{text}\n\n{END}{after}"))
+        })
     }
+
+    /// Adds `results` at the end of the case's method. Returns `None` if `page` lacks the method.
+    fn append(&self, page: &str, results: &str) -> Option<String> {
+        let start = page.find(&self.heading)? + self.heading.len();
+        // A line with a single `#` is a comment in a shell block.
+        let length = page[start..].find("\n##");
+        let (before, after) = page.split_at(length.map_or(page.len(), |it| start + it));
+        Some(format!("{}\n\n{results}\n{after}", before.trim_end()))
+    }
+}
+
+/// The text after the next end marker. Returns `None` if that marker ends another case's results.
+fn after_end(text: &str) -> Option<&str> {
+    let (old, after) = text.split_once(END)?;
+    (!old.contains("<!-- Start")).then_some(after)
 }
 
 fn read(path: &Path) -> Result<String, String> {
@@ -186,6 +205,21 @@ mod tests {
         assert_eq!(read(written), page(&text).concat());
         assert_eq!(read(copy.join("plots/b.svg")), "<svg/>");
         assert_eq!(read(docs.path().join(METHODS)), page("stale").concat());
+    }
+
+    #[test]
+    fn the_first_results_of_a_case_follow_its_method() {
+        let first = "# Title\n\n### `a`\n\n```sh\n# A comment\n```\n";
+        let last = "\n### `b`\n\nA method.\n";
+        let docs = docs_with(&[first, last].concat());
+        let results = |case| section(case, "new");
+        for (case, expected) in [
+            ("a", format!("{first}\n{}{last}", results("a"))),
+            ("b", format!("{first}{last}\n{}", results("b"))),
+        ] {
+            let opened = Section::open(docs.path(), case, Some(docs.path())).unwrap();
+            assert_eq!(opened.page_with("new").unwrap(), expected);
+        }
     }
 
     #[test]
