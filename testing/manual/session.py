@@ -55,7 +55,7 @@ class Session:
         terminal = Terminal(f"exec {command.text}", self._directory, self._environment)
         self._servers.append((command, terminal))
         deadline = time.monotonic() + OUTPUT_SECONDS
-        while missing := first_missing(command.shown, terminal.output()):
+        while missing := first_missing(command.shown, terminal.output(), command.varying):
             if terminal.wait(PAUSE_SECONDS) is not None or time.monotonic() > deadline:
                 raise failure(command, terminal, f"did not print: {missing}")
 
@@ -81,7 +81,7 @@ class Session:
             raise failure(command, terminal, f"did not finish in {COMMAND_SECONDS} s")
         if code != expected_code:
             raise failure(command, terminal, f"exited with {code}, not {expected_code}")
-        if missing := first_missing(command.shown, terminal.output()):
+        if missing := first_missing(command.shown, terminal.output(), command.varying):
             raise failure(command, terminal, f"did not print: {missing}")
         self._directory = Path(self._directory_file.read_text().removesuffix("\n"))
 

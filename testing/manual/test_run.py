@@ -32,6 +32,10 @@ def console(text: str, mark: str = "") -> str:
     return (f"<!-- ci: {mark} -->\n" if mark else "") + f"```console\n{text}\n```\n"
 
 
+def varies(value: str, pattern: str) -> str:
+    return f"<!-- ci: `{value}` varies as `{pattern}` -->\n"
+
+
 class Runner(unittest.TestCase):
     def setUp(self) -> None:
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -69,6 +73,32 @@ class Runner(unittest.TestCase):
             "with 3 after Ctrl-C": console("$ byz run 3\nready"),
             "with 4 after Ctrl-C": console("$ byz run 4\nready")
             + console("$ false", "after Ctrl-C"),
+        }
+        for message, page in pages.items():
+            with self.subTest(message), self.assertRaisesRegex(ManualError, message):
+                self.follow(page)
+
+    def test_a_varying_value_matches_its_pattern(self) -> None:
+        self.follow(
+            varies("0, 1", r"\d, \d")
+            + varies("1.5", r"[\d.]+|never")
+            + console("$ echo by 2, 3 of 4 in 7 s\nby 0, 1 of 4 in 1.5 s", "eventually")
+            + varies("steady", "steady|ready")
+            + console("$ byz run 0\nsteady")
+        )
+
+    def test_a_varying_value_excuses_nothing_else(self) -> None:
+        digit = varies("1", r"\d|none")
+        pages = {
+            "did not print: by 1 of 4": digit + console("$ echo by x of 4\nby 1 of 4"),
+            "did not print: by 1 of 5": digit + console("$ echo by 2\nby 1 of 5"),
+            "did not print: 1": digit + console("$ echo 2\n1") + console("$ echo 2\n1"),
+            "page:2: the output must show `1` exactly once": digit + console("$ echo 1"),
+            "must show `1` exactly once": digit + console("$ echo 1 1\n1 1"),
+            "does not match its own pattern": varies("x", r"\d") + console("$ echo 1\nx"),
+            "pattern is invalid": varies("1", "(") + console("$ echo 1\n1"),
+            "page:1: a varying value must be on the line before": digit + "prose\n",
+            "page:4: a varying value must be on the line before": console("$ true") + digit,
         }
         for message, page in pages.items():
             with self.subTest(message), self.assertRaisesRegex(ManualError, message):
