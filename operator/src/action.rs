@@ -1,7 +1,7 @@
 //! What a plan wants done.
 
 use crate::crd::Status;
-use crate::object::{Kind, Object};
+use crate::shared::object::{Kind, Object};
 
 /// One write of an object.
 #[derive(Clone, Debug, PartialEq)]

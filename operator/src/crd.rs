@@ -7,6 +7,7 @@ pub mod adoption;
 mod kind;
 mod lenient;
 pub mod local_member;
+pub(crate) mod operation;
 pub(crate) mod reason;
 pub mod schema;
 pub mod status;

@@ -100,3 +100,7 @@ impl OperatorError {
         }
     }
 }
+
+pub(crate) fn failed(what: String, source: kube::Error) -> OperatorError {
+    OperatorError::Cluster { what, source }
+}

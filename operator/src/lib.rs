@@ -1,47 +1,31 @@
 //! The Kubernetes operator: a `ByzantineService` becomes replicas that agree.
 //!
-//! [`crd`] is the resource as Kubernetes stores it. Everything that decides is pure: [`plan`] says
-//! what is to be done about what was [`observed`]. What talks to the API server only reads, and
-//! does what was decided.
+//! A reconcile has four stages, each with a module:
+//!
+//! 1. `observe` reads the API server and the sidecars.
+//! 2. [`plan`] decides what to change. It is a pure function of the observation.
+//! 3. `apply` writes the planned [actions](action) to the API server.
+//! 4. `report` computes the status conditions and the Events.
+//!
+//! `situation` holds what the plan stage hands to the report stage, and [`render`] builds the
+//! objects of a service. [`crd`] is the resource as Kubernetes stores it, [`enrolment`] is the server
+//! that pins the sidecars' keys, and `runtime` is the process that runs all of this.
 
 pub mod action;
-mod adoption;
-pub mod assess;
-mod claim_names;
-pub mod cluster;
-mod containers;
-pub mod controller;
-mod copies;
+mod apply;
 pub mod crd;
-pub mod digest;
 pub mod enrolment;
-pub mod environment;
 pub mod error;
-pub mod facts;
-pub mod fleet;
-pub mod health;
-mod ledgers;
-mod listener;
-mod lock;
-pub mod membership;
-pub mod metrics;
-pub mod names;
-pub mod object;
-pub mod observed;
-mod operation;
+mod legacy;
+mod observe;
 pub mod plan;
-pub mod pod;
-pub mod program;
-pub mod reconcile;
-pub mod record;
-pub mod refusals;
 pub mod render;
+// Public only for the released paths that it re-exports; see `legacy`.
+#[doc(hidden)]
 pub mod report;
-mod resolve;
-pub mod revisions;
-pub mod settings;
-pub mod sidecars;
+mod runtime;
+mod shared;
 mod situation;
-pub mod sizes;
-mod template;
-mod upgrade_policy;
+
+#[doc(hidden)]
+pub use legacy::*;

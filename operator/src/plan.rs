@@ -5,28 +5,45 @@
 //! new incarnation; what is not ours stays as it is; a pinned replica's lost ledger volume is not
 //! replaced, not even by an old plan.
 
-mod abandoned;
 mod adoption;
-mod copying;
+mod claims;
+mod config_map_copies;
+mod desired;
 mod legacy;
 mod objects;
+mod old_revisions;
 mod orphans;
+mod outcalls;
+mod pod_template;
+mod reconfiguration;
+mod record;
 mod remote;
+mod removed_replicas;
+mod replacement;
+mod resolve;
+mod restart;
 mod resume;
-mod retired;
+mod rollout;
 mod secret;
+mod situation;
 mod stop;
-mod surplus;
-mod versions;
+mod switch;
+mod upgrade;
+pub(crate) mod validation;
+mod version_settings;
 
 use kube::ResourceExt as _;
 
 use crate::action::{Action, Plan, Statement};
-use crate::assess;
 use crate::crd::Status;
-use crate::object::Kind;
-use crate::observed::Observed;
-use crate::situation::course;
+use crate::observe::observed::Observed;
+use crate::report;
+use crate::shared::object::Kind;
+use crate::situation::{Succession, Switching};
+
+use replacement::old_incarnations;
+use rollout::course;
+use switch::old_versions;
 
 pub use crate::situation::{ClaimTrouble, Claims, Course, Desired, HeldBack, Situation, Step};
 
@@ -44,7 +61,7 @@ pub fn plan(observed: &Observed) -> Plan {
     if observed.service.metadata.deletion_timestamp.is_some() {
         return Plan::default();
     }
-    let mut problems = assess::problems(&observed.service);
+    let mut problems = validation::problems(&observed.service);
     if observed.is_new() {
         problems.extend(observed.service.spec.creation_problem());
     }
@@ -66,12 +83,12 @@ pub fn plan(observed: &Observed) -> Plan {
         Err(problems)
     };
     planned.unwrap_or_else(|problems| {
-        let status = assess::refused(observed, &problems);
+        let status = report::refused(observed, &problems);
         finish(observed, Vec::new(), status, STEADY)
     })
 }
 
-/// The plan of a spec that is valid and [resolved](crate::resolve).
+/// The plan of a spec that is valid and [resolved](resolve).
 fn follow(observed: &Observed) -> Plan {
     if let Some(status) = resume::status(observed) {
         return finish(observed, Vec::new(), status, STEADY);
@@ -79,10 +96,10 @@ fn follow(observed: &Observed) -> Plan {
     let situation = Situation::new(observed);
     let claims = Claims::new(&situation);
     if let Some(actions) = stop::actions(observed, &claims) {
-        return finish(observed, actions, assess::stopped(observed), STEADY);
+        return finish(observed, actions, report::stopped(observed), STEADY);
     }
     if let Some(why) = resume::unknown_app(&situation) {
-        let status = assess::cannot_resume(observed, why);
+        let status = report::cannot_resume(observed, why);
         return finish(observed, Vec::new(), status, STEADY);
     }
     let course = course(&situation);
@@ -97,27 +114,39 @@ fn follow(observed: &Observed) -> Plan {
     // Volumes and names come first: a pod that needs them would only wait.
     actions.sort_by_key(Action::kind);
     let pods = objects::replaced_pod(&situation, &course).into_iter();
-    let pods = pods.chain(versions::stale_pods(&situation));
-    for pod in pods.chain(abandoned::pods(&situation)) {
+    let pods = pods.chain(old_versions::stale_pods(&situation));
+    for pod in pods.chain(old_incarnations::pods(&situation)) {
         if !actions.contains(&pod) {
             actions.push(pod);
         }
     }
-    actions.extend(abandoned::claims(&situation));
-    actions.extend(versions::stale_claims(&situation));
-    actions.extend(retired::actions(&situation, &course));
-    actions.extend(surplus::actions(&situation));
+    actions.extend(old_incarnations::claims(&situation));
+    actions.extend(old_versions::stale_claims(&situation));
+    actions.extend(old_revisions::actions(&situation, &course));
+    actions.extend(removed_replicas::actions(&situation));
     actions.extend(objects::unwanted_services(&situation));
-    let status = assess::status(&situation, &claims, &course, &conflicts);
+    let status = status(&situation, &claims, &course, &conflicts);
     let busy = status.replacing.is_some()
         || !situation.leaving.is_empty()
-        || assess::is_unsettled(&status);
+        || report::is_unsettled(&status);
     let again = match busy {
         _ if situation.is_switching() => SWITCHING,
         true => BUSY,
         false => STEADY,
     };
     finish(observed, actions, status, again)
+}
+
+/// Decides the next reconfiguration and switch, and returns the status that requests them.
+pub(crate) fn status(
+    situation: &Situation<'_>,
+    claims: &Claims,
+    course: &Course,
+    conflicts: &[String],
+) -> Status {
+    let succession = Succession::new(situation);
+    let switching = Switching::new(situation, course, &succession);
+    report::status(situation, claims, course, succession, switching, conflicts)
 }
 
 /// Once a secret is in use, it is there: a lost one is restored, and never made anew.

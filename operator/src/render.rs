@@ -42,8 +42,8 @@ use kube::{Resource as _, ResourceExt as _};
 use serde_json::{Value, json};
 
 use crate::crd::ByzantineService;
-use crate::names;
-use crate::settings::Settings;
+use crate::shared::names;
+use crate::shared::settings::Settings;
 
 pub use app_version::AppVersion;
 pub(crate) use claim::named_claim;
@@ -62,7 +62,7 @@ pub(crate) use placement::{
 pub(crate) use pod::USER;
 pub(crate) use policy::budget_for;
 pub use policy::{disruption_budget, network_policy};
-pub(crate) use references::config_maps;
+pub(crate) use references::originals;
 pub(crate) use remote::{external_peer_service, open_peer_port, peer_in};
 pub use revision::Revision;
 pub(crate) use revision::agreed;

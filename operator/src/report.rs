@@ -1,329 +1,238 @@
-//! What one sidecar says at `/status`, as far as the operator needs it.
+//! From the situation to the status: what is, why, and what to do.
 //!
-//! A single report proves nothing: it may come from a faulty replica. See module `facts`.
+//! Messages name causes and next steps, and hold nothing that changes from second to second, so
+//! that a status is written only when something happened.
 
-use std::collections::BTreeMap;
+mod adoption;
+mod app_failures;
+pub(crate) mod conditions;
+mod convictions;
+mod deadlines;
+pub(crate) mod events;
+mod exec_and_purge;
+pub(crate) mod invalid_spec;
+mod losses;
+mod members;
+mod name_conflicts;
+pub(crate) mod phase;
+mod reconfiguration;
+pub(crate) mod refused_writes;
+mod remote;
+mod replay;
+mod stop_and_resume;
+mod switch;
+mod upgrade;
+mod verdict;
+mod wording;
 
-use byzantine_status::{Cause, Causes, Remedy};
-use serde::Deserialize;
+use byzantine_resource::{StateType, TICKET_CONDITION};
 
-/// The longest answer that is read, in bytes.
-pub const MAX_REPORT_BYTES: usize = 1 << 20;
+use crate::crd::Status;
+use crate::crd::status::{AppVersionStatus, Member, MemberState};
+use crate::crd::switch::Stage;
+use crate::observe::facts::count;
+use crate::observe::observed::Observed;
+use crate::render::AppVersion;
+use crate::situation::{Claims, Course, Situation, Succession, Switching};
 
-/// The longest text of a sidecar that a message quotes.
-const MAX_QUOTED_CHARS: usize = 1000;
+use conditions::reconciling::Convergence;
+use conditions::{
+    BEHAVIOR_CURRENT, Conditions, REPLAYS_ISOLATED, RESTARTABLE, degraded, directories_agree,
+    faults_independent, keys_pinned, members_agree, quorum_available, replies_agree, restartable,
+    ticket,
+};
+use verdict::Verdict;
 
-/// What one sidecar says.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Report {
-    /// Who it says it is.
-    pub replica: u32,
-    /// The behavior version that it runs; 0 if it reports none.
-    pub behavior: u32,
-    /// Its app.
-    pub app: AppReport,
-    /// The snapshots of its `Directory` app.
-    pub directory: Option<DirectoryReport>,
-    /// Its view.
-    pub view: u64,
-    /// The primary of that view.
-    pub primary: u32,
-    /// What is not as it should be.
-    pub reasons: Vec<String>,
-    /// The last sequence that its app executed.
-    pub executed_sequence: u64,
-    /// The other replicas as it sees them.
-    pub peers: Vec<PeerReport>,
-    /// What it noticed.
-    pub observations: Vec<Observation>,
-    /// Answers that differed.
-    pub divergences: Vec<Divergence>,
-    /// The evidence files that it holds.
-    pub evidence: Vec<EvidenceReport>,
-    /// How its enrolment goes, while it is not a member.
-    pub enrolment: Option<EnrolmentReport>,
-    /// Its configuration. Sidecars that cannot reconfigure report none.
-    pub configuration: Option<ConfigurationReport>,
-    /// The version of its app, and its part in a switch.
-    pub app_version: Option<VersionReport>,
-    /// Digests of the secret and the settings that all replicas must share.
-    pub fingerprint: BTreeMap<String, String>,
+pub(crate) use crate::crd::reason::{
+    BehaviorReason, IsolationReason, OutboundReason, PruningReason, Reason,
+};
+pub(crate) use adoption::{Activity, in_transit};
+pub(crate) use conditions::ledger_bounded::add_pruning;
+pub(crate) use conditions::reconciling::is_first_start;
+pub(crate) use conditions::self_contained::add_outbound;
+pub(crate) use events::{notes, shortened};
+pub(crate) use invalid_spec::refused;
+pub(crate) use phase::is_unsettled;
+pub(crate) use refused_writes::after;
+pub(crate) use stop_and_resume::{cannot_resume, resuming, stopped};
+
+// Earlier releases had the sidecars' status here; see `legacy`.
+#[doc(hidden)]
+pub use crate::observe::sidecar_status::*;
+
+/// Everything that the conditions are made from.
+struct Assessment<'a> {
+    situation: &'a Situation<'a>,
+    claims: &'a Claims,
+    course: &'a Course,
+    conflicts: &'a [String],
+    members: Vec<Member>,
+    succession: Succession,
+    switching: Switching,
 }
 
-impl Report {
-    /// Whether it comes from a running sidecar that cannot reconfigure.
-    pub fn is_old(&self) -> bool {
-        self.enrolment.is_none() && self.configuration.is_none()
+impl Assessment<'_> {
+    fn count(&self, is: impl Fn(MemberState) -> bool) -> u32 {
+        count(self.members.iter().filter(|member| is(member.state)))
     }
 
-    /// Whether the sidecar says that its membership does not list its keys.
-    pub fn is_guest(&self) -> bool {
-        self.configuration.as_ref().is_some_and(|it| !it.member)
+    /// Replicas that take part.
+    fn active(&self) -> u32 {
+        self.count(|state| state == MemberState::Active)
     }
 
-    /// Whether the sidecar says that it does not have a member's keys.
-    pub fn is_outside(&self) -> bool {
-        let state = self.enrolment.as_ref().map(|it| it.state);
-        self.is_guest() || state.is_some_and(|it| it != EnrolmentState::Other)
+    /// Replicas that take part, but have no ready reader.
+    fn impaired(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|it| {
+            it.state == MemberState::Active
+                && app_failures::has_no_reader(self.situation.observed, it.ordinal)
+        })
     }
 
-    /// Its causes, given the member `causes` that was sent with it.
-    pub(crate) fn causes(&self, sent: &Causes) -> Vec<Cause> {
-        sent.or_from_text(&self.reasons, &self.app.detail, self.app.replay_mismatch)
+    /// Replicas that do not serve.
+    fn unwell(&self) -> u32 {
+        let serving = self.active() - count(self.impaired());
+        self.situation.sizes.replicas.saturating_sub(serving)
     }
 
-    /// Whether its text says that its app does not answer, and not that it is being rebuilt.
-    pub fn misses_app(&self) -> bool {
-        self.causes(&Causes::default()).contains(&Cause::AppDown)
+    /// How many more replicas may fail.
+    fn faults_left(&self) -> u32 {
+        self.situation.sizes.faults.saturating_sub(self.unwell())
     }
 
-    /// The way on, while the replay of its `Directory` app differs.
-    pub(crate) fn remedy(&self) -> Option<Remedy> {
-        self.directory.as_ref()?.points.remedy
+    fn quorum(&self) -> u32 {
+        self.situation.sizes.quorum()
     }
 
-    /// Whether its text says that it rejects new requests for lack of disk space.
-    pub fn lacks_space(&self) -> bool {
-        self.causes(&Causes::default()).contains(&Cause::DiskFull)
+    /// Whether this operator runs the replica.
+    fn is_local(&self, ordinal: u32) -> bool {
+        self.situation.revisions.assigned(ordinal).is_some()
     }
-}
 
-/// What a sidecar reports about its configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct ConfigurationReport {
-    /// The number of the configuration.
-    pub number: u64,
-    /// The last sequence before it.
-    pub start: u64,
-    /// Whether it lists the sidecar's keys.
-    pub member: bool,
-    /// The successor that the sidecar was given.
-    pub successor: Option<SuccessorReport>,
-    /// The text, from `/configuration`; empty if that failed.
-    #[serde(skip)]
-    pub text: String,
-}
-
-/// What a sidecar reports about the successor that it was given.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct SuccessorReport {
-    /// The number of the successor.
-    pub number: u64,
-    /// Its digest, in hexadecimal.
-    pub digest: String,
-    /// Whether the sidecar approves it.
-    pub approves: bool,
-    /// What it waits for, or why it refuses.
-    pub detail: String,
-}
-
-/// What a sidecar reports about the version of its app.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct VersionReport {
-    /// The label of the version.
-    pub label: String,
-    /// Its part in a switch.
-    pub phase: VersionPhase,
-    /// The digest of its snapshot for the switch.
-    pub snapshot: Option<String>,
-    /// Why it failed.
-    pub detail: String,
-}
-
-/// The part that a replica's app has in a switch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-pub enum VersionPhase {
-    /// The old version has taken a snapshot for the trial.
-    Prepared,
-    /// The old version is paused.
-    Paused,
-    /// The new version has loaded the state.
-    Passed,
-    /// It could not give or load the state.
-    Failed,
-    /// Any other phase.
-    #[default]
-    #[serde(other)]
-    Other,
-}
-
-/// What a sidecar reports about its own app.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct AppReport {
-    /// What it is doing, or what is wrong with it.
-    pub detail: String,
-    /// The addresses that listen in the pod, while the app does not answer.
-    pub listening: Vec<String>,
-    /// The progress of a running replay.
-    pub replay: Option<ReplayProgress>,
-    /// Whether a replayed write gave another response than the certified one, and the replay stopped.
-    pub replay_mismatch: bool,
-    /// Differences in the latest replay that did not stop it.
-    pub replay_differences: Option<ReplayDifferences>,
-}
-
-/// What a sidecar reports about the snapshots of a `Directory` app.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
-pub struct DirectoryReport {
-    /// How its latest snapshot differs from a peer's, if it does.
-    pub difference: Option<DirectoryDifference>,
-    /// The label of the app's version, while its conversion from `Memory` awaits confirmation.
-    pub unconfirmed_conversion: Option<String>,
-    points: PointReport,
-}
-
-/// What a sidecar reports about restart points.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-struct PointReport {
-    remedy: Option<Remedy>,
-}
-
-/// How two snapshots of a directory differ.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct DirectoryDifference {
-    /// The first paths that differ, each with the kind of difference.
-    pub files: Vec<String>,
-}
-
-/// The progress of a replay, in calls.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct ReplayProgress {
-    /// Calls replayed so far.
-    pub done: u64,
-    /// Calls to replay in all.
-    pub total: u64,
-}
-
-impl ReplayProgress {
-    /// Rounded down to a multiple of ten, so that a replay changes the status ten times at most.
-    pub fn percent(self) -> u64 {
-        let tenths = self.done.saturating_mul(10).checked_div(self.total);
-        10 * tenths.unwrap_or_default().min(9)
+    fn is_member(&self) -> bool {
+        self.situation.pinned.membership.is_some()
     }
 }
 
-/// Replayed calls whose responses were not the certified ones.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct ReplayDifferences {
-    /// How many.
-    pub count: u64,
-    /// The first one: the request, the difference and the likely causes.
-    pub first: String,
-}
-
-/// A sidecar's text for use in a message: one line of limited length, without control characters.
-pub(crate) fn quoted(text: &str) -> String {
-    let text = text.trim_end().trim_end_matches('.');
-    let start: String = text.chars().take(MAX_QUOTED_CHARS).collect();
-    start.replace(char::is_control, " ")
-}
-
-/// Another replica as a sidecar sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct PeerReport {
-    /// Which one.
-    pub replica: u32,
-    /// Whether the link to it stands.
-    pub connected: bool,
-    /// What it last said it had executed.
-    pub executed_sequence: u64,
-}
-
-/// Something that a sidecar noticed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Observation {
-    /// What; `equivocation` is proof against `replica`.
-    pub kind: String,
-    /// About which replica.
-    pub replica: Option<u32>,
-}
-
-/// An evidence file. What the sidecar says about it is not read, since the file can be verified.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct EvidenceReport {
-    /// Its lines; empty if it is not against a current member.
-    pub lines: Vec<String>,
-}
-
-/// An answer that differed from what was settled, or could not be settled.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Divergence {
-    /// Whose app answered otherwise.
-    pub replica: u32,
-    /// The sequence of the request.
-    pub sequence: u64,
-    /// Its index in the sequence.
-    pub index: u32,
-    /// Method and target.
-    pub request: String,
-    /// Whether the others agreed on an answer.
-    pub settled: bool,
-}
-
-/// How far a replica is on its way to be a member.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct EnrolmentReport {
-    /// In one word.
-    pub state: EnrolmentState,
-    /// Cause and next step.
-    pub detail: String,
-}
-
-/// In one word, how far a replica is on its way to be a member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-pub enum EnrolmentState {
-    /// The operator says no.
-    Refused,
-    /// It is a member, but its keys are gone.
-    KeysLost,
-    /// What lies on its volume is not its own.
-    ForeignVolume,
-    /// Nothing is wrong, or this version does not know what.
-    #[default]
-    #[serde(other)]
-    Other,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_app_that_is_rebuilt_is_not_one_that_does_not_answer() {
-        let says = |reason: &str| Report {
-            reasons: vec![reason.to_owned()],
-            ..Report::default()
-        };
-        assert!(says("the app does not answer: GET /healthz failed").misses_app());
-        assert!(!says("the app is being brought up to date").misses_app());
+/// The status of a service.
+pub(crate) fn status(
+    situation: &Situation<'_>,
+    claims: &Claims,
+    course: &Course,
+    succession: Succession,
+    switching: Switching,
+    conflicts: &[String],
+) -> Status {
+    let assessment = Assessment {
+        situation,
+        claims,
+        course,
+        conflicts,
+        members: members::members(situation, claims),
+        succession,
+        switching,
+    };
+    let old = situation.observed.status();
+    let mut status = figures(&assessment, &old);
+    let mut conditions = Conditions::new(situation.observed, &old);
+    let convergence = Convergence::of(&assessment);
+    conditions.set("Ready", &convergence.ready);
+    conditions.set("QuorumAvailable", &quorum_available::quorum(&assessment));
+    conditions.set("Progressing", &convergence.progressing);
+    conditions.set("Degraded", &degraded::degraded(&assessment));
+    conditions.set("KeysPinned", &keys_pinned::pinned(&assessment));
+    conditions.set("RepliesAgree", &replies_agree::replies_agree(&assessment));
+    let change = &situation.desired.settings;
+    if [change.old.state.kind, change.new.state.kind].contains(&StateType::Directory) {
+        conditions.set("DirectoriesAgree", &directories_agree::agree(&assessment));
+        if let Some(verdict) = ticket::ticket(&assessment) {
+            conditions.set(TICKET_CONDITION, &verdict);
+        }
     }
+    if let Some(verdict) = restartable::restartable(situation) {
+        conditions.set(RESTARTABLE, &verdict);
+    }
+    let spec = &situation.observed.service.spec;
+    if let Some(it) = status.behavior.and_then(|it| spec.behavior_warning(it)) {
+        let message = format!("{}. Next: {}", it.why, it.next_step);
+        let verdict = Verdict::no(BehaviorReason::FallbackBehavior, message);
+        conditions.set(BEHAVIOR_CURRENT, &verdict);
+    }
+    if let Some(warning) = spec.unordered_paths_warning() {
+        let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
+        conditions.set(REPLAYS_ISOLATED, &verdict);
+    }
+    if let Some(verdict) = members_agree::agree(&assessment) {
+        conditions.set("MembersAgree", &verdict);
+    }
+    conditions.set(
+        "FaultsIndependent",
+        &faults_independent::independent(&assessment),
+    );
+    convergence.write(&mut conditions);
+    status.conditions = conditions.done();
+    status.phase = Some(phase::phase(&assessment, &status));
+    status.members = assessment.members;
+    status
+}
 
-    #[test]
-    fn more_and_fewer_fields_are_read() {
-        let text = r#"{"replica":2,"view":7,"colour":"red","enrolment":{"state":"Dreaming"},
-            "peers":[{"replica":1,"connected":true}],
-            "observations":[{"kind":"slow","count":1}]}"#;
-        let report: Report = serde_json::from_str(text).unwrap();
-        assert_eq!((report.replica, report.view), (2, 7));
-        assert_eq!(report.enrolment.unwrap().state, EnrolmentState::Other);
-        assert!(report.peers[0].connected);
+fn figures(assessment: &Assessment<'_>, old: &Status) -> Status {
+    let (situation, observed) = (assessment.situation, assessment.situation.observed);
+    let (sizes, view) = (situation.sizes, observed.facts().view());
+    let configured = situation.pinned.configuration.as_ref();
+    let behavior = configured.map(|it| it.http().behavior);
+    Status {
+        observed_generation: observed.service.metadata.generation,
+        change: switch::summary(assessment).unwrap_or_else(|| reconfiguration::summary(assessment)),
+        replicas: sizes.replicas,
+        ready_replicas: situation.ready(),
+        fault_tolerance: sizes.faults,
+        faults_left: assessment.faults_left(),
+        quorum: sizes.quorum(),
+        reply_quorum: sizes.reply_quorum,
+        view: view.map(|(view, _)| view).or(old.view),
+        primary: view.map(|(_, primary)| primary),
+        membership: situation.pinned.membership.clone(),
+        key_generation: Some(situation.key_generation()),
+        configuration: reconfiguration::configuration(assessment, switch::successor(assessment)),
+        behavior: behavior.or(observed.facts().behavior()).or(old.behavior),
+        app: app_version(assessment, old),
+        sidecar_image: sidecar_image(observed),
+        upgrade: Some(situation.upgrade(assessment.course)),
+        local_members: remote::local_members(situation),
+        replacing: assessment.course.replacing.clone(),
+        ..Status::default()
+    }
+}
+
+fn sidecar_image(observed: &Observed) -> String {
+    let own = observed.service.spec.sidecar.image.clone();
+    own.unwrap_or_else(|| observed.settings.sidecar_image.clone())
+}
+
+/// The version that all replicas without an override run, with the same treatment of HTTP, once a
+/// replica was ready: from then on requests may have been executed.
+fn app_version(assessment: &Assessment<'_>, old: &Status) -> AppVersionStatus {
+    let situation = assessment.situation;
+    let spec = &situation.observed.service.spec;
+    let plain = |ordinal: &u32| AppVersion::is_common(spec, *ordinal);
+    let mut assigned = (0..situation.replicas())
+        .filter(plain)
+        .filter_map(|ordinal| situation.revisions.assigned(ordinal))
+        .map(|kept| (&kept.revision.app, &kept.revision.http));
+    let first = assigned.next();
+    let same = first.filter(|first| assigned.all(|other| other == *first));
+    let same = same.map(|(app, _)| app.digest());
+    let served = situation.pods.values().any(|pod| pod.ready) || !old.app.revision.is_empty();
+    let revision = same.unwrap_or_else(|| old.app.revision.clone());
+    let attempt = assessment.switching.attempt.clone();
+    let switched = attempt.as_ref().filter(|it| it.stage == Stage::Switched);
+    let previous = switched.map(|it| it.from.clone());
+    AppVersionStatus {
+        revision: if served { revision } else { String::new() },
+        desired_revision: AppVersion::shared(spec).digest(),
+        switch_sequence: switch::paused_at(assessment).or(old.app.switch_sequence),
+        switch: attempt,
+        previous_version: previous.or_else(|| old.app.previous_version.clone()),
     }
 }

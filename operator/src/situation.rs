@@ -2,57 +2,41 @@
 //! replace next, and which configuration follows. Both the plan and the status are derived from it.
 
 mod architecture;
-mod claims;
-mod desired;
+pub(crate) mod claims;
+mod decisions;
+pub(crate) mod desired;
 mod fingerprints;
 mod incarnations;
 mod last_copies;
-mod legacy;
-mod operating;
 mod outcalls;
-mod recording;
 mod remote;
-mod replacement;
-mod restart;
-mod sealing;
-mod succession;
-mod switching;
-mod upgrade;
-mod version_settings;
+mod rollout;
+pub(crate) mod upgrade;
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::Configuration;
-use byzantine_resource::MAX_REPLICAS;
 
-use crate::claim_names::{ClaimNames, mounted_ledger};
-use crate::crd::ByzantineService;
 use crate::crd::Status;
 use crate::crd::upgrade::UpgradeStatus;
-use crate::membership::Pinned;
-use crate::names;
-use crate::object::{Existing, Kind};
-use crate::observed::Observed;
-use crate::pod::{PodView, Trouble};
+use crate::observe::membership::Pinned;
+use crate::observe::observed::Observed;
+use crate::observe::pod::{PodView, Trouble};
+use crate::observe::revisions::Revisions;
+use crate::observe::sidecar_status::Report;
+use crate::observe::sizes::Sizes;
 use crate::render::{Revision, Subject};
-use crate::report::Report;
-use crate::revisions::Revisions;
-use crate::sizes::Sizes;
+use crate::shared::claim_names::{ClaimNames, mounted_ledger};
+use crate::shared::object::{Existing, Kind};
 
-pub use claims::{ClaimTrouble, Claims};
+pub(crate) use claims::is_volume_lost;
+pub(crate) use decisions::{Blocker, Hold, Intent, Obstacle, Succession, Switching, Unsealed};
+pub use decisions::{ClaimTrouble, Claims, Course, Step};
+pub(crate) use desired::SettingsChange;
 pub use desired::{Desired, HeldBack};
 pub(crate) use fingerprints::{Difference, Fingerprints};
-pub(crate) use incarnations::{Incarnations, is_volume_lost};
-pub(crate) use legacy::add_timing_variable;
-pub(crate) use operating::Obstacle;
-pub(crate) use outcalls::add_upstream_variables;
+pub(crate) use incarnations::{Incarnation, Incarnations};
 pub(crate) use remote::GenesisBlocker;
-pub(crate) use replacement::course;
-pub use replacement::{Course, Step};
-pub(crate) use sealing::Unsealed;
-pub(crate) use succession::{Blocker, Intent, Succession};
-pub(crate) use switching::{Hold, Switching};
 
 /// What the plan and the status are both made from.
 pub struct Situation<'a> {
@@ -70,44 +54,11 @@ pub struct Situation<'a> {
     pub sizes: Sizes,
     /// Replicas that a reconfiguration has removed, and whose pods or volumes still exist.
     pub leaving: BTreeSet<u32>,
-    replicas: u32,
-    upgrade: UpgradeStatus,
+    pub(crate) replicas: u32,
+    pub(crate) upgrade: UpgradeStatus,
 }
 
 impl<'a> Situation<'a> {
-    /// Reads what was observed.
-    pub fn new(observed: &'a Observed) -> Self {
-        let (revisions, pinned) = (Revisions::of(observed), Pinned::of(observed));
-        let sizes = pinned.sizes(observed);
-        let leaving = leaving(observed, sizes);
-        let wanted = observed.service.spec.replica_count();
-        let allowed = match legacy::old_sidecar(observed) {
-            _ if pinned.configuration.is_none() || !leaving.is_empty() => 0,
-            // A hold starts no further replica, and removes none that is joining.
-            Some(_) => wanted.min(started(&revisions)),
-            None => wanted,
-        };
-        let replicas = sizes.replicas.max(allowed);
-        let mut pods = observed.pods();
-        pods.retain(|ordinal, _| *ordinal < replicas);
-        let mut desired = Desired::of(observed, &revisions, &pinned, replicas);
-        let upgrade = upgrade::status(observed, &revisions, &desired, replicas);
-        if upgrade.stage.is_waiting() {
-            desired.keep_assigned(&revisions);
-        }
-        Self {
-            observed,
-            revisions,
-            desired,
-            pods,
-            pinned,
-            sizes,
-            leaving,
-            replicas,
-            upgrade,
-        }
-    }
-
     /// The service, for rendering.
     pub fn subject(&self) -> Subject<'a> {
         self.observed.subject()
@@ -116,11 +67,6 @@ impl<'a> Situation<'a> {
     /// The number of replicas that have pods: the members, and those that are to join.
     pub fn replicas(&self) -> u32 {
         self.replicas
-    }
-
-    /// The resource with the state type and the restart rule of the version that has this label.
-    pub(crate) fn as_version(&self, label: &str) -> Cow<'a, ByzantineService> {
-        version_settings::as_version(&self.observed.service, &self.revisions, label)
     }
 
     /// Whether a request may have been executed.
@@ -133,11 +79,6 @@ impl<'a> Situation<'a> {
         let timeout = self.observed.service.spec.rollout.timeout.duration();
         let seconds = timeout.map_or(u64::MAX, |it| it.as_secs());
         i64::try_from(seconds).unwrap_or(i64::MAX)
-    }
-
-    /// A reachable replica whose sidecar cannot reconfigure.
-    pub(crate) fn old_sidecar(&self) -> Option<u32> {
-        legacy::old_sidecar(self.observed)
     }
 
     /// Whether the spec gives a member a higher incarnation than the one whose keys count.
@@ -263,28 +204,4 @@ impl<'a> Situation<'a> {
         let rotated = ordered.and_then(|it| it.key_generation);
         rotated.or(status.key_generation).unwrap_or(1)
     }
-}
-
-/// The number of replicas up to the last one that has a revision.
-fn started(revisions: &Revisions) -> u32 {
-    let last = (0..MAX_REPLICAS).rfind(|it| revisions.assigned(*it).is_some());
-    last.map_or(0, |it| it + 1)
-}
-
-fn leaving(observed: &Observed, sizes: Sizes) -> BTreeSet<u32> {
-    let status = observed.status();
-    let Some(configuration) = &status.configuration else {
-        return BTreeSet::new();
-    };
-    let remains = |ordinal: &u32| {
-        let kinds = [Kind::StatefulSet, Kind::Pod, Kind::PersistentVolumeClaim];
-        let mut objects = kinds.into_iter().flat_map(|kind| observed.all(kind));
-        objects.any(|it| it.label(names::REPLICA_LABEL) == Some(&ordinal.to_string()))
-    };
-    let earlier = configuration.leaving.iter().copied();
-    let removed = earlier.chain(sizes.replicas..status.replicas);
-    removed
-        .filter(|ordinal| *ordinal >= sizes.replicas)
-        .filter(remains)
-        .collect()
 }

@@ -17,7 +17,7 @@ use rustls::ServerConfig;
 use tokio::sync::watch;
 
 use super::writing::write;
-use crate::names;
+use crate::shared::names;
 use material::Material;
 
 /// What follows the operator's name in that of its Secret.

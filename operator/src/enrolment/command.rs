@@ -8,8 +8,8 @@ use serde::Serialize;
 use super::identity::identify;
 use super::refusal::{Reason, Refusal};
 use crate::crd::Status;
+use crate::crd::operation::Request;
 use crate::crd::switch::Stage;
-use crate::operation::Request;
 
 /// What the public directive says about a command.
 #[derive(Serialize)]

@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 use super::command::Notice;
 use super::refusal::{Reason, Refusal};
 use crate::crd::ByzantineService;
-use crate::digest;
+use crate::shared::digest;
 
 /// Requests that wait at one time. Others get their answer at once, which leaves connections for
 /// enrolments.

@@ -9,9 +9,9 @@ use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt as _};
 
 use super::refusal::{Reason, Refusal};
-use crate::claim_names::mounted_ledger;
 use crate::crd::ByzantineService;
-use crate::names;
+use crate::shared::claim_names::mounted_ledger;
+use crate::shared::names;
 
 /// Before namespace and name of a service account's user.
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use crate::lock::lock;
+use crate::shared::lock::lock;
 
 /// Connections of one address at a time; all replicas of a node may share one.
 const CONNECTIONS_PER_ADDRESS: usize = 64;

@@ -11,7 +11,7 @@ use super::GENESIS;
 use super::identity::controls;
 use super::refusal::{Reason, Refusal};
 use crate::crd::ByzantineService;
-use crate::names;
+use crate::shared::names;
 
 /// The key of the membership's text in its `ConfigMap`.
 pub const MEMBERSHIP_KEY: &str = "membership";

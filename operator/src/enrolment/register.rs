@@ -19,7 +19,7 @@ use super::returning;
 use super::writing::write;
 use super::{EnrolmentContext, GENESIS};
 use crate::crd::ByzantineService;
-use crate::names;
+use crate::shared::names;
 
 /// How often a write is tried that others come before. Each try that fails means that another
 /// enrolment has succeeded, so more than there are replicas are never needed.

@@ -7,7 +7,7 @@ use kube::{Api, Resource, ResourceExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::names;
+use crate::shared::names;
 
 /// Makes an object, or changes the one that still has the version that this one bears. False when
 /// others came first.

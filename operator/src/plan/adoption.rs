@@ -1,25 +1,32 @@
 //! Takes over a Deployment: stops it, reads its volume, starts the replicas from that data, and
 //! leads its Services to them. The volume is only read.
 
+mod checks;
+mod copying;
+mod deployment;
+mod record;
 mod release;
+mod services;
 
 use byzantine_proof::Digest;
 use byzantine_resource::Problem;
 use kube::ResourceExt as _;
 
-use super::copying::{self, Outcome};
+use super::resolve::{Resolved, resolve};
 use super::{BUSY, finish, follow, objects, secret};
 use crate::action::{Action, Plan};
-use crate::adoption::{self, Record, Route, Workload};
-use crate::assess::{self, Activity, Reason};
 use crate::crd::adoption::AdoptionStage as Stage;
-use crate::names;
-use crate::object::Kind;
-use crate::observed::Observed;
-use crate::operation::is_purged;
-use crate::record::serving_label;
+use crate::crd::operation::is_purged;
+use crate::observe::adoption::{Record, Workload};
+use crate::observe::observed::Observed;
+use crate::observe::record::serving_label;
 use crate::render::{seed, seed_pods};
-use crate::resolve::{Resolved, resolve};
+use crate::report::{self, Activity, Reason};
+use crate::shared::names;
+use crate::shared::object::Kind;
+
+use copying::Outcome;
+use services::Route;
 
 const GO_BACK: &str = "set spec.workloadRef.release to true to start the Deployment again";
 
@@ -59,7 +66,7 @@ pub(super) fn plan(given: &Observed) -> Result<Plan, Vec<Problem>> {
         (None, None) => follow(observed),
         (None, Some(workload)) => {
             let spec = &observed.service.spec;
-            let record = adoption::admit(observed, workload, spec, resolved.volume);
+            let record = checks::admit(observed, workload, spec, resolved.volume);
             return Ok(written(observed, &record.map_err(|it| vec![it])?));
         }
         (Some(record), None) => serve(observed, record, copying::removal(observed)),
@@ -155,7 +162,7 @@ fn written(observed: &Observed, record: &Record) -> Plan {
         stage => stage,
     };
     let activity = Activity::Working(format!("the stage {:?} begins", record.stage));
-    let status = assess::in_transit(observed, observed.status(), shown, activity);
+    let status = report::in_transit(observed, observed.status(), shown, activity);
     finish(observed, vec![record.write(observed)], status, BUSY)
 }
 
@@ -164,7 +171,7 @@ fn serve(observed: &Observed, record: &Record, actions: Vec<Action>) -> Plan {
     let mut plan = follow(observed);
     plan.actions.extend(copying::network(observed, record));
     plan.actions
-        .extend(adoption::route(observed, record, Route::Replicas));
+        .extend(services::route(observed, record, Route::Replicas));
     plan.actions.extend(actions);
     if let Some(statement) = &mut plan.statement {
         statement.status.adoption = Some(Stage::Adopted);
@@ -204,7 +211,7 @@ impl Adoption<'_> {
     /// A plan of the current stage, in which the replicas do not serve.
     fn report(&self, actions: Vec<Action>, activity: Activity) -> Plan {
         let (observed, stage) = (self.observed, self.record.stage);
-        let status = assess::in_transit(observed, observed.status(), stage, activity);
+        let status = report::in_transit(observed, observed.status(), stage, activity);
         finish(observed, actions, status, BUSY)
     }
 
@@ -213,7 +220,7 @@ impl Adoption<'_> {
     fn fence(&self) -> Vec<Action> {
         match self.workload.hold() {
             Some(action) => vec![action],
-            None => adoption::route(self.observed, self.record, Route::Nowhere),
+            None => services::route(self.observed, self.record, Route::Nowhere),
         }
     }
 

@@ -4,15 +4,14 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use crate::action::Action;
-use crate::adoption;
 use crate::crd::status::Replacement;
 use crate::enrolment::GENESIS;
-use crate::names;
-use crate::object::{Existing, Kind, Object};
-use crate::observed::Observed;
+use crate::observe::adoption;
+use crate::observe::observed::Observed;
+use crate::observe::revisions::Kept;
 use crate::render::{self, Revision};
-use crate::revisions::Kept;
-
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind, Object};
 use crate::situation::{Course, Situation};
 
 /// Everything but volumes.

@@ -8,11 +8,11 @@ use serde_json::json;
 
 use crate::action::Action;
 use crate::enrolment::MEMBERSHIP_KEY;
-use crate::names;
-use crate::object::{Existing, Kind, Object, compact};
-use crate::observed::Observed;
-use crate::record::Record;
+use crate::observe::observed::Observed;
+use crate::observe::record::Record;
 use crate::render::{Revision, seed};
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind, Object, compact};
 
 /// Gives each its owner, and changes nothing else. No other plan is right until all have one.
 pub(super) fn actions(observed: &Observed) -> Vec<Action> {

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use crate::facts::count;
-use crate::object::{Kind, Object};
+use crate::observe::facts::count;
 use crate::render;
+use crate::shared::object::{Kind, Object};
 use crate::situation::Situation;
 
 /// Adapts the wanted objects, and adds the peer Services and the first membership.

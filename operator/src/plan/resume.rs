@@ -7,16 +7,15 @@ use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
 use byzantine_resource::AppRollout;
 
 use crate::action::Action;
-use crate::assess;
 use crate::crd::Status;
 use crate::enrolment::GENESIS;
-use crate::names;
-use crate::object::Kind;
-use crate::observed::Observed;
-use crate::record::{self, Record, RecordedApp};
-use crate::render;
-use crate::report::Report;
+use crate::observe::observed::Observed;
+use crate::observe::record::{self, Record, RecordedApp};
+use crate::observe::sidecar_status::Report;
+use crate::shared::names;
+use crate::shared::object::Kind;
 use crate::situation::Situation;
+use crate::{render, report};
 
 /// The status of a new resource whose claims have a record: the recorded one, or a refusal.
 pub(super) fn status(observed: &Observed) -> Option<Status> {
@@ -26,10 +25,10 @@ pub(super) fn status(observed: &Observed) -> Option<Status> {
     }
     let record = Record::of(observed)?;
     Some(match objection(observed, &record) {
-        Some(why) => assess::cannot_resume(observed, why),
+        Some(why) => report::cannot_resume(observed, why),
         None => Status {
             observed_generation: old.observed_generation,
-            conditions: assess::resuming(observed).conditions,
+            conditions: report::resuming(observed).conditions,
             ..record.status()
         },
     })

@@ -11,11 +11,11 @@ use serde_json::json;
 
 use super::objects;
 use crate::action::Action;
-use crate::ledgers::newest_ledger;
-use crate::names;
-use crate::object::{Existing, Kind, Object};
-use crate::observed::Observed;
+use crate::observe::ledger_claims::newest_ledger;
+use crate::observe::observed::Observed;
 use crate::render;
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind, Object};
 
 /// Creates the `ConfigMap` of a new service. The Secret needs its UID, so nothing else is done yet.
 pub(super) fn preparation(observed: &Observed) -> Option<Action> {

@@ -2,8 +2,8 @@
 
 use super::objects::delete;
 use crate::action::Action;
-use crate::object::Kind;
-use crate::observed::Observed;
+use crate::observe::observed::Observed;
+use crate::shared::object::Kind;
 use crate::situation::Claims;
 
 /// All that is done while the service is stopped: its `StatefulSet`s go, and the record on its

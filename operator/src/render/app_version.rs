@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{Extras, Parts, references};
-use crate::digest;
+use crate::shared::digest;
 
 /// The part of a replica that decides its answers, which all replicas change together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::VolumeMount;
 
 use super::Subject;
 use super::specs::{ReplicaPod, claim_volume, mount, push};
-use crate::names;
+use crate::shared::names;
 
 /// Where the sidecar mounts its subdirectory.
 pub(super) const MOUNT: &str = "/var/lib/byzantine-archive";

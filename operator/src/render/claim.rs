@@ -9,8 +9,8 @@ use k8s_openapi::apimachinery::pkg::api::resource;
 use serde_json::Value;
 
 use super::{Subject, specs};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// Which of a replica's volumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,15 +10,15 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
 use super::{Origins, Subject, archive, launcher, pod, readers, secret, seed, state_directory};
-use crate::names;
-use crate::object::Object;
+use crate::shared::object::Object;
+use crate::shared::{digest, names};
 
 /// The key of the newest configuration.
 const NEWEST: &str = "sidecar.yaml";
 
 /// The key under which a configuration is mounted by the pods that were made for it.
 pub(super) fn key(config: &str) -> String {
-    format!("sidecar-{}.yaml", crate::digest::short(&json!(config)))
+    format!("sidecar-{}.yaml", digest::short(&json!(config)))
 }
 
 /// The configuration of a new service's replicas, as YAML.

@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::Subject;
 use crate::enrolment::{MEMBERSHIP_KEY, POLICY_KEY};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// The membership of an epoch, and the policy that verifies its proofs.
 pub fn epoch_config_map(subject: Subject<'_>, membership: &Membership) -> Object {

@@ -5,8 +5,8 @@
 use serde_json::{Value, json};
 
 use super::seed;
-use crate::containers;
-use crate::names::{ADMIN_PORT, PEER_PORT};
+use crate::shared::containers;
+use crate::shared::names::{ADMIN_PORT, PEER_PORT};
 
 /// Without it, a pod with an `emptyDir` keeps its node from being removed.
 const LOCAL_VOLUMES: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";

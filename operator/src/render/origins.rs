@@ -5,7 +5,7 @@ use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::Http;
 
 use super::{Parts, Subject};
-use crate::operation;
+use crate::crd::operation;
 
 /// What a sidecar's file says about configuration 0 and its app. Changes of members and HTTP
 /// settings leave it unchanged, so they restart no pod.

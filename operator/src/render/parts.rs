@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::append;
-use crate::containers::{self, APP};
+use crate::shared::containers::{self, APP};
 
 /// What else can change the app's responses, and so belongs to its version: parts of a pod template,
 /// and the settings that the released type of `spec.app` lacks.

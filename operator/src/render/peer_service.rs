@@ -3,8 +3,8 @@
 use k8s_openapi::api::core::v1::ServiceSpec;
 
 use super::{Subject, service, specs};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// It has a cluster IP, so that a cached DNS answer stays valid when the pod is replaced. It includes
 /// an unready pod, which becomes ready only after its peers have reached it.

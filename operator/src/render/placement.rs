@@ -11,8 +11,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
 use super::{Subject, append, specs};
-use crate::names;
-use crate::object::is_empty;
+use crate::shared::names;
+use crate::shared::object::is_empty;
 
 const HOST: &str = "kubernetes.io/hostname";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";

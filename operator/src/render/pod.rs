@@ -26,9 +26,9 @@ use super::{
     AppVersion, Parts, Subject, archive, launcher, placement, readers, secret, seed,
     state_directory, verbatim, writable,
 };
-use crate::containers::{APP, SIDECAR};
-use crate::names;
-use crate::object::compact;
+use crate::shared::containers::{APP, SIDECAR};
+use crate::shared::names;
+use crate::shared::object::compact;
 
 /// The user, group and group of volumes in the containers.
 pub(crate) const USER: u32 = 65532;

@@ -10,8 +10,8 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::Subject;
 use super::specs::{self, entry, ingress, matching};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// One pod at a time may be evicted, and none while another is unwell.
 pub fn disruption_budget(subject: Subject<'_>) -> Object {

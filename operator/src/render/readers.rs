@@ -10,9 +10,9 @@ use byzantine_resource::{Application, Determinism};
 use serde_json::{Value, json};
 
 use super::{append, launcher, specs};
-use crate::containers::{self, APP, SIDECAR};
-use crate::names;
-use crate::object::items;
+use crate::shared::containers::{self, APP, SIDECAR};
+use crate::shared::names;
+use crate::shared::object::items;
 
 /// The real port of the first reader.
 const FIRST_PORT: u32 = 15100;

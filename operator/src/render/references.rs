@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use byzantine_resource::Spec;
+use serde_json::{Value, json};
 
 /// The fields of volumes, `envFrom` and `valueFrom` that name a `ConfigMap`.
 const FIELDS: [&str; 3] = ["configMap", "configMapKeyRef", "configMapRef"];
 
 /// The names of the `ConfigMap`s, each with whether all references to it are optional.
-pub(crate) fn config_maps(mut value: Value) -> BTreeMap<String, bool> {
+pub(super) fn config_maps(mut value: Value) -> BTreeMap<String, bool> {
     let mut found = BTreeMap::new();
     visit(&mut value, &mut |name, optional| {
         *found.entry(name.clone()).or_insert(true) &= optional;
@@ -48,4 +49,10 @@ fn visit(value: &mut Value, found: &mut impl FnMut(&mut String, bool)) {
             found(name, optional);
         }
     }
+}
+
+/// The `ConfigMap`s that a spec and a pod spec refer to, each with whether it is optional.
+pub(crate) fn originals(spec: &Spec, pod: &Value) -> BTreeMap<String, bool> {
+    let overrides: Vec<_> = spec.overrides.iter().map(|it| &it.env).collect();
+    config_maps(json!([spec.app.env, spec.app.files, overrides, pod]))
 }

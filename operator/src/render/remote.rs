@@ -4,8 +4,8 @@ use k8s_openapi::api::core::v1::ServiceSpec;
 use serde_json::json;
 
 use super::{Subject, append, service, specs};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// The Service with only the peer port of a replica. It also routes to a pod that is not ready.
 pub(crate) fn external_peer_service(subject: Subject<'_>, ordinal: u32) -> Object {

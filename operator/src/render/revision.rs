@@ -12,11 +12,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{AppVersion, Origins, Subject, append, config, placement, pod, secret, specs};
-use crate::claim_names::{ClaimNames, mounted_ledger};
-use crate::containers::{self, APP, SIDECAR};
-use crate::digest;
-use crate::names;
-use crate::object::{Existing, Object};
+use crate::shared::claim_names::{ClaimNames, mounted_ledger};
+use crate::shared::containers::{self, APP, SIDECAR};
+use crate::shared::object::{Existing, Object};
+use crate::shared::{digest, names};
 
 const APP_VOLUME: &str = "/var/lib/byzantine-app";
 

@@ -15,8 +15,8 @@ use k8s_openapi::api::core::v1::{
 use kube::core::ObjectMeta;
 
 use super::{Subject, specs};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// All of it but the secret, which chance gives it when it is made. It lasts as long as the
 /// ledgers: with another one, an app that is fed its history would answer otherwise.

@@ -11,8 +11,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
 use super::{Subject, secret, specs};
-use crate::containers::{self, SIDECAR};
-use crate::object::compact;
+use crate::shared::containers::{self, SIDECAR};
+use crate::shared::object::compact;
 
 /// The port on which files are served.
 pub(crate) const PORT: u16 = 15083;

@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use super::seed::{HOME, LABEL, LEDGER, PORT, container, ledger_mount, linked, name};
 use super::{AppVersion, Revision, Subject, policy, secret, service, specs, workload};
-use crate::object::{Object, compact};
-use crate::{digest, names, operation};
+use crate::crd::operation;
+use crate::shared::object::{Object, compact};
+use crate::shared::{digest, names};
 
 /// The digest of the template from which a copying pod was made.
 pub(crate) const TEMPLATE_ANNOTATION: &str = "byzantine.dev/copy";

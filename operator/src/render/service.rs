@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use kube::core::ObjectMeta;
 
 use super::{Subject, specs};
-use crate::names;
-use crate::object::Object;
+use crate::shared::names;
+use crate::shared::object::Object;
 
 /// The IP family policy that also works in a cluster with one family.
 pub(super) const DUAL_STACK: &str = "PreferDualStack";

@@ -8,9 +8,9 @@ use k8s_openapi::api::core::v1::LocalObjectReference;
 use serde_json::{Value, json};
 
 use super::{AppVersion, Parts, Subject, append, placement};
-use crate::containers::{self, APP, SIDECAR};
-use crate::object::{compact, is_empty};
-use crate::settings::Settings;
+use crate::shared::containers::{self, APP, SIDECAR};
+use crate::shared::object::{compact, is_empty};
+use crate::shared::settings::Settings;
 
 /// Adds them to a replica's pod spec.
 pub(super) fn add(pod: &mut Value, subject: Subject<'_>, app: &AppVersion, parts: &Parts) {

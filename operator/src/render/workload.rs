@@ -8,8 +8,8 @@ use kube::core::ObjectMeta;
 use serde_json::{Value, json};
 
 use super::{Subject, hints, specs};
-use crate::names;
-use crate::object::{Kind, Object};
+use crate::shared::names;
+use crate::shared::object::{Kind, Object};
 
 /// The `StatefulSet` that keeps a replica's pod alive. Its template says what the *next* pod is,
 /// so it changes only when the pod is about to be replaced.

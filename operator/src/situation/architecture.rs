@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use byzantine_behavior::Feature;
 
 use super::Situation;
-use crate::names::{self, ARCHITECTURE_LABEL};
-use crate::object::Kind;
 use crate::render;
+use crate::shared::names::{self, ARCHITECTURE_LABEL};
+use crate::shared::object::Kind;
 
 impl Situation<'_> {
     /// The architecture of the replicas whose node selector names none.

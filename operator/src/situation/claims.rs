@@ -1,125 +1,8 @@
-//! Volumes: made once, grown on demand, and never silently made again when a key was on them.
+//! Which volume claims belong to a replica, and whether its ledger volume is usable.
 
-use std::collections::BTreeMap;
-
-use byzantine_resource::Quantity;
-
-use super::incarnations::is_volume_lost;
-use super::{Situation, recording};
-use crate::action::Action;
-use crate::names;
-use crate::object::{Existing, Kind, Object};
-use crate::record::RECORD_ANNOTATION;
-use crate::render::{self, Volume};
-
-/// What is wrong with a replica's volume.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClaimTrouble {
-    /// The claim of a pinned replica's ledger is gone, and its keys with it.
-    LedgerLost,
-    /// It is being deleted, and goes as soon as no pod uses it.
-    LedgerGoing,
-    /// The volume behind the claim is gone.
-    VolumeLost,
-    /// A claim of that name belongs to something else.
-    Foreign,
-}
-
-/// What is to be done about the volumes, and what cannot be done.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Claims {
-    /// Claims to be made or grown.
-    pub actions: Vec<Action>,
-    /// What is wrong, by ordinal.
-    pub troubles: BTreeMap<u32, ClaimTrouble>,
-    /// The incarnation for which each ledger volume was or is made.
-    pub incarnations: BTreeMap<u32, u64>,
-    /// Volumes that cannot become as small as the spec asks, with the size that they have.
-    pub larger: Option<(Volume, String)>,
-}
-
-impl Claims {
-    /// Looks at all volumes.
-    pub fn new(situation: &Situation<'_>) -> Self {
-        let mut claims = Self::default();
-        let record = recording::text(situation);
-        for ordinal in situation.local() {
-            claims.ledger(situation, ordinal, record.as_deref());
-            claims.app(situation, ordinal);
-        }
-        claims
-    }
-
-    fn ledger(&mut self, situation: &Situation<'_>, ordinal: u32, record: Option<&str>) {
-        let Some(incarnation) = situation.incarnations().get(ordinal) else {
-            return;
-        };
-        let (name, number) = (incarnation.claims.ledger(), incarnation.number);
-        self.incarnations.insert(ordinal, number);
-        let trouble = match existing(situation, &name) {
-            Some(existing) => trouble(situation, existing, ordinal),
-            None => incarnation.is_lost.then_some(ClaimTrouble::LedgerLost),
-        };
-        self.troubles.extend(trouble.map(|it| (ordinal, it)));
-        if !incarnation.is_lost {
-            let subject = situation.subject();
-            let object = render::named_claim(subject, ordinal, Volume::Ledger, number, name);
-            let object = recording::annotated(object, record);
-            self.claim(situation, ordinal, Volume::Ledger, object);
-        }
-    }
-
-    /// The app's volume holds nothing that the ledger does not: it may be made again.
-    fn app(&mut self, situation: &Situation<'_>, ordinal: u32) {
-        let own = situation.desired.label(ordinal);
-        // A switch has its claims made during the trial, which shortens the pause.
-        let attempt = situation.observed.status().app.switch;
-        let next = attempt.filter(|it| it.includes(it.trial) && it.version != own);
-        for version in [own]
-            .into_iter()
-            .chain(next.as_ref().map(|it| &*it.version))
-            .filter(|it| situation.as_version(it).spec.app.state.kind.has_volume())
-        {
-            let name = situation.claim_names(ordinal).app(version);
-            let object = render::named_claim(situation.subject(), ordinal, Volume::App, 1, name);
-            let existing = existing(situation, &object.name);
-            if existing.is_some_and(|existing| !situation.owns_claim(existing, ordinal)) {
-                self.troubles.insert(ordinal, ClaimTrouble::Foreign);
-            }
-            self.claim(situation, ordinal, Volume::App, object);
-        }
-    }
-
-    fn claim(
-        &mut self,
-        situation: &Situation<'_>,
-        ordinal: u32,
-        volume: Volume,
-        mut object: Object,
-    ) {
-        let existing = situation.observed.object(object.kind, &object.name);
-        let Some(existing) = existing else {
-            self.actions.push(Action::Apply { object, uid: None });
-            return;
-        };
-        if existing.is_going() || !situation.owns_claim(existing, ordinal) {
-            return;
-        }
-        if keep_what_cannot_change(&mut object, existing) {
-            self.larger = capacity(existing).map(|size| (volume, size.to_owned()));
-        }
-        // The API server may refuse a resize, so a new record is written without one.
-        let record = object.body["metadata"]["annotations"][RECORD_ANNOTATION].as_str();
-        if record.is_some() && record != existing.annotation(RECORD_ANNOTATION) {
-            let size = serde_json::json!(render::size_of(&existing.body));
-            object.body["spec"]["resources"]["requests"]["storage"] = size;
-        }
-        if !object.is_in(&existing.body) {
-            let uid = Some(existing.uid().to_owned());
-            self.actions.push(Action::Apply { object, uid });
-        }
-    }
-}
+use super::{ClaimTrouble, Situation};
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind};
 
 impl Situation<'_> {
     /// Whether a claim belongs to that replica of this service. Claims that outlive their resource
@@ -132,36 +15,22 @@ impl Situation<'_> {
 }
 
 /// Whether no pod of the replica can start, for lack of its ledger volume.
-pub(super) fn ledger_is_lost(situation: &Situation<'_>, ordinal: u32) -> bool {
+pub(crate) fn ledger_is_lost(situation: &Situation<'_>, ordinal: u32) -> bool {
     let name = situation.claim_names(ordinal).ledger();
     existing(situation, &name)
         .is_none_or(|claim| trouble(situation, claim, ordinal) == Some(ClaimTrouble::VolumeLost))
 }
 
-fn existing<'a>(situation: &'a Situation<'_>, name: &str) -> Option<&'a Existing> {
+pub(crate) fn existing<'a>(situation: &'a Situation<'_>, name: &str) -> Option<&'a Existing> {
     let observed = situation.observed;
     observed.object(Kind::PersistentVolumeClaim, name)
 }
 
-/// A claim's size only grows; whether more is on its volume than is wanted now. A wish to grow it
-/// that has not come true may be taken back.
-fn keep_what_cannot_change(object: &mut Object, existing: &Existing) -> bool {
-    let bytes = |size: Option<&str>| size.and_then(|size| Quantity::new(size).bytes());
-    let wanted = bytes(render::size_of(&object.body));
-    let has = render::size_of(&existing.body);
-    if wanted >= bytes(has) {
-        return false;
-    }
-    object.body["spec"]["resources"]["requests"]["storage"] = serde_json::json!(has);
-    wanted < bytes(capacity(existing))
-}
-
-/// The size that the volume really has.
-fn capacity(existing: &Existing) -> Option<&str> {
-    existing.body.pointer("/status/capacity/storage")?.as_str()
-}
-
-fn trouble(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> Option<ClaimTrouble> {
+pub(crate) fn trouble(
+    situation: &Situation<'_>,
+    existing: &Existing,
+    ordinal: u32,
+) -> Option<ClaimTrouble> {
     if !situation.owns_claim(existing, ordinal) {
         Some(ClaimTrouble::Foreign)
     } else if existing.is_going() {
@@ -171,4 +40,9 @@ fn trouble(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> Opti
     } else {
         None
     }
+}
+
+/// Whether the volume behind a claim is gone.
+pub(crate) fn is_volume_lost(claim: &Existing) -> bool {
+    claim.body["status"]["phase"] == "Lost"
 }

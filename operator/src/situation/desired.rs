@@ -1,28 +1,26 @@
-//! What each replica should run, and what of the spec a rollout does not apply.
-//!
-//! The version of the app and the treatment of HTTP decide answers, so all replicas must change
-//! them at one agreed point: by a reconfiguration.
+//! The revision that each replica should run. `plan::desired` computes it.
 
 use std::collections::BTreeMap;
 
-use byzantine_config::{Operation, SecretName};
-use byzantine_proof::{Configuration, INITIAL_VERSION};
-use byzantine_resource::{AppRollout, Connections, Http};
-use kube::ResourceExt as _;
+use byzantine_config::SecretName;
+use byzantine_proof::INITIAL_VERSION;
+use byzantine_switch::{Settings, Terms};
 
-use super::incarnations::Incarnations;
-use super::legacy;
-use super::outcalls::keep_ports;
-use super::version_settings::{SettingsChange, as_version};
-use crate::claim_names::ClaimNames;
-use crate::crd::switch::SwitchStatus;
-use crate::membership::Pinned;
-use crate::names;
-use crate::observed::Observed;
-use crate::operation::Request;
-use crate::render::{self, AppVersion, Origins, Revision, Subject};
-use crate::revisions::Revisions;
-use crate::sizes::Sizes;
+use super::Incarnations;
+use crate::render::{Revision, Subject};
+
+/// What each replica should run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Desired {
+    /// By ordinal, with its name.
+    pub(crate) revisions: BTreeMap<u32, (String, Revision)>,
+    pub(crate) incarnations: Incarnations,
+    /// What of the spec is held back.
+    pub held_back: HeldBack,
+    pub(crate) settings: SettingsChange,
+    /// Whether more of the app's version is held back than those settings.
+    pub(crate) has_other_app: bool,
+}
 
 /// Parts of the spec that differ from the replicas' revisions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,99 +31,7 @@ pub struct HeldBack {
     pub http: bool,
 }
 
-/// What each replica should run.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Desired {
-    /// By ordinal, with its name.
-    revisions: BTreeMap<u32, (String, Revision)>,
-    pub(super) incarnations: Incarnations,
-    /// What of the spec is held back.
-    pub held_back: HeldBack,
-    pub(crate) settings: SettingsChange,
-    /// Whether more of the app's version is held back than those settings.
-    pub(super) has_other_app: bool,
-}
-
 impl Desired {
-    /// The spec, except for what is held back.
-    pub fn new(observed: &Observed, revisions: &Revisions) -> Self {
-        let replicas = observed.service.spec.replica_count();
-        Self::of(observed, revisions, &Pinned::of(observed), replicas)
-    }
-
-    /// What a given number of replicas should run.
-    pub(super) fn of(
-        observed: &Observed,
-        revisions: &Revisions,
-        pinned: &Pinned,
-        replicas: u32,
-    ) -> Self {
-        let subject = observed.subject();
-        let history = History {
-            subject,
-            revisions,
-            replicas,
-        };
-        let record = pinned.record.as_ref();
-        let http = history.http(record.and_then(|it| it.http.as_ref()));
-        let spec = &observed.service.spec;
-        let mut held_back = HeldBack {
-            app: false,
-            http: render::agreed(&http) != render::agreed(&spec.http.for_existing(&http)),
-        };
-        let attempt = observed.status().app.switch;
-        let listed = listed(observed, pinned, replicas);
-        let any = spec.local(replicas).next().unwrap_or_default();
-        let settings =
-            SettingsChange::of(observed, revisions, pinned, history.serving(pinned, any));
-        let incarnations = Incarnations::of(observed, revisions, pinned, replicas);
-        // A version that accompanies an operation must not start before it.
-        let switches =
-            spec.rollout.app == AppRollout::Switch || Request::of(&observed.service).is_some();
-        let wanted = spec.local(replicas).map(|ordinal| {
-            let serving = history.serving(pinned, ordinal);
-            let app = AppVersion::wanted(spec, ordinal);
-            let kept = history.app(ordinal, serving);
-            let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
-            let kept = kept.filter(|it| needs_switch(it, &app, switches));
-            held_back.app |= kept.is_some();
-            // The others get what the trial has passed, whatever the spec says by then.
-            let (version, kept) = match attempt.as_ref().filter(|it| it.includes(ordinal)) {
-                Some(it) => (&*it.version, history.app(ordinal, model(it)).cloned()),
-                None => (serving, kept),
-            };
-            let origins = Origins {
-                replicas: listed,
-                http: &http,
-                version,
-                start: record.map_or_else(|| render::created(subject), |it| it.start),
-                next_secret: settings
-                    .next_secret
-                    .filter(|it| SecretName::of_label(version) != Some(*it)),
-            };
-            let revision = history.revision(ordinal, kept.unwrap_or(app), origins, &incarnations);
-            (ordinal, (revision.digest(), revision))
-        });
-        let (revisions, has_other_app) = (wanted.collect(), held_back.app);
-        held_back.app |= settings.new.need_switch(&settings.old);
-        Self {
-            revisions,
-            incarnations,
-            held_back,
-            settings,
-            has_other_app,
-        }
-    }
-
-    /// Leaves each replica with the revision that it has.
-    pub(super) fn keep_assigned(&mut self, revisions: &Revisions) {
-        for (ordinal, desired) in &mut self.revisions {
-            if let Some(kept) = revisions.assigned(*ordinal) {
-                *desired = (kept.digest.clone(), kept.revision.clone());
-            }
-        }
-    }
-
     /// The name of what the replica should run.
     pub fn digest(&self, ordinal: u32) -> &str {
         self.revisions
@@ -146,151 +52,19 @@ impl Desired {
     }
 }
 
-/// Whether only a switch leads from one version to the other. No rollout changes the connections.
-fn needs_switch(old: &AppVersion, new: &AppVersion, switches: bool) -> bool {
-    old.extras.connections != new.extras.connections || (switches && old != new)
-}
-
-/// The label whose app and settings the version of an attempt has. A purge has no trial, and keeps
-/// those that serve.
-fn model(attempt: &SwitchStatus) -> &str {
-    match Operation::of_label(&attempt.version) {
-        Some(Operation::Purge) => &attempt.from,
-        _ => &attempt.version,
-    }
-}
-
-/// How many replicas a sidecar's file lists. Without agreed addresses, it has to list every one.
-fn listed(observed: &Observed, pinned: &Pinned, replicas: u32) -> u32 {
-    if observed.service.spec.is_distributed() {
-        return replicas;
-    }
-    let genesis = pinned.genesis.as_ref().map(Sizes::of);
-    genesis.unwrap_or_else(|| pinned.sizes(observed)).replicas
-}
-
-/// The revision on the replica's current claims, and away from the node that it is to avoid.
-fn placed(
-    subject: Subject<'_>,
-    ordinal: u32,
-    app: AppVersion,
-    origins: Origins<'_>,
-    incarnations: &Incarnations,
-) -> Revision {
-    let Some(incarnation) = incarnations.get(ordinal) else {
-        let first = ClaimNames::new(&subject.name(), ordinal, 1);
-        return Revision::of(subject, ordinal, app, origins, &first);
-    };
-    let revision = Revision::of(subject, ordinal, app, origins, &incarnation.claims);
-    let annotations = subject.service.annotations();
-    match annotations.get(&names::avoid_node_annotation(ordinal)) {
-        // The claims that it is waiting to leave may be on that node.
-        Some(node) if !incarnation.waits && !node.is_empty() => revision.avoiding(node),
-        _ => revision,
-    }
-}
-
-/// What most replicas were assigned, once they serve. An operator that was asleep may have given
-/// one of them something else: it comes back to what the others have.
-struct History<'a> {
-    subject: Subject<'a>,
-    revisions: &'a Revisions,
-    replicas: u32,
-}
-
-impl<'a> History<'a> {
-    /// The label of the service's version, or else of the one that this replica was assigned.
-    fn serving(&self, pinned: &'a Pinned, ordinal: u32) -> &'a str {
-        let assigned = self.revisions.assigned(ordinal);
-        let serving = pinned.configuration.as_ref().map(Configuration::app);
-        let serving = serving.or(assigned.map(|it| it.revision.label()));
-        serving.unwrap_or(INITIAL_VERSION)
-    }
-
-    /// What a replica runs with that version, which keeps its own state type, restart rule and
-    /// connections.
-    fn revision(
-        &self,
-        ordinal: u32,
-        mut app: AppVersion,
-        origins: Origins<'_>,
-        incarnations: &Incarnations,
-    ) -> Revision {
-        let status = self.subject.service.status.as_ref();
-        let attempt = status.and_then(|it| it.app.switch.as_ref());
-        let attempt = attempt.filter(|it| it.is_active() && it.version == origins.version);
-        let label = attempt.map_or(origins.version, model);
-        app.extras.connections = self.connections(label).unwrap_or(app.extras.connections);
-        let mut service = as_version(self.subject.service, self.revisions, label);
-        keep_ports(&mut service, self.revisions, ordinal, &app);
-        let subject = Subject {
-            service: &service,
-            ..self.subject
-        };
-        let revision = placed(subject, ordinal, app, origins, incarnations);
-        match self.revisions.named(ordinal, &revision.digest()) {
-            Some(_) => revision,
-            None => revision.with_optional_parts(subject),
-        }
-    }
-
-    fn assigned(&self, ordinal: u32) -> Option<&'a Revision> {
-        let kept = self.revisions.assigned(ordinal)?;
-        has_served(self.subject).then_some(&kept.revision)
-    }
-
-    /// The settings of configuration 0, with the spec's unordered paths, which are local.
-    fn http(&self, recorded: Option<&Http>) -> Http {
-        let wanted = &self.subject.service.spec.http;
-        let all = (0..self.replicas).filter_map(|ordinal| self.assigned(ordinal));
-        let all: Vec<_> = all.map(|it| &it.http).collect();
-        Http {
-            unordered_paths: wanted.unordered_paths.clone(),
-            ..most_common(&all).or(recorded).unwrap_or(wanted).clone()
-        }
-    }
-
-    /// The app versions of all kept revisions with that label.
-    fn labelled(&self, label: &str) -> impl Iterator<Item = &'a AppVersion> {
-        let kept = (0..self.replicas).flat_map(|ordinal| self.revisions.history(ordinal));
-        let kept = kept.map(|it| &it.revision);
-        kept.filter(move |it| it.label() == label).map(|it| &it.app)
-    }
-
-    /// The app that a replica has to run under that label, if the label has been used.
-    fn app(&self, ordinal: u32, label: &str) -> Option<&'a AppVersion> {
-        let spec = &self.subject.service.spec;
-        let latest = |ordinal| self.latest(ordinal, label);
-        if !AppVersion::is_common(spec, ordinal) {
-            return latest(ordinal);
-        }
-        let plain = (0..self.replicas).filter(|it| AppVersion::is_common(spec, *it));
-        most_common(&plain.filter_map(latest).collect::<Vec<_>>())
-    }
-
-    /// The connections of that label, which also hold for a new replica with an override.
-    fn connections(&self, label: &str) -> Option<Connections> {
-        let all = (0..self.replicas).filter_map(|ordinal| self.latest(ordinal, label));
-        most_common(&all.map(|it| &it.extras.connections).collect::<Vec<_>>()).copied()
-    }
-
-    /// The app that a replica was last given under that label, once the service has served.
-    fn latest(&self, ordinal: u32, label: &str) -> Option<&'a AppVersion> {
-        let mut history = self.revisions.history(ordinal).iter();
-        let kept = history.find(|it| it.revision.label() == label)?;
-        has_served(self.subject).then_some(&kept.revision.app)
-    }
-}
-
-/// The first of those that occur most often.
-fn most_common<'a, T: PartialEq>(all: &[&'a T]) -> Option<&'a T> {
-    let count = |one: &T| all.iter().filter(|other| **other == one).count();
-    all.iter().rev().copied().max_by_key(|one| count(one))
-}
-
 /// Whether a request may have been executed. Before, no version of the app has answered anything
 /// that another could contradict, and a mistyped image may simply be corrected.
-pub(super) fn has_served(subject: Subject<'_>) -> bool {
+pub(crate) fn has_served(subject: Subject<'_>) -> bool {
     let status = subject.service.status.as_ref();
     status.is_some_and(|status| !status.app.revision.is_empty())
+}
+
+/// The settings of the serving version, and those that the spec asks for.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SettingsChange {
+    pub(crate) old: Settings,
+    pub(crate) new: Settings,
+    pub(crate) terms: Terms,
+    /// The secret that the pods are to mount besides their own, so that a rotation can begin.
+    pub(crate) next_secret: Option<SecretName>,
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use byzantine_config::Seal;
 
 use super::Situation;
-use crate::report::quoted;
-use crate::sizes::Sizes;
+use crate::observe::sidecar_status::quoted;
+use crate::observe::sizes::Sizes;
 
 /// The parts that every sidecar reports.
 const REPORTED: [&str; 4] = ["secret", "start", "state", "http"];

@@ -6,7 +6,7 @@
 use byzantine_resource::StateType;
 
 use super::Situation;
-use crate::pod::Trouble;
+use crate::observe::pod::Trouble;
 
 impl Situation<'_> {
     /// The replicas whose pods must stay. A switch has its own rules: a new version's replay says
@@ -28,7 +28,7 @@ impl Situation<'_> {
         copies.map(|(ordinal, _)| *ordinal).collect()
     }
 
-    pub(super) fn is_last_copy(&self, ordinal: u32) -> bool {
+    pub(crate) fn is_last_copy(&self, ordinal: u32) -> bool {
         self.last_copies().contains(&ordinal)
     }
 }

@@ -7,7 +7,7 @@ use byzantine_resource::Spec;
 use super::Situation;
 use super::fingerprints::Fingerprints;
 use crate::enrolment::{Candidate, first_membership};
-use crate::facts::count;
+use crate::observe::facts::count;
 use crate::render;
 
 /// Why the first membership cannot be written yet.
@@ -69,7 +69,7 @@ impl<'a> Situation<'a> {
     }
 
     /// The keys that the spec lists for a remote replica, if they are new and may be admitted.
-    pub(super) fn offered_keys(&self, ordinal: u32) -> Option<Member> {
+    pub(crate) fn offered_keys(&self, ordinal: u32) -> Option<Member> {
         let keys = self.listed_keys(ordinal)?;
         let is_new = self.member_keys(ordinal).as_ref() != Some(&keys);
         (is_new && Fingerprints::new(self).matches(ordinal)).then_some(keys)
@@ -137,7 +137,7 @@ impl<'a> Situation<'a> {
     }
 
     /// Whether a local replica has to restart to learn the address of a remote one.
-    pub(super) fn lacks_address(&self, ordinal: u32, remote: u32) -> bool {
+    pub(crate) fn lacks_address(&self, ordinal: u32, remote: u32) -> bool {
         let assigned = self.revisions.assigned(ordinal);
         let entry = self.spec().remote(remote).zip(assigned);
         entry.is_some_and(|(entry, kept)| {

@@ -1,58 +1,8 @@
-//! Whether a rollout is caused by a new operator release alone, and so has to wait for its turn.
-//!
-//! The service joins the queue here, and leaves it here. `fleet` decides whose turn it is.
+//! `status.upgrade` after a reconcile: whether the service's upgrade is running, has failed or is done.
 
-use serde_json::json;
-
-use super::{Course, Desired, Situation, Step, restart};
-use crate::crd::Status;
+use super::{Course, Situation, Step};
 use crate::crd::upgrade::{UpgradeStage, UpgradeStatus};
-use crate::digest;
-use crate::observed::Observed;
-use crate::render::AppVersion;
-use crate::revisions::Revisions;
-
-/// The service's place in the queue, before this reconcile replaces anything.
-pub(super) fn status(
-    observed: &Observed,
-    revisions: &Revisions,
-    desired: &Desired,
-    replicas: u32,
-) -> UpgradeStatus {
-    let current = current(observed);
-    let before = observed.status();
-    let old = before.upgrade.clone().unwrap_or_default();
-    let is_same_release = old.release == current.release;
-    let differs = |ordinal| {
-        let assigned = revisions.assigned(ordinal);
-        assigned.is_some_and(|it| it.digest != desired.digest(ordinal))
-    };
-    let is_pending = (0..replicas).any(differs);
-    let restarts = (0..replicas).any(|ordinal| restart::is_requested(observed, ordinal));
-    let inputs = inputs(observed, desired, replicas);
-    if restarts {
-        return current;
-    }
-    if is_same_release {
-        let stays = old.inputs == inputs && (is_pending || !old.stage.is_waiting());
-        return if stays { old } else { current };
-    }
-    if !is_pending || before.observed_generation != observed.service.metadata.generation {
-        return current;
-    }
-    let (stage, started) = match old.stage {
-        // The new release may be the fix, and half a rollout should be finished.
-        UpgradeStage::Running | UpgradeStage::Failed => (UpgradeStage::Running, Some(observed.now)),
-        UpgradeStage::Current if !is_at_rest(&before) => return current,
-        _ => (UpgradeStage::Waiting, None),
-    };
-    UpgradeStatus {
-        stage,
-        inputs,
-        started,
-        ..current
-    }
-}
+use crate::observe::observed::Observed;
 
 impl Situation<'_> {
     /// The service's place in the queue, given how its rollout goes.
@@ -72,27 +22,9 @@ impl Situation<'_> {
     }
 }
 
-fn current(observed: &Observed) -> UpgradeStatus {
+pub(crate) fn current(observed: &Observed) -> UpgradeStatus {
     UpgradeStatus {
         release: observed.settings.release(),
         ..UpgradeStatus::default()
     }
-}
-
-/// Under one release, this changes only when the user edits the spec or something that it refers to.
-fn inputs(observed: &Observed, desired: &Desired, replicas: u32) -> String {
-    let service = &observed.service;
-    let revisions: Vec<_> = (0..replicas).map(|it| desired.digest(it)).collect();
-    let app = AppVersion::common(&service.spec.app).digest();
-    let (generation, held_back) = (service.metadata.generation, desired.held_back.app);
-    digest::short(&json!([generation, revisions, app, held_back]))
-}
-
-/// Whether the service has served, and no change of the user's is under way.
-fn is_at_rest(status: &Status) -> bool {
-    let mut conditions = status.conditions.iter();
-    !status.app.revision.is_empty()
-        && status.replacing.is_none()
-        && !status.is_switching()
-        && !conditions.any(|it| it.type_ == "Progressing" && it.status == "True")
 }

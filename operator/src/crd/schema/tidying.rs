@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::rules;
-use crate::object::is_empty;
+use crate::shared::object::is_empty;
 
 /// Formats that Kubernetes does not know; the bounds say the same.
 const UNKNOWN_FORMATS: [&str; 5] = ["uint", "uint8", "uint16", "uint32", "uint64"];

@@ -10,21 +10,22 @@ use byzantine_resource::MAX_REPLICAS;
 use kube::ResourceExt as _;
 
 use super::Adoption;
+use super::copying::{self, Outcome};
+use super::services::{self, Route};
 use crate::action::{Action, Plan};
-use crate::adoption::{self, Route, Snapshot};
-use crate::assess::{self, Activity, Reason};
 use crate::crd::Status;
 use crate::crd::adoption::AdoptionStage as Stage;
 use crate::crd::switch::{self, RELEASE_PREFIX, SwitchStatus};
-use crate::names;
-use crate::object::Kind;
-use crate::observed::Observed;
-use crate::plan::copying::{self, Outcome};
+use crate::observe::adoption::Snapshot;
+use crate::observe::observed::Observed;
+use crate::observe::revisions::Revisions;
+use crate::observe::sidecar_status::{VersionPhase, quoted};
 use crate::plan::objects::delete_owned;
 use crate::plan::{STEADY, finish, follow};
 use crate::render::{seed, seed_pods};
-use crate::report::{VersionPhase, quoted};
-use crate::revisions::Revisions;
+use crate::report::{self, Activity, Reason};
+use crate::shared::names;
+use crate::shared::object::Kind;
 
 /// Seconds for which the snapshots of more replicas than necessary are awaited.
 const PATIENCE: i64 = 30;
@@ -37,7 +38,7 @@ pub(super) fn released(observed: &Observed) -> Plan {
     let actions = all.filter_map(|(kind, name)| delete_owned(observed, kind, name));
     let message = "the Deployment has its data and its Services back. Next: delete this resource";
     let activity = Activity::Working(message.to_owned());
-    let status = assess::in_transit(observed, observed.status(), Stage::Released, activity);
+    let status = report::in_transit(observed, observed.status(), Stage::Released, activity);
     finish(observed, actions.collect(), status, STEADY)
 }
 
@@ -73,7 +74,7 @@ impl Adoption<'_> {
         plan.actions.extend(self.workload.hold());
         if let Some(statement) = &mut plan.statement {
             let status = std::mem::take(&mut statement.status);
-            statement.status = assess::in_transit(self.observed, status, Stage::Pausing, activity);
+            statement.status = report::in_transit(self.observed, status, Stage::Pausing, activity);
             statement.before.clone_from(&self.observed.service.status);
         }
         plan
@@ -219,7 +220,7 @@ impl Adoption<'_> {
         let is_serving = self.workload.is_serving();
         // Replicas without a volume serve until the Deployment does.
         if is_serving || record.volume.is_some() {
-            actions.extend(adoption::route(observed, record, Route::Deployment));
+            actions.extend(services::route(observed, record, Route::Deployment));
         }
         if is_serving && actions.is_empty() {
             return self.advance(Stage::Released, |_| {});

@@ -1,0 +1,105 @@
+//! The operation that `spec.exec` or `spec.purge` asks for, and what a label says about one.
+//!
+//! A field counts only while it has the current ticket. That is a digest of the resource's UID, the
+//! serving version and the latest attempt, so the write that begins an attempt also uses the ticket
+//! up, and a resource that is restored or created again has other ones.
+
+use byzantine_config::{Command, Operation};
+use byzantine_proof::{Configuration, Digest};
+use kube::ResourceExt as _;
+use serde_json::json;
+
+use super::ByzantineService;
+use super::switch::SwitchStatus;
+use crate::shared::digest;
+
+/// Begins the label of every version after a purge.
+const PURGED: &str = "vp";
+
+/// An operation in the spec.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    ticket: String,
+    /// Absent for a purge.
+    pub(crate) command: Option<Command>,
+    pub(crate) is_dry_run: bool,
+}
+
+impl Request {
+    /// That of a valid spec.
+    pub(crate) fn of(service: &ByzantineService) -> Option<Self> {
+        let view = service.view();
+        let Some(exec) = view.exec else {
+            return view.purge.map(|it| Self {
+                ticket: it.ticket,
+                command: None,
+                is_dry_run: false,
+            });
+        };
+        // No client knows the UID.
+        let uid = service.uid().unwrap_or_default();
+        let parts = [uid.as_bytes(), exec.ticket.as_bytes()];
+        let salt = Digest::tagged("byzantine-command-salt/v1", &parts);
+        Some(Self {
+            command: Some(exec.salted(salt.to_string()).ok()?),
+            ticket: exec.ticket,
+            is_dry_run: exec.dry_run,
+        })
+    }
+
+    pub(crate) fn operation(&self) -> Operation {
+        match self.command {
+            Some(_) => Operation::Exec,
+            None => Operation::Purge,
+        }
+    }
+
+    /// Its place in the manifest.
+    pub(crate) fn field(&self) -> &'static str {
+        match self.command {
+            Some(_) => "spec.exec",
+            None => "spec.purge",
+        }
+    }
+
+    pub(crate) fn has_ticket(&self, ticket: &str) -> bool {
+        self.ticket == ticket
+    }
+
+    /// The name of the version that it leads to. The stem is short, to leave room for a seal. It
+    /// is that of no pause that was ordered, and the salt tells two trials of a command apart.
+    pub(crate) fn name(&self, current: &Configuration) -> String {
+        let stem = format!("{}{}", prefix_after(current.app()), current.number() + 2);
+        match &self.command {
+            Some(command) => command.name(&stem),
+            None => Operation::purge_name(&stem),
+        }
+    }
+
+    /// Changes with any edit of the field.
+    pub(crate) fn digest(&self) -> String {
+        let command = self.command.as_ref().map(|it| it.name(""));
+        digest::short(&json!([self.ticket, command, self.is_dry_run]))
+    }
+}
+
+/// The ticket for the attempt that follows `last`. The letter keeps YAML from reading a number.
+pub(crate) fn ticket(
+    service: &ByzantineService,
+    current: &Configuration,
+    last: Option<&SwitchStatus>,
+) -> String {
+    let last = last.map(|it| [&it.version, &it.wanted]);
+    let digest = digest::short(&json!([service.uid(), current.app(), last]));
+    format!("t{digest}")
+}
+
+/// Rule 95: whether the version with this label purges or follows a purge, and so has no seed.
+pub(crate) fn is_purged(label: &str) -> bool {
+    label.starts_with(PURGED) || Operation::of_label(label) == Some(Operation::Purge)
+}
+
+/// What the label of a version begins with that follows the one with this label.
+pub(crate) fn prefix_after(label: &str) -> &'static str {
+    if is_purged(label) { PURGED } else { "v" }
+}

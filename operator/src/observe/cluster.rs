@@ -1,0 +1,199 @@
+//! The API server and the sidecars: reads everything that a plan rests on, and writes what it says.
+//!
+//! Reads are consistent: lists and gets without a resource version. The exception is [`Listings`].
+
+mod heartbeat;
+mod listings;
+mod nodes;
+mod references;
+
+use std::collections::BTreeMap;
+
+use byzantine_status::{LedgerStatus, OutboundStatus};
+use futures_util::TryFutureExt as _;
+use futures_util::future::{join_all, try_join_all};
+use jiff::Timestamp;
+use kube::api::{DynamicObject, ListParams};
+use kube::core::ApiResource;
+use kube::{Api, Client, ResourceExt as _};
+use serde_json::json;
+
+use super::observed::{Objects, Observed};
+use super::pod::PodView;
+use super::sidecars::{Answer, Sidecars};
+use crate::crd::ByzantineService;
+use crate::error::{OperatorError, failed};
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind};
+use crate::shared::settings::Settings;
+
+pub use listings::Listings;
+
+/// The API server and the sidecars.
+pub struct Cluster {
+    pub(crate) client: Client,
+    sidecars: Sidecars,
+    listings: Listings,
+    nodes: nodes::Nodes,
+}
+
+/// A service as it was found.
+pub(crate) struct Examined {
+    pub(crate) observed: Observed,
+    /// Whether its status is to be confirmed.
+    pub(crate) is_due: bool,
+    /// What each sidecar says of its ledger.
+    pub(crate) ledgers: BTreeMap<u32, LedgerStatus>,
+    /// What each replica that answered says of its app's connections.
+    pub(crate) outbound: BTreeMap<u32, Option<OutboundStatus>>,
+}
+
+impl Cluster {
+    /// Speaks to that API server.
+    pub fn new(client: Client) -> Self {
+        Self {
+            client,
+            sidecars: Sidecars::default(),
+            listings: Listings::default(),
+            nodes: nodes::Nodes::default(),
+        }
+    }
+
+    /// What it remembers of earlier lists.
+    pub fn listings(&self) -> &Listings {
+        &self.listings
+    }
+
+    /// Everything about a service; nothing, if there is none of that name.
+    ///
+    /// # Errors
+    /// [`OperatorError::Cluster`].
+    pub async fn observe(
+        &self,
+        namespace: &str,
+        name: &str,
+        settings: Settings,
+    ) -> Result<Option<Observed>, OperatorError> {
+        let found = self.examine(namespace, name, settings).await?;
+        Ok(found.map(|it| it.observed))
+    }
+
+    /// Like `observe`, and also returns the details that no plan depends on.
+    pub(crate) async fn examine(
+        &self,
+        namespace: &str,
+        name: &str,
+        settings: Settings,
+    ) -> Result<Option<Examined>, OperatorError> {
+        let service = self.services(namespace).get_opt(name).await;
+        let service = service.map_err(|source| failed(format!("read {name}"), source))?;
+        let Some(service) = service else {
+            return Ok(None);
+        };
+        let is_due = heartbeat::is_due(&service, Timestamp::now().as_second());
+        let unreadable = |error: serde_json::Error| OperatorError::Unreadable {
+            why: error.to_string(),
+        };
+        let service = serde_json::from_value(json!(service)).map_err(unreadable)?;
+        let mut observed = Observed {
+            objects: self.objects(namespace, &service).await?,
+            service,
+            now: Timestamp::now().as_second(),
+            reports: BTreeMap::new(),
+            zones: BTreeMap::new(),
+            settings,
+        };
+        self.add_references(&mut observed).await?;
+        let pods = observed.pods();
+        let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
+        let (mut causes, mut held) = (BTreeMap::new(), BTreeMap::new());
+        for (ordinal, answer) in self.answers(&pods).await {
+            observed.reports.insert(ordinal, answer.report);
+            causes.insert(ordinal, answer.causes);
+            held.extend(answer.held_data.map(|it| (ordinal, it)));
+            ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
+            outbound.insert(ordinal, answer.outbound);
+        }
+        observed.set_causes(&causes);
+        observed.set_held_data(&held);
+        self.nodes.describe(&self.client, &mut observed).await;
+        Ok(Some(Examined {
+            observed,
+            is_due,
+            ledgers,
+            outbound,
+        }))
+    }
+
+    pub(crate) fn services(&self, namespace: &str) -> Api<DynamicObject> {
+        let resource = ApiResource::erase::<ByzantineService>(&());
+        Api::namespaced_with(self.client.clone(), namespace, &resource)
+    }
+
+    async fn objects(
+        &self,
+        namespace: &str,
+        service: &ByzantineService,
+    ) -> Result<Objects, OperatorError> {
+        let name = service.name_any();
+        let kinds = Kind::APPLIED.into_iter().chain([Kind::Pod]);
+        let lists = kinds.map(|kind| self.labelled(namespace, kind, &name));
+        let lists = try_join_all(lists).map_ok(|lists| lists.into_iter().flatten().collect());
+        let mut objects = self.listings.get_or_list(namespace, &name, lists).await?;
+        let missing = Observed::names(service);
+        let missing = missing.into_iter().filter(|key| !objects.contains_key(key));
+        let found = missing.map(|(kind, name)| self.named(namespace, kind, name));
+        let found = try_join_all(found.collect::<Vec<_>>()).await?;
+        objects.extend(found.into_iter().flatten());
+        Ok(objects)
+    }
+
+    async fn labelled(
+        &self,
+        namespace: &str,
+        kind: Kind,
+        service: &str,
+    ) -> Result<Vec<((Kind, String), Existing)>, OperatorError> {
+        let selector = ListParams::default().labels(&format!("{}={service}", names::SERVICE_LABEL));
+        let list = self.api(namespace, kind).list(&selector).await;
+        let list = list.map_err(|source| failed(format!("list {kind}s of {service}"), source))?;
+        let keyed = list.items.into_iter().map(|object| keyed(kind, object));
+        Ok(keyed.collect())
+    }
+
+    pub(crate) async fn named(
+        &self,
+        namespace: &str,
+        kind: Kind,
+        name: String,
+    ) -> Result<Option<((Kind, String), Existing)>, OperatorError> {
+        let object = self.api(namespace, kind).get_opt(&name).await;
+        let object = object.map_err(|source| failed(format!("read {kind} {name}"), source))?;
+        Ok(object.map(|object| keyed(kind, object)))
+    }
+
+    pub(crate) fn api(&self, namespace: &str, kind: Kind) -> Api<DynamicObject> {
+        Api::namespaced_with(self.client.clone(), namespace, &kind.resource())
+    }
+
+    async fn answers(&self, pods: &BTreeMap<u32, PodView>) -> BTreeMap<u32, Answer> {
+        let asked = pods.iter().filter_map(|(ordinal, pod)| {
+            let address = pod.address.as_ref().filter(|_| !pod.going)?;
+            Some(async move { (*ordinal, self.sidecars.answer(address).await) })
+        });
+        let answers = join_all(asked).await.into_iter();
+        answers
+            .filter_map(|(ordinal, answer)| Some((ordinal, answer?)))
+            .collect()
+    }
+}
+
+/// The items of a list do not say what they are; here they do.
+fn keyed(kind: Kind, mut object: DynamicObject) -> ((Kind, String), Existing) {
+    object.metadata.managed_fields = None;
+    let (name, resource) = (object.name_any(), kind.resource());
+    let mut body = serde_json::to_value(object).expect("an object from the API server is JSON");
+    body["apiVersion"] = json!(resource.api_version);
+    body["kind"] = json!(resource.kind);
+    ((kind, name), Existing { body })
+}

@@ -1,0 +1,262 @@
+//! Everything that a plan rests on: what the API server and the sidecars said, and the time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use byzantine_proof::INITIAL_VERSION;
+use byzantine_resource::MAX_REPLICAS;
+use byzantine_status::{Cause, Causes, HeldData, Remedy};
+use kube::ResourceExt as _;
+use serde::{Deserialize, Serialize};
+
+use super::facts::{Facts, count};
+use super::pod::PodView;
+use super::sidecar_status::Report;
+use crate::crd::{ByzantineService, Status};
+use crate::render::Subject;
+use crate::shared::claim_names::ClaimNames;
+use crate::shared::names;
+use crate::shared::object::{Existing, Kind};
+use crate::shared::settings::Settings;
+
+/// Objects by kind and name.
+pub type Objects = BTreeMap<(Kind, String), Existing>;
+
+/// Holds [`Architectures`] in the service's metadata, in memory only, since [`Observed`] is frozen.
+const ARCHITECTURES: &str = "byzantine.dev/architectures";
+
+/// Likewise holds the [`Causes`] of each report, for which [`Report`] has no field.
+const CAUSES: &str = "byzantine.dev/causes";
+
+/// Likewise holds what each report says about purges.
+const HELD_DATA: &str = "byzantine.dev/held-data";
+
+/// What the nodes' labels say about their architectures.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Architectures {
+    /// That of each node that runs a replica, as far as known.
+    pub(crate) nodes: BTreeMap<String, String>,
+    /// Until a replica has a node: the one with more nodes than the other.
+    pub(crate) commonest: Option<String>,
+}
+
+/// Everything that a plan rests on.
+#[derive(Clone, Debug)]
+pub struct Observed {
+    /// The resource.
+    pub service: ByzantineService,
+    /// Seconds since 1970.
+    pub now: i64,
+    /// The objects that bear the service's label, and those that have the names of its objects.
+    pub objects: Objects,
+    /// What the sidecars say, by ordinal; absent where none answered.
+    pub reports: BTreeMap<u32, Report>,
+    /// The zones of nodes, as far as known.
+    pub zones: BTreeMap<String, String>,
+    /// The operator's own.
+    pub settings: Settings,
+}
+
+impl Observed {
+    /// `None` if asking again would not tell more, as where the operator may not read nodes.
+    pub(crate) fn architectures(&self) -> Option<Architectures> {
+        serde_json::from_str(self.service.annotations().get(ARCHITECTURES)?).ok()?
+    }
+
+    pub(crate) fn set_architectures(&mut self, architectures: Option<&Architectures>) {
+        let text = serde_json::json!(architectures).to_string();
+        let annotations = self.service.annotations_mut();
+        annotations.insert(ARCHITECTURES.to_owned(), text);
+    }
+
+    /// What keeps a replica from serving, by its own report.
+    pub(crate) fn causes(&self, ordinal: u32) -> Vec<Cause> {
+        let stored = self.service.annotations().get(CAUSES);
+        let all = stored.and_then(|it| serde_json::from_str::<BTreeMap<u32, Causes>>(it).ok());
+        let sent = all
+            .and_then(|mut it| it.remove(&ordinal))
+            .unwrap_or_default();
+        self.reports
+            .get(&ordinal)
+            .map_or_else(Vec::new, |it| it.causes(&sent))
+    }
+
+    /// The first replica that reports this cause.
+    pub(crate) fn reporter_of(&self, cause: &Cause) -> Option<u32> {
+        let mut ordinals = self.reports.keys().copied();
+        ordinals.find(|it| self.causes(*it).contains(cause))
+    }
+
+    pub(crate) fn set_causes(&mut self, causes: &BTreeMap<u32, Causes>) {
+        let text = serde_json::json!(causes).to_string();
+        self.service
+            .annotations_mut()
+            .insert(CAUSES.to_owned(), text);
+    }
+
+    /// What a replica says about purges. The sidecars of earlier releases say nothing.
+    pub(crate) fn held_data(&self, ordinal: u32) -> Option<HeldData> {
+        let stored = self.service.annotations().get(HELD_DATA)?;
+        let mut all: BTreeMap<u32, HeldData> = serde_json::from_str(stored).ok()?;
+        all.remove(&ordinal)
+    }
+
+    pub(crate) fn set_held_data(&mut self, held: &BTreeMap<u32, HeldData>) {
+        let text = serde_json::json!(held).to_string();
+        let annotations = self.service.annotations_mut();
+        annotations.insert(HELD_DATA.to_owned(), text);
+    }
+
+    /// Whether no pod may run: the resource is annotated, or one of its claims.
+    pub(crate) fn is_stopped(&self) -> bool {
+        let annotations = self.service.annotations();
+        annotations.contains_key(names::STOPPED_ANNOTATION) || self.retired_claim().is_some()
+    }
+
+    /// Whether nothing of the service exists yet, here or with another operator, and no backup of it
+    /// is being restored.
+    pub(crate) fn is_new(&self) -> bool {
+        let name = self.service.name_any();
+        let mut objects = self.objects.values();
+        !objects.any(|it| it.label(names::SERVICE_LABEL) == Some(&name))
+            && self.status().membership.is_none()
+            && !self.service.spec.is_distributed()
+            && !self.is_stopped()
+    }
+
+    /// A claim that `byz restore` has marked, because a copy of the service runs elsewhere.
+    pub(crate) fn retired_claim(&self) -> Option<&Existing> {
+        let name = self.service.name_any();
+        self.all(Kind::PersistentVolumeClaim).find(|it| {
+            it.label(names::SERVICE_LABEL) == Some(&name)
+                && it.annotation(names::STOPPED_ANNOTATION).is_some()
+        })
+    }
+
+    /// The service, for rendering.
+    pub(crate) fn subject(&self) -> Subject<'_> {
+        Subject {
+            service: &self.service,
+            settings: &self.settings,
+        }
+    }
+
+    /// An object.
+    pub fn object(&self, kind: Kind, name: &str) -> Option<&Existing> {
+        self.objects.get(&(kind, name.to_owned()))
+    }
+
+    /// All objects of a kind.
+    pub fn all(&self, kind: Kind) -> impl Iterator<Item = &Existing> {
+        let objects = self.objects.iter().filter(move |((of, _), _)| *of == kind);
+        objects.map(|(_, existing)| existing)
+    }
+
+    /// Whether the object is the service's own.
+    pub fn owns(&self, existing: &Existing) -> bool {
+        existing.controller() == self.service.uid().as_deref()
+    }
+
+    /// The arguments with which a command of `byz` finds the service.
+    pub(crate) fn words(&self) -> String {
+        let service = &self.service;
+        format!("{} -n {}", service.name_any(), service.namespace_name())
+    }
+
+    /// The command that prints the log of a container.
+    pub(crate) fn log_command(&self, pod: &str, container: &str) -> String {
+        let namespace = self.service.namespace_name();
+        format!("kubectl logs {pod} -n {namespace} -c {container}")
+    }
+
+    /// The pods by ordinal, but only those that the replica's own `StatefulSet` made.
+    pub fn pods(&self) -> BTreeMap<u32, PodView> {
+        let name = self.service.name_any();
+        let pod = |ordinal: u32| {
+            let set = self.object(Kind::StatefulSet, &names::replica(&name, ordinal))?;
+            let pod = self.object(Kind::Pod, &names::pod(&name, ordinal))?;
+            let is_own = self.owns(set) && pod.controller() == Some(set.uid());
+            is_own.then(|| (ordinal, self.view(ordinal, pod)))
+        };
+        (0..MAX_REPLICAS).filter_map(pod).collect()
+    }
+
+    /// A pod, with what only its sidecar knows about the app.
+    fn view(&self, ordinal: u32, pod: &Existing) -> PodView {
+        let mut view = PodView::of(pod);
+        // The kubelet's cause comes first.
+        if let Some(report) = self
+            .reports
+            .get(&ordinal)
+            .filter(|_| !view.ready && view.trouble.is_none())
+        {
+            view.trouble =
+                view.app_trouble(report, &self.causes(ordinal), self.remedy_for(ordinal));
+        }
+        view
+    }
+
+    /// The way on that most replicas report, if that keeps every write.
+    pub(crate) fn remedy(&self) -> Option<Remedy> {
+        let remedies: Vec<Remedy> = self.reports.values().filter_map(Report::remedy).collect();
+        let (remedy, _) = Remedy::most_reported(&remedies)?;
+        (remedy != Remedy::NoCopy).then_some(remedy)
+    }
+
+    /// That way on, if this replica needs one.
+    pub(crate) fn remedy_for(&self, ordinal: u32) -> Option<Remedy> {
+        self.reports
+            .get(&ordinal)?
+            .remedy()
+            .and_then(|_| self.remedy())
+    }
+
+    /// What the reports amount to.
+    pub fn facts(&self) -> Facts<'_> {
+        let spec = &self.service.spec;
+        let status = self.service.status.as_ref();
+        let status = status.filter(|status| status.membership.is_some());
+        let faults = status.map_or(spec.fault_tolerance, |status| status.fault_tolerance);
+        let facts = Facts::new(&self.reports, faults, spec.consensus.checkpoint_interval);
+        if !spec.is_distributed() {
+            return facts;
+        }
+        let replicas = status.map_or(spec.replica_count(), |status| status.replicas);
+        facts.among(count(spec.local(replicas)))
+    }
+
+    /// What the resource said of itself.
+    pub fn status(&self) -> Status {
+        self.service.status.clone().unwrap_or_default()
+    }
+
+    /// The names that the service's objects have, whether or not they exist.
+    pub fn names(service: &ByzantineService) -> BTreeSet<(Kind, String)> {
+        let name = service.name_any();
+        let mut names = BTreeSet::from([
+            (Kind::ConfigMap, names::config_map(&name)),
+            (Kind::ConfigMap, names::epoch_config_map(&name, 0)),
+            (Kind::ConfigMap, names::enrolment_config_map(&name)),
+            (Kind::Service, name.clone()),
+            (Kind::PodDisruptionBudget, name.clone()),
+            (Kind::NetworkPolicy, name.clone()),
+        ]);
+        for ordinal in service.spec.local(service.spec.replica_count()) {
+            if service.spec.is_distributed() {
+                names.insert((Kind::Service, names::external_peer(&name, ordinal)));
+            }
+            if !service.spec.service.gateways.is_empty() {
+                names.insert((Kind::Service, names::gateway(&name, ordinal)));
+            }
+            let replica = names::replica(&name, ordinal);
+            names.insert((Kind::Service, replica.clone()));
+            names.insert((Kind::StatefulSet, replica));
+            let claim = |name| (Kind::PersistentVolumeClaim, name);
+            let claims = ClaimNames::new(&name, ordinal, service.spec.incarnation_of(ordinal));
+            names.insert(claim(claims.ledger()));
+            if service.spec.app.state.kind.has_volume() {
+                names.insert(claim(claims.app(INITIAL_VERSION)));
+            }
+        }
+        names
+    }
+}

@@ -1,0 +1,85 @@
+//! What a sidecar's report adds to its pod's status: why the app keeps it from being ready.
+
+use std::net::SocketAddr;
+
+use byzantine_status::{Cause, Remedy, without_advice};
+
+use super::{PodView, Trouble};
+use crate::observe::sidecar_status::{Report, quoted};
+use crate::shared::names;
+
+/// The most listening addresses that a message names.
+const NAMED_ADDRESSES: usize = 4;
+
+impl PodView {
+    /// What the sidecar reports about an app that keeps this pod from being ready.
+    pub(crate) fn app_trouble(
+        &self,
+        report: &Report,
+        causes: &[Cause],
+        remedy: Option<Remedy>,
+    ) -> Option<Trouble> {
+        if report.app.replay_mismatch || remedy.is_some() {
+            let is_acknowledged = causes.iter().any(|it| it.stopped_write().is_some());
+            let remark = match remedy {
+                Some(remedy) if is_automatic(remedy) => "; it is being repaired",
+                None if is_acknowledged => "; that write was acknowledged",
+                _ => "",
+            };
+            // The sidecar's next step is written for `byz run`, and its word is no reason to void.
+            let detail = quoted(without_advice(&report.app.detail)) + remark;
+            return Some(Trouble::ReplayMismatch { detail });
+        }
+        if causes.contains(&Cause::AppDown) {
+            return Some(self.silent_app(report, causes));
+        }
+        let percent = report.app.replay?.percent();
+        Some(Trouble::Replaying { percent })
+    }
+
+    fn silent_app(&self, report: &Report, causes: &[Cause]) -> Trouble {
+        let detail = &report.app.detail;
+        if let Some(crashing) = &self.last_crash {
+            crashing.clone()
+        } else if !self.running {
+            Trouble::AppNotStarted
+        } else if let Some(address) = causes.iter().find_map(refused_address) {
+            let others = self.other_addresses(report, address);
+            Trouble::NotListening { address, others }
+        } else if detail.is_empty() {
+            Trouble::AppUnhealthy
+        } else {
+            let detail = quoted(detail);
+            Trouble::AppFailing { detail }
+        }
+    }
+
+    /// Where the app listens instead. With further containers, a socket may be anyone's.
+    fn other_addresses(&self, report: &Report, wanted: SocketAddr) -> Vec<SocketAddr> {
+        let own = [names::HTTP_PORT, names::PEER_PORT, names::ADMIN_PORT];
+        let all = report.app.listening.iter().filter_map(|it| it.parse().ok());
+        let mut others: Vec<SocketAddr> = all.collect();
+        others.retain(|it| !own.contains(&it.port()));
+        // The sidecar's last probe may be older than its list of sockets.
+        let accepts = |it: &SocketAddr| {
+            *it == wanted || it.ip().is_unspecified() && it.port() == wanted.port()
+        };
+        if self.has_other_containers || others.iter().any(accepts) {
+            return Vec::new();
+        }
+        others.truncate(NAMED_ADDRESSES);
+        others
+    }
+}
+
+/// Whether a remedy needs no administrator.
+pub(crate) const fn is_automatic(remedy: Remedy) -> bool {
+    matches!(remedy, Remedy::Fetch | Remedy::Repair)
+}
+
+fn refused_address(cause: &Cause) -> Option<SocketAddr> {
+    match cause {
+        Cause::NotListening { address } => address.parse().ok(),
+        _ => None,
+    }
+}

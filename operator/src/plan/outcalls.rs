@@ -1,0 +1,91 @@
+//! The order in which a change to the upstreams reaches a service.
+//!
+//! The variables belong to the app's version, so a sidecar keeps the ports of the version that it
+//! runs. The configuration names an upstream only once every sidecar has its port.
+
+use std::borrow::Cow;
+
+use byzantine_config::Outbound;
+use byzantine_resource::{DurationText, EnvironmentVariable, MAX_REPLICAS, Relay, Spec, Upstream};
+use serde::Deserialize;
+
+use crate::crd::ByzantineService;
+use crate::observe::revisions::Revisions;
+use crate::render::{AppVersion, Revision};
+use crate::situation::Situation;
+
+/// Puts the variable of each upstream before the app's own, which may then refer to it.
+pub(crate) fn add_upstream_variables(spec: &mut Spec, outbound: &byzantine_resource::Outbound) {
+    let variable = |(name, value)| EnvironmentVariable {
+        name,
+        value: Some(value),
+        value_from: None,
+    };
+    let variables = outbound.variables().into_iter().map(variable);
+    spec.app.env.splice(0..0, variables);
+}
+
+/// Leaves an `app` that the spec no longer asks for with the upstreams that its variables point to.
+pub(super) fn keep_ports(
+    service: &mut Cow<'_, ByzantineService>,
+    revisions: &Revisions,
+    ordinal: u32,
+    app: &AppVersion,
+) {
+    if app.env == AppVersion::wanted(&service.spec, ordinal).env {
+        return;
+    }
+    let ordinals = std::iter::once(ordinal).chain(0..MAX_REPLICAS);
+    let mut earlier = ordinals.flat_map(|it| revisions.history(it));
+    let Some(kept) = earlier.find(|it| it.revision.app.env == app.env) else {
+        return;
+    };
+    let (kept, mut additions) = (section(&kept.revision), service.additions());
+    if names(&(&additions.outbound).into()).starts_with(&names(&kept)) {
+        return;
+    }
+    // Only names, timeouts and the relay's address are rendered.
+    let upstream = |kept: &byzantine_config::Upstream| {
+        let mut upstream = Upstream::new(&kept.name, "", "");
+        upstream.timeout = DurationText::new(format!("{}ms", kept.timeout.as_millis()));
+        upstream
+    };
+    let outbound = &mut additions.outbound;
+    outbound.upstreams = kept.upstreams.iter().map(upstream).collect();
+    if outbound.relay.is_none() {
+        outbound.relay = kept.relay.map(|address| Relay::new(address, ""));
+    }
+    service.to_mut().set_additions(&additions);
+}
+
+impl Situation<'_> {
+    /// Whether the configuration differs from the spec, and the local sidecars are ready for that.
+    pub(super) fn outcalls_are_due(&self) -> bool {
+        let current = self.pinned.configuration.as_ref();
+        if current.is_none_or(|it| it.outcalls() == self.wanted_outcalls().as_ref()) {
+            return false;
+        }
+        let wanted = names(&(&self.observed.service.view().outbound).into());
+        self.local().all(|ordinal| {
+            let pod = self.pods.get(&ordinal);
+            let running = pod.and_then(|it| self.revisions.named(ordinal, &it.revision));
+            let mut both = running.into_iter().chain(self.revisions.assigned(ordinal));
+            both.all(|it| names(&section(&it.revision)) == wanted)
+        })
+    }
+}
+
+/// The section `outbound` of a revision's sidecar.
+fn section(revision: &Revision) -> Outbound {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct File {
+        outbound: Outbound,
+    }
+    let file: File = serde_yaml::from_str(&revision.config).unwrap_or_default();
+    file.outbound
+}
+
+fn names(section: &Outbound) -> Vec<String> {
+    section.upstreams.iter().map(|it| it.name.clone()).collect()
+}

@@ -1,0 +1,148 @@
+//! From the resource as it was written to the spec that the plan follows: a pod template or a
+//! Deployment is folded in, and `ConfigMap`s are replaced by their content.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use byzantine_resource::{Problem, Spec, StateType};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::config_map_copies::Copies;
+use super::legacy::add_timing_variable;
+use super::outcalls::add_upstream_variables;
+use super::{pod_template, validation};
+use crate::observe::adoption::{Record, Volume, Workload};
+use crate::observe::observed::Observed;
+use crate::observe::revisions::Revisions;
+use crate::render::{self, Parts};
+use crate::shared::containers::{self, APP};
+use crate::shared::names;
+
+const INLINE: &str = "spec.template.spec";
+
+/// An observation whose spec is complete.
+pub(crate) struct Resolved<'a> {
+    pub(crate) observed: Cow<'a, Observed>,
+    pub(crate) copies: Copies,
+    /// The claim on which the Deployment keeps its state.
+    pub(crate) volume: Option<Volume>,
+}
+
+pub(crate) fn resolve<'a>(
+    observed: &'a Observed,
+    workload: Option<Workload<'_>>,
+    record: Option<&Record>,
+) -> Result<Resolved<'a>, Vec<Problem>> {
+    let mut service = observed.service.clone();
+    let spec = &mut service.spec.0;
+    let (mut parts, volume) = fold(spec, workload, record)?;
+    spec.workload_ref = None;
+    parts.seed = record.and_then(|it| it.seed.clone());
+    let copies = Copies::of(observed, render::originals(spec, &json!(parts.extras)));
+    parts.copies.clone_from(&copies.names);
+    parts.extras.connections = service.view().app.connections;
+    let mut problems = validation::problems(&service);
+    problems.extend(changed_user(observed, &service.spec));
+    problems.extend(taken_name(&parts).filter(|_| service.view().app.readers > 0));
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    if parts != Parts::default() {
+        parts.store_in(&mut service.spec.0);
+    }
+    add_timing_variable(&mut service.spec.0, observed);
+    add_upstream_variables(&mut service.spec.0, &observed.service.view().outbound);
+    let mut observed = Cow::Borrowed(observed);
+    if service.spec != observed.service.spec {
+        observed.to_mut().service = service;
+    }
+    Ok(Resolved {
+        observed,
+        copies,
+        volume,
+    })
+}
+
+fn fold(
+    spec: &mut Spec,
+    workload: Option<Workload<'_>>,
+    record: Option<&Record>,
+) -> Result<(Parts, Option<Volume>), Vec<Problem>> {
+    let metadata = spec.template.metadata.take().unwrap_or_default();
+    pod_template::fill(&mut spec.template.labels, metadata.labels);
+    pod_template::fill(&mut spec.template.annotations, metadata.annotations);
+    match (workload, spec.template.spec.take()) {
+        (Some(workload), _) => {
+            let (pod, volume) = workload.pod_for_replicas(spec).map_err(|it| vec![it])?;
+            let port = record.and_then(|it| it.port);
+            spec.app.port = port.unwrap_or(spec.app.port);
+            let parts = pod_template::fold(spec, pod, &workload.place())?;
+            spec.app.port = port.unwrap_or(spec.app.port);
+            if let Some(record) = record {
+                workload.add_metadata(spec, &record.services);
+            }
+            Ok((parts, volume))
+        }
+        (None, Some(pod)) => match pod_template::mistake(&pod, INLINE) {
+            Some(problem) => Err(vec![problem]),
+            None => Ok((pod_template::fold(spec, pod, INLINE)?, None)),
+        },
+        (None, None) => Ok((Parts::default(), None)),
+    }
+}
+
+/// A container of the template that has the name of a reader.
+fn taken_name(parts: &Parts) -> Option<Problem> {
+    let containers = parts.extras.containers.iter();
+    let containers = containers.chain(&parts.extras.init_containers);
+    let mut all = containers.filter_map(|it| it["name"].as_str());
+    let name = all.find(|it| names::is_reader(it))?;
+    let why = format!("the pod template has a container named {name}, as a reader is");
+    Some(Problem::new(
+        "spec.app.readers",
+        "set",
+        why,
+        "rename that container",
+    ))
+}
+
+/// The API server protects `spec.app.securityContext.runAsUser`, but not the user of a template.
+fn changed_user(observed: &Observed, spec: &Spec) -> Option<Problem> {
+    let given = &observed.service.spec;
+    let is_derived = given.has_pod_template() || Record::object(observed).is_some();
+    if !is_derived || spec.app.state.kind != StateType::Directory {
+        return None;
+    }
+    let revisions = Revisions::of(observed);
+    let mut assigned = (0..spec.replica_count()).filter_map(|it| revisions.assigned(it));
+    let pod = &assigned.next()?.revision.template["spec"];
+    let default = pod["securityContext"]["runAsUser"].as_u64();
+    let before = containers::named(pod, APP)["securityContext"]["runAsUser"].as_u64();
+    let now = spec.app.security_context.run_as_user.map(u64::from);
+    let show = |user: Option<u64>| user.map_or("unset".to_owned(), |it| it.to_string());
+    (before.or(default) != now.or(default)).then(|| {
+        let why = "with Directory state, the first user owns the files on both volumes";
+        let next = format!("restore the previous value, {}", show(before));
+        Problem::new("the app's runAsUser", show(now), why, next)
+    })
+}
+
+impl Workload<'_> {
+    /// Adds its pods' metadata to the spec, without the labels by which it and its Services select
+    /// them: a Service that matched a replica would bypass the sidecar.
+    pub(crate) fn add_metadata(self, spec: &mut Spec, services: &BTreeMap<String, Value>) {
+        let body = &self.object.body["spec"];
+        let read = |value| BTreeMap::<String, String>::deserialize(value).unwrap_or_default();
+        let mut labels = read(self.labels());
+        let selectors = services.values().map(|it| &it["selector"]);
+        for selector in selectors.chain([&body["selector"]["matchLabels"]]) {
+            labels.retain(|key, _| selector.get(key).is_none());
+        }
+        pod_template::fill(&mut spec.template.labels, labels);
+        let mut annotations = read(&body["template"]["metadata"]["annotations"]);
+        annotations.retain(|key, _| !key.starts_with("prometheus.io/"));
+        annotations.remove("kubectl.kubernetes.io/restartedAt");
+        pod_template::fill(&mut spec.template.annotations, annotations);
+    }
+}

@@ -1,0 +1,73 @@
+//! Builds the [`Situation`] from an observation: how many replicas get pods, and what each should run.
+
+use std::collections::BTreeSet;
+
+use byzantine_resource::MAX_REPLICAS;
+
+use super::{legacy, upgrade};
+use crate::observe::membership::Pinned;
+use crate::observe::observed::Observed;
+use crate::observe::revisions::Revisions;
+use crate::observe::sizes::Sizes;
+use crate::shared::names;
+use crate::shared::object::Kind;
+use crate::situation::{Desired, Situation};
+
+impl<'a> Situation<'a> {
+    /// Reads what was observed.
+    pub fn new(observed: &'a Observed) -> Self {
+        let (revisions, pinned) = (Revisions::of(observed), Pinned::of(observed));
+        let sizes = pinned.sizes(observed);
+        let leaving = leaving(observed, sizes);
+        let wanted = observed.service.spec.replica_count();
+        let allowed = match legacy::old_sidecar(observed) {
+            _ if pinned.configuration.is_none() || !leaving.is_empty() => 0,
+            // A hold starts no further replica, and removes none that is joining.
+            Some(_) => wanted.min(started(&revisions)),
+            None => wanted,
+        };
+        let replicas = sizes.replicas.max(allowed);
+        let mut pods = observed.pods();
+        pods.retain(|ordinal, _| *ordinal < replicas);
+        let mut desired = Desired::of(observed, &revisions, &pinned, replicas);
+        let upgrade = upgrade::status(observed, &revisions, &desired, replicas);
+        if upgrade.stage.is_waiting() {
+            desired.keep_assigned(&revisions);
+        }
+        Self {
+            observed,
+            revisions,
+            desired,
+            pods,
+            pinned,
+            sizes,
+            leaving,
+            replicas,
+            upgrade,
+        }
+    }
+}
+
+/// The number of replicas up to the last one that has a revision.
+fn started(revisions: &Revisions) -> u32 {
+    let last = (0..MAX_REPLICAS).rfind(|it| revisions.assigned(*it).is_some());
+    last.map_or(0, |it| it + 1)
+}
+
+fn leaving(observed: &Observed, sizes: Sizes) -> BTreeSet<u32> {
+    let status = observed.status();
+    let Some(configuration) = &status.configuration else {
+        return BTreeSet::new();
+    };
+    let remains = |ordinal: &u32| {
+        let kinds = [Kind::StatefulSet, Kind::Pod, Kind::PersistentVolumeClaim];
+        let mut objects = kinds.into_iter().flat_map(|kind| observed.all(kind));
+        objects.any(|it| it.label(names::REPLICA_LABEL) == Some(&ordinal.to_string()))
+    };
+    let earlier = configuration.leaving.iter().copied();
+    let removed = earlier.chain(sizes.replicas..status.replicas);
+    removed
+        .filter(|ordinal| *ordinal >= sizes.replicas)
+        .filter(remains)
+        .collect()
+}

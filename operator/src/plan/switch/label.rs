@@ -1,0 +1,75 @@
+//! The label of a new app version, which may have to state its settings and its secret.
+//!
+//! The operator cannot read Secrets. The pods mount the next one first, and their sidecars report
+//! its fingerprint. That also shows that it exists, so no pod lacks it during the pause.
+
+use byzantine_config::{Operation, Seal, SecretName};
+use byzantine_proof::Configuration;
+
+use crate::observe::pod::PodView;
+use crate::observe::sidecar_status::Report;
+use crate::situation::{Situation, Unsealed};
+
+/// The parts of a sidecar's fingerprint that are used here.
+const SEAL: &str = "seal";
+const READERS: &str = "readers";
+const SECRET: &str = "secret";
+const NEXT_SECRET: &str = "nextSecret";
+
+impl Situation<'_> {
+    /// The label of a new version with this name.
+    pub(super) fn new_label(
+        &self,
+        name: &str,
+        current: &Configuration,
+    ) -> Result<String, Unsealed> {
+        let change = &self.desired.settings;
+        if !change.new.need_seal(&change.old, current.app()) {
+            return Ok(name.to_owned());
+        }
+        // A purge keeps all settings, and does not wait for the report of a replica that is down.
+        let is_purge = Operation::of_label(name) == Some(Operation::Purge);
+        if let Some(seal) = Seal::of_label(current.app()).filter(|_| is_purge) {
+            return Ok(seal.label(name, SecretName::of_label(current.app())));
+        }
+        if let Some(ordinal) = self.sidecar_without_seals() {
+            return Err(Unsealed::OldSidecar(ordinal));
+        }
+        let (secret, fingerprint) = if change.new.rotates(&change.old) {
+            let next = change.next_secret.filter(|_| self.leaving.is_empty());
+            let next = next.ok_or(Unsealed::Removal)?;
+            let fingerprint = self.agreed(NEXT_SECRET).ok_or(Unsealed::NextSecret(next))?;
+            (Some(next), fingerprint)
+        } else {
+            let fingerprint = self.agreed(SECRET).ok_or(Unsealed::Secret)?;
+            (SecretName::of_label(current.app()), fingerprint)
+        };
+        Ok(change.new.seal(fingerprint).label(name, secret))
+    }
+
+    /// The secret of a rotation that has not begun, unless all pods are known to have it.
+    pub(crate) fn lacking_secret(&self) -> Option<SecretName> {
+        let is_outdated = |(it, pod): (&u32, &PodView)| pod.revision != self.desired.digest(*it);
+        let is_there = self.agreed(NEXT_SECRET).is_some() && !self.pods.iter().any(is_outdated);
+        let waits = self.is_changing_versions() || self.sidecar_without_seals().is_some();
+        let next = self.desired.settings.next_secret;
+        next.filter(|_| !is_there && !waits)
+    }
+
+    fn sidecar_without_seals(&self) -> Option<u32> {
+        let has_readers = self.desired.settings.new.reader_paths.is_some();
+        let part = if has_readers { READERS } else { SEAL };
+        let lacks = |it: &Report| !it.fingerprint.contains_key(part);
+        let mut local = self.local();
+        local.find(|it| self.observed.reports.get(it).is_some_and(lacks))
+    }
+
+    /// A part of the fingerprint that all local replicas report alike.
+    fn agreed(&self, part: &str) -> Option<&str> {
+        let reported = |ordinal| self.observed.reports.get(&ordinal)?.fingerprint.get(part);
+        let mut values = self.local().map(reported);
+        let first = values.next()??;
+        let is_digest = first.len() >= 8 && first.bytes().all(|it| it.is_ascii_hexdigit());
+        (is_digest && values.all(|it| it == Some(first))).then_some(first.as_str())
+    }
+}

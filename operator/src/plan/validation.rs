@@ -1,0 +1,21 @@
+//! Checks the rules of the spec again, before anything is planned.
+
+use byzantine_resource::{ByzantineService as Manifest, Problem};
+use kube::ResourceExt as _;
+
+use crate::crd::ByzantineService;
+
+/// Rules that the spec breaks; the API server refuses nearly all of them.
+pub fn problems(service: &ByzantineService) -> Vec<Problem> {
+    let mut manifest = Manifest::new(service.name_any(), service.spec.app.clone());
+    manifest.metadata.namespace = service.namespace();
+    manifest
+        .metadata
+        .annotations
+        .clone_from(service.annotations());
+    manifest.spec = service.spec.0.clone();
+    *manifest.additions_mut() = service.additions();
+    // Only `byz run` uses this section, so no mistake in it stops a service.
+    manifest.additions_mut().local = byzantine_resource::LocalApp::default();
+    [manifest.problems(), manifest.pod_problems()].concat()
+}

@@ -1,0 +1,82 @@
+//! Apps that execute no requests: what sidecars say about their own.
+
+use byzantine_status::Cause;
+
+use super::wording::listed;
+use super::{Assessment, Reason, Verdict};
+use crate::observe::facts::count;
+use crate::observe::observed::Observed;
+
+const BLOCKED: &str = "are blocked by a call that has exceeded spec.app.timeout. Next: read the \
+    app's log for the cause; the apps are restarted if this lasts";
+
+const ONLY_HTTP2: &str = "speak only HTTP/2. Next: enable HTTP/1.1 in the app, or put a \
+    translating proxy in front of it";
+
+/// What follows the finding that a replica has no ready reader.
+pub(super) const READER_STEP: &str = "Next: read the log of the container reader-0; if the app \
+    cannot start as a reader, turn the readers off";
+
+/// Whether a replica says that none of its readers starts. As with its readiness, its word suffices.
+pub(super) fn has_no_reader(observed: &Observed, ordinal: u32) -> bool {
+    observed.causes(ordinal).contains(&Cause::NoReader)
+}
+
+/// Cause and next step, if the apps in ready pods leave no quorum that executes every request.
+pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
+    let (situation, quorum) = (assessment.situation, assessment.quorum());
+    let observed = situation.observed;
+    let claim = observed.facts().claimed(|report| {
+        let causes = observed.causes(report.replica);
+        let protocol = causes.contains(&Cause::OnlyHttp2).then_some(ONLY_HTTP2);
+        protocol.or(causes.contains(&Cause::Blocked).then_some(BLOCKED))
+    });
+    let is_up =
+        |it: &u32| situation.is_remote(*it) || situation.pods.get(it).is_some_and(|it| it.ready);
+    let fails = |it: &u32| claim.as_ref().is_some_and(|(_, all)| all.contains(it));
+    let working = (0..situation.sizes.replicas).filter(|it| is_up(it) && !fails(it));
+    if count(working.clone()) < quorum {
+        return claim.as_ref().map(|(cause, failing)| {
+            let failing = listed(failing);
+            format!(
+                "fewer than {quorum} apps can execute requests: those of replicas {failing} {cause}"
+            )
+        });
+    }
+    let (lacking, reading): (Vec<_>, Vec<_>) = working.partition(|it| has_no_reader(observed, *it));
+    (count(reading.iter()) < quorum).then(|| {
+        let lacking = listed(&lacking);
+        format!("reads fail, because replicas {lacking} have no ready reader. {READER_STEP}")
+    })
+}
+
+/// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped, unless a
+/// remedy keeps that write.
+pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict) -> Verdict {
+    let observed = assessment.situation.observed;
+    let claim = observed.facts().claimed(|report| {
+        let causes = observed.causes(report.replica);
+        causes.iter().find_map(Cause::stopped_write)
+    });
+    let claim = claim.filter(|_| observed.remedy().is_none());
+    let Some((request, stopped)) = claim.filter(|_| verdict.reason == Reason::ReplayMismatch)
+    else {
+        return verdict;
+    };
+    let quorum = assessment.quorum();
+    let condition = if count(stopped.iter()) >= quorum {
+        String::new()
+    } else if observed.service.spec.is_distributed() {
+        format!(", together with the administrators of {quorum} replicas that have stopped there,")
+    } else {
+        format!(", once {quorum} replicas have stopped there,")
+    };
+    let message = format!(
+        "the replays of replicas {} have stopped at request {request}, an acknowledged write that \
+         crashes or hangs the app. Next: correct the app, which loses nothing; or{condition} give \
+         up the write with byz void {request} {}",
+        listed(&stopped),
+        observed.words(),
+    );
+    Verdict { message, ..verdict }
+}

@@ -1,0 +1,87 @@
+//! Condition `KeysPinned`: whether the replicas have the keys that the membership lists.
+
+use byzantine_proof::Configuration;
+
+use crate::observe::sidecar_status::EnrolmentState;
+use crate::report::wording::awaiting_keys;
+use crate::report::{Assessment, Reason, Verdict};
+use crate::situation::ClaimTrouble;
+
+/// Whose keys are missing or wrong.
+pub(in crate::report) fn pinned(assessment: &Assessment<'_>) -> Verdict {
+    let lost = assessment.claims.troubles.iter();
+    let mut lost = lost.filter(|(_, trouble)| {
+        matches!(trouble, ClaimTrouble::LedgerLost | ClaimTrouble::VolumeLost)
+    });
+    if let Some((ordinal, _)) = lost.next() {
+        return Verdict::no(Reason::KeyChanged, message_of(assessment, *ordinal));
+    }
+    if let Some(verdict) = reported(assessment).or_else(|| foreign(assessment)) {
+        return verdict;
+    }
+    let mut members = 0..assessment.situation.sizes.replicas;
+    if let Some(guest) = members.find(|it| assessment.situation.is_outside(*it)) {
+        return Verdict::no(Reason::WaitingForReplica, message_of(assessment, guest));
+    }
+    if assessment.is_member() {
+        let message = "the keys of all replicas are pinned and unchanged";
+        return Verdict::yes(Reason::AllPinned, message);
+    }
+    let (all, keys) = (
+        0..assessment.situation.replicas(),
+        &assessment.situation.pinned.keys,
+    );
+    let missing = all.filter(|it| !keys.contains_key(it));
+    Verdict::no(Reason::WaitingForReplica, awaiting_keys(missing))
+}
+
+fn message_of(assessment: &Assessment<'_>, ordinal: u32) -> String {
+    let mut members = assessment.members.iter();
+    let member = members.find(|member| member.ordinal == ordinal);
+    let message = member.map_or("", |member| &member.message);
+    format!("replica {ordinal}: {message}")
+}
+
+/// What sidecars say about their own keys.
+fn reported(assessment: &Assessment<'_>) -> Option<Verdict> {
+    assessment
+        .situation
+        .observed
+        .reports
+        .iter()
+        .find_map(|(ordinal, report)| {
+            let enrolment = report.enrolment.as_ref()?;
+            let reason = match enrolment.state {
+                EnrolmentState::KeysLost | EnrolmentState::Refused => Reason::KeyChanged,
+                EnrolmentState::ForeignVolume => Reason::ForeignVolume,
+                EnrolmentState::Other => return None,
+            };
+            let detail = &enrolment.detail;
+            Some(Verdict::no(
+                reason,
+                format!("replica {ordinal} reports: {detail}"),
+            ))
+        })
+}
+
+/// A sidecar that runs with the membership of another service of the same name.
+fn foreign(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let current = assessment.situation.pinned.current()?;
+    let (mut reports, text) = (
+        assessment.situation.observed.reports.iter(),
+        current.to_text(),
+    );
+    let (ordinal, _) = reports.find(|(_, report)| {
+        let own = report.configuration.as_ref();
+        let own = own.filter(|it| !it.text.ends_with(&text));
+        let own = own.and_then(|it| Configuration::parse(&it.text).ok());
+        own.is_some_and(|it| {
+            it.membership().epoch() == current.epoch() && it.membership() != current
+        })
+    })?;
+    let message = format!(
+        "the volume of replica {ordinal} holds the membership of another service of this name. \
+         Next: bind the right volume, or replace the replica"
+    );
+    Some(Verdict::no(Reason::ForeignVolume, message))
+}

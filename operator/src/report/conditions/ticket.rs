@@ -1,0 +1,14 @@
+//! The condition `Ticket`, whose message is the ticket for the next `spec.exec` or `spec.purge`.
+
+use crate::crd::operation;
+use crate::crd::reason::TicketReason;
+use crate::crd::switch::SwitchStatus;
+use crate::report::{Assessment, Verdict};
+
+/// The condition `Ticket`, unless an attempt is under way.
+pub(in crate::report) fn ticket(assessment: &Assessment<'_>) -> Option<Verdict<TicketReason>> {
+    let (situation, last) = (assessment.situation, assessment.switching.attempt.as_ref());
+    let current = situation.pinned.configuration.as_ref()?;
+    let ticket = operation::ticket(&situation.observed.service, current, last);
+    (!last.is_some_and(SwitchStatus::is_active)).then(|| Verdict::yes(TicketReason::Issued, ticket))
+}

@@ -1,0 +1,39 @@
+//! `status.phase`, which summarizes the conditions in one word.
+
+use super::{Assessment, Reason};
+use crate::crd::Status;
+use crate::crd::status::Phase;
+
+/// Whether something is expected to change soon.
+pub fn is_unsettled(status: &Status) -> bool {
+    let well = status.phase == Some(Phase::Ready) || status.phase == Some(Phase::Paused);
+    !well || status.ready_replicas < status.replicas || status.successor().is_some()
+}
+
+pub(super) fn phase(assessment: &Assessment<'_>, status: &Status) -> Phase {
+    let is = |kind: &str, value: &str| {
+        let mut conditions = status.conditions.iter();
+        conditions.any(|condition| condition.type_ == kind && condition.status == value)
+    };
+    if assessment.situation.observed.service.spec.paused {
+        Phase::Paused
+    } else if !assessment.is_member() {
+        Phase::Enrolling
+    } else if is("Ready", "False") {
+        Phase::Unavailable
+    } else if status.replacing.is_some() || is_reconfiguring(status) {
+        Phase::Updating
+    } else if is("Degraded", "True") {
+        Phase::Degraded
+    } else {
+        Phase::Ready
+    }
+}
+
+fn is_reconfiguring(status: &Status) -> bool {
+    let reasons = [Reason::Reconfiguring, Reason::Switching].map(|it| format!("{it:?}"));
+    status
+        .conditions
+        .iter()
+        .any(|it| reasons.contains(&it.reason))
+}

@@ -1,0 +1,179 @@
+//! What the status says about reconfigurations. The enrolment server passes its part
+//! `configuration` on to the sidecars.
+
+use byzantine_proof::{Configuration, SuccessionError};
+use byzantine_resource::Schedule;
+
+use super::wording::{self, named};
+use super::{Assessment, Reason, Verdict, losses, remote};
+use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
+use crate::observe::sidecar_status::quoted;
+use crate::situation::{Blocker, Intent};
+
+/// Seconds that replicas have to connect again after a reconfiguration.
+const RECONNECTION: i64 = 10;
+
+/// The current configuration, and what the sidecars are asked to do. The `pause` of a switch
+/// takes precedence over any other successor.
+pub(super) fn configuration(
+    assessment: &Assessment<'_>,
+    pause: Option<SuccessorStatus>,
+) -> Option<ConfigurationStatus> {
+    let (situation, succession) = (assessment.situation, &assessment.succession);
+    let current = situation.pinned.configuration.as_ref()?;
+    let successor = succession.next.as_ref().and_then(|(intent, next)| {
+        Some(SuccessorStatus {
+            text: next.as_ref().ok()?.to_text(),
+            approved: true,
+            key_generation: match intent {
+                Intent::Rotate(generation) => Some(*generation),
+                _ => None,
+            },
+        })
+    });
+    Some(ConfigurationStatus {
+        number: current.number(),
+        since: since(assessment, current),
+        text: current.to_text(),
+        successor: pause.or(successor),
+        awaited_keys: succession.awaited_keys.clone(),
+        awaited_next_keys: succession.awaited_next_keys.clone(),
+        leaving: situation.leaving.iter().copied().collect(),
+    })
+}
+
+fn since(assessment: &Assessment<'_>, current: &Configuration) -> i64 {
+    let observed = assessment.situation.observed;
+    let known = observed.status().configuration;
+    let known = known.filter(|it| it.number == current.number());
+    known.map_or(observed.now, |it| it.since)
+}
+
+/// Whether links may be missing only because each configuration has its own.
+pub(super) fn is_reconnecting(assessment: &Assessment<'_>) -> bool {
+    let observed = assessment.situation.observed;
+    let Some(current) = &assessment.situation.pinned.configuration else {
+        return false;
+    };
+    let mut reported = observed.reports.values().flat_map(|it| &it.configuration);
+    let is_ending =
+        observed.status().successor().is_some() && reported.any(|it| it.number > current.number());
+    is_ending || current.number() > 0 && observed.now - since(assessment, current) < RECONNECTION
+}
+
+/// The change that is under way, or the result of the last one, in a few words.
+pub(super) fn summary(assessment: &Assessment<'_>) -> String {
+    let current = assessment.situation.pinned.configuration.as_ref();
+    let Some((intent, next)) = &assessment.succession.next else {
+        return current.map_or_default(reached);
+    };
+    match (intent, next) {
+        _ if losses::quorum(assessment.situation).is_some() => "Held back".to_owned(),
+        (_, Err(Blocker::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
+        (_, Err(Blocker::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
+        (_, Err(_)) => "Held back".to_owned(),
+        _ if remote::approvals(assessment.situation).is_some() => {
+            "Waiting for approvals".to_owned()
+        }
+        (Intent::Replace(ordinal), _) => format!("r{ordinal} is catching up"),
+        (Intent::Resize(sizes), _) => format!("Resizing to {} replicas", sizes.replicas),
+        (Intent::Rotate(_), _) => "Rotating keys".to_owned(),
+        (Intent::Http, _) => "Changing HTTP settings".to_owned(),
+        (Intent::Schedules, _) => "Changing schedules".to_owned(),
+        (Intent::Outcalls, _) => "Changing outcalls".to_owned(),
+    }
+}
+
+fn reached(current: &Configuration) -> String {
+    match (current.number(), current.membership().epoch()) {
+        (0, _) => String::new(),
+        (number, epoch) if number == epoch => format!("Epoch {epoch}"),
+        (number, epoch) => format!("Epoch {epoch}, configuration {number}"),
+    }
+}
+
+/// Condition Progressing, if the spec differs from the configuration.
+pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let (intent, next) = assessment.succession.next.as_ref()?;
+    let what = match intent {
+        Intent::Replace(ordinal) => format!("replacing replica {ordinal}"),
+        Intent::Resize(sizes) => format!(
+            "changing to {} replicas, faultTolerance {} and replyQuorum {}",
+            sizes.replicas, sizes.faults, sizes.reply_quorum
+        ),
+        Intent::Rotate(_) => "rotating the keys".to_owned(),
+        Intent::Http => "changing spec.http".to_owned(),
+        Intent::Schedules => "changing spec.schedules".to_owned(),
+        Intent::Outcalls => "changing spec.outbound".to_owned(),
+    };
+    Some(match next {
+        Ok(next) => {
+            let message = format!("{what}: {}", ordering(assessment, next));
+            let message = match surprising_schedule(assessment) {
+                Some(warning) if matches!(intent, Intent::Schedules) => {
+                    format!("{message}. Warning: {warning}")
+                }
+                _ => message,
+            };
+            Verdict::yes(Reason::Reconfiguring, message)
+        }
+        Err(blocker) => blocked(&what, blocker),
+    })
+}
+
+/// The warning about the first schedule whose meaning may surprise.
+fn surprising_schedule(assessment: &Assessment<'_>) -> Option<String> {
+    let schedules = assessment.situation.observed.service.view().schedules;
+    let warning = schedules.iter().find_map(Schedule::warning)?;
+    Some(wording::one_line(&warning))
+}
+
+/// What the members wait for, in the words of the first one that says.
+pub(super) fn ordering(assessment: &Assessment<'_>, next: &Configuration) -> String {
+    let reports = assessment.situation.observed.reports.iter();
+    let mut details = reports.filter_map(|(ordinal, report)| {
+        let own = report.configuration.as_ref().filter(|it| it.member)?;
+        let successor = own.successor.as_ref()?;
+        let waits = successor.number == next.number() && !successor.approves;
+        waits.then(|| format!(". Replica {ordinal} reports: {}", quoted(&successor.detail)))
+    });
+    let (number, detail) = (next.number(), details.next().unwrap_or_default());
+    if let Some(approvals) = remote::approvals(assessment.situation) {
+        let digest = next.digest();
+        return format!(
+            "configuration {number} ({digest}) is not ordered yet: {approvals}{detail}"
+        );
+    }
+    format!("waiting for the members to order configuration {number}{detail}")
+}
+
+/// Why a change waits.
+pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
+    let waits = |why: &str| Verdict::yes(Reason::Reconfiguring, format!("{what}: {why}"));
+    let stalled = |why: &str| Verdict::no(Reason::Stalled, format!("{what} is held back: {why}"));
+    match blocker {
+        Blocker::OldSidecar(ordinal) => stalled(&format!(
+            "the sidecar of replica {ordinal} cannot reconfigure. Next: upgrade the sidecar image, \
+             or revert the change"
+        )),
+        Blocker::Unknown => stalled(
+            "fewer than f+1 sidecars report the current configuration. Next: check status.members \
+             and restore the unhealthy replicas",
+        ),
+        Blocker::Invalid(SuccessionError::OutcallsUnsupported { needed }) => stalled(&format!(
+            "outcalls need behavior version {needed}. Next: set spec.http.behavior to {needed}, or \
+             remove spec.outbound.upstreams"
+        )),
+        Blocker::Invalid(error) => stalled(&format!("{error}. Next: correct the spec")),
+        Blocker::Paused => Verdict::no(
+            Reason::Paused,
+            format!("{what} is suspended by spec.paused. Next: set it to false to resume"),
+        ),
+        Blocker::Switching => waits("waiting for the switch of the app to end"),
+        Blocker::Leaving => waits("waiting for the volumes of removed replicas to be deleted"),
+        Blocker::Keys(missing) => waits(&format!(
+            "waiting for the new keys of {}. Next: if this persists, see status.members",
+            named(missing)
+        )),
+    }
+}

@@ -1,0 +1,9 @@
+//! Names, Kubernetes objects and small helpers that every stage and the enrolment server use.
+
+pub(crate) mod claim_names;
+pub(crate) mod containers;
+pub mod digest;
+pub(crate) mod lock;
+pub mod names;
+pub mod object;
+pub mod settings;

@@ -1,0 +1,96 @@
+//! The names of a replica's claims. Each incarnation has its own, so that a new one is not tied to
+//! the node of the old, and the old one stays intact until the new one votes.
+
+use serde_json::Value;
+
+use super::names;
+
+/// The names of the claims of one incarnation of a replica.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ClaimNames {
+    service: String,
+    ordinal: u32,
+    number: u64,
+}
+
+impl ClaimNames {
+    pub(crate) fn new(service: &str, ordinal: u32, incarnation: u64) -> Self {
+        Self {
+            service: service.to_owned(),
+            ordinal,
+            number: incarnation,
+        }
+    }
+
+    /// The set of names to which the claim belongs, if it is one of the replica's claims.
+    pub(crate) fn containing(service: &str, ordinal: u32, claim: &str) -> Option<Self> {
+        let ledger = claim.strip_prefix(&names::ledger_claim(service, ordinal));
+        let app = claim.strip_prefix(&names::app_claim(service, ordinal));
+        let unversioned = app.and_then(|rest| rest.split(".v").next());
+        let number = match ledger.or(unversioned)? {
+            "" => 1,
+            suffix => suffix.strip_prefix(".i")?.parse().ok()?,
+        };
+        let names = Self::new(service, ordinal, number);
+        (ledger.is_none() || names.ledger() == claim).then_some(names)
+    }
+
+    /// The incarnation in the names. Earlier releases gave the names of the first to all.
+    pub(crate) fn number(&self) -> u64 {
+        self.number
+    }
+
+    pub(crate) fn ledger(&self) -> String {
+        names::ledger_claim(&self.service, self.ordinal) + &self.suffix()
+    }
+
+    /// The claim of the app version with that label.
+    pub(crate) fn app(&self, version: &str) -> String {
+        let claim = names::app_claim(&self.service, self.ordinal) + &self.suffix();
+        names::with_version(claim, version)
+    }
+
+    fn suffix(&self) -> String {
+        match self.number {
+            0 | 1 => String::new(),
+            number => format!(".i{number}"),
+        }
+    }
+}
+
+/// The ledger claim that a pod or a pod template mounts.
+pub(crate) fn mounted_ledger(pod: &Value) -> Option<&str> {
+    let mut volumes = pod["spec"]["volumes"].as_array()?.iter();
+    let ledger = volumes.find(|it| it["name"] == "ledger")?;
+    ledger["persistentVolumeClaim"]["claimName"].as_str()
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_proof::INITIAL_VERSION;
+
+    use super::*;
+
+    #[test]
+    fn a_name_says_which_incarnation_its_claim_belongs_to() {
+        let number = |name: &str| Some(ClaimNames::containing("a", 1, name)?.number());
+        for incarnation in [1, 2, 1_000_000] {
+            let names = ClaimNames::new("a", 1, incarnation);
+            for name in [
+                names.ledger(),
+                names.app(INITIAL_VERSION),
+                names.app("v17.2"),
+            ] {
+                assert_eq!(number(&name), Some(incarnation), "{name}");
+            }
+        }
+        for other in [
+            "a-10-ledger",
+            "a-1-ledger-copy",
+            "a-1-ledger.i1",
+            "a-1-app.old",
+        ] {
+            assert_eq!(number(other), None, "{other}");
+        }
+    }
+}

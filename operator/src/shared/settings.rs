@@ -1,0 +1,34 @@
+//! What the operator's own deployment decides.
+
+use super::{digest, names};
+
+/// What the operator's own deployment decides; equal for all services.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// The sidecar image of services that name none.
+    pub sidecar_image: String,
+    /// The names of the pull secrets that every replica's pod gets.
+    pub sidecar_pull_secrets: Vec<String>,
+    /// The name of the operator's own objects, its Service among them.
+    pub operator: String,
+    /// The namespace in which the operator runs.
+    pub namespace: String,
+    /// The certificates, PEM, of the authority that vouches for the enrolment server.
+    pub authority: String,
+}
+
+impl Settings {
+    /// A digest of what the operator itself contributes to every pod.
+    pub fn release(&self) -> String {
+        let version = env!("CARGO_PKG_VERSION");
+        let parts = [version, &self.sidecar_image, &self.enrolment_url()];
+        digest::short(&serde_json::json!([parts, self.sidecar_pull_secrets]))
+    }
+
+    /// Where sidecars enrol.
+    pub fn enrolment_url(&self) -> String {
+        let (operator, namespace) = (&self.operator, &self.namespace);
+        let port = names::ENROLMENT_PORT;
+        format!("https://{operator}.{namespace}.svc:{port}")
+    }
+}

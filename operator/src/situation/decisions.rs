@@ -1,0 +1,191 @@
+//! The decisions that the plan stage makes and the report stage explains.
+//!
+//! Each type is computed in `plan`, by the module that its comment names.
+
+use std::collections::BTreeMap;
+
+use byzantine_config::SecretName;
+use byzantine_proof::{Configuration, SuccessionError};
+
+use crate::action::Action;
+use crate::crd::status::Replacement;
+use crate::crd::switch::SwitchStatus;
+use crate::observe::sizes::Sizes;
+use crate::render::Volume;
+
+/// What is decided about replacements.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Course {
+    /// The replacement as it is to be written to the status.
+    pub replacing: Option<Replacement>,
+    /// How it goes.
+    pub step: Step,
+    /// A revision to be marked as failed, with the reason: ordinal, name, reason.
+    pub failed: Option<(u32, String, String)>,
+}
+
+/// How the replacement of pods goes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Step {
+    /// Every replica runs what it should.
+    #[default]
+    UpToDate,
+    /// This replica's pod is being replaced.
+    Replacing(u32),
+    /// This one is next, when the others are ready and caught up.
+    Waiting(u32),
+    /// Changes to pods are stopped by the user.
+    Paused,
+    /// A revision failed on this replica; nothing goes on until the spec changes.
+    Failed {
+        /// The replica.
+        ordinal: u32,
+        /// What happened.
+        reason: String,
+    },
+    /// The replacement of this replica takes longer than `rollout.timeout`.
+    Overdue(u32),
+}
+
+/// What is to be done about the volumes, and what cannot be done.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Claims {
+    /// Claims to be made or grown.
+    pub actions: Vec<Action>,
+    /// What is wrong, by ordinal.
+    pub troubles: BTreeMap<u32, ClaimTrouble>,
+    /// The incarnation for which each ledger volume was or is made.
+    pub incarnations: BTreeMap<u32, u64>,
+    /// Volumes that cannot become as small as the spec asks, with the size that they have.
+    pub larger: Option<(Volume, String)>,
+}
+
+/// What is wrong with a replica's volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimTrouble {
+    /// The claim of a pinned replica's ledger is gone, and its keys with it.
+    LedgerLost,
+    /// It is being deleted, and goes as soon as no pod uses it.
+    LedgerGoing,
+    /// The volume behind the claim is gone.
+    VolumeLost,
+    /// A claim of that name belongs to something else.
+    Foreign,
+}
+
+/// The reconfiguration that is under way.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Succession {
+    /// What is being changed, and its successor. Absent if nothing differs.
+    pub(crate) next: Option<(Intent, Result<Configuration, Blocker>)>,
+    /// Replicas that are to enrol the keys with which they join.
+    pub(crate) awaited_keys: Vec<u32>,
+    /// Members that are to generate and enrol their next keys.
+    pub(crate) awaited_next_keys: Vec<u32>,
+}
+
+/// A difference between the spec and the current configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Intent {
+    /// This replica has a higher incarnation.
+    Replace(u32),
+    /// The next step towards the spec's sizes.
+    Resize(Sizes),
+    /// All keys are rotated to this generation.
+    Rotate(u64),
+    /// The HTTP settings differ.
+    Http,
+    /// The schedules differ.
+    Schedules,
+    /// The calling paths, the names of the upstreams or the relay's key differ.
+    Outcalls,
+}
+
+/// Why no successor can be approved yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Blocker {
+    /// This replica's sidecar cannot reconfigure.
+    OldSidecar(u32),
+    /// Too few sidecars report the current configuration.
+    Unknown,
+    /// `spec.paused` is set.
+    Paused,
+    /// The service is paused for a switch of the app.
+    Switching,
+    /// The volumes of removed replicas still exist.
+    Leaving,
+    /// These replicas have not enrolled their new keys.
+    Keys(Vec<u32>),
+    /// The successor would be invalid.
+    Invalid(SuccessionError),
+}
+
+/// What is decided about switches.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Switching {
+    /// The latest attempt, as it is to be written to the status.
+    pub(crate) attempt: Option<SwitchStatus>,
+    /// The paused configuration until the members have ordered it, or the end of a hopeless pause.
+    pub(crate) successor: Option<Configuration>,
+    /// Why no attempt begins although the spec has another version or an operation.
+    pub(crate) hold: Option<Hold>,
+    /// Whether the operation in the spec is the one that has led to the serving version.
+    pub(crate) is_applied: bool,
+}
+
+/// Why a new version is not tried yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Hold {
+    /// It could get its state only by a replay, which the spec does not allow.
+    Replay,
+    /// Its settings cannot follow those of the serving version.
+    Settings(byzantine_switch::Hold),
+    /// Its state type would change the user of the sidecar, who owns the ledger.
+    User,
+    /// A conversion would not notice state that the app keeps in its container's own files.
+    WritableRoot,
+    /// Its label cannot be made yet.
+    Unsealed(Unsealed),
+    /// Some replicas run elsewhere, and operators coordinate no switch but a rotation.
+    Distributed,
+    /// No reconfiguration is possible.
+    Blocker(Blocker),
+    /// A replica is unhealthy, or another change is under way.
+    Busy,
+    /// The operation in the spec cannot begin, and nothing begins without it.
+    Operation(Obstacle),
+    /// It was refused, and the spec has not changed since.
+    Refused,
+}
+
+/// Why a new version has no label yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unsealed {
+    /// This replica's sidecar would not check a seal, or knows no readers.
+    OldSidecar(u32),
+    /// A member that is to leave would learn the next secret.
+    Removal,
+    /// Not all replicas report the same next secret.
+    NextSecret(SecretName),
+    /// They do not report the same current one.
+    Secret,
+}
+
+/// Why an operation does not begin, however long one waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// Its ticket is not the current one. No version starts without the operation beside it.
+    Ticket,
+    /// The service's settings rule it out.
+    Terms(byzantine_switch::Hold),
+    /// Some replicas run elsewhere.
+    Distributed,
+    /// This replica's sidecar would hand its files over as in any switch.
+    OldSidecar(u32),
+    /// It is a purge, and the spec has another version.
+    Accompanied,
+    /// It is a purge, and this replica gives this reason against one.
+    Replica(u32, String),
+    /// Its label would be too long.
+    LongLabel,
+}
