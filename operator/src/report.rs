@@ -61,7 +61,7 @@ pub(crate) use stop_and_resume::{cannot_resume, resuming, stopped};
 pub use crate::observe::sidecar_status::*;
 
 /// Everything that the conditions are made from.
-struct Assessment<'a> {
+struct Inputs<'a> {
     situation: &'a Situation<'a>,
     claims: &'a Claims,
     course: &'a Course,
@@ -71,7 +71,7 @@ struct Assessment<'a> {
     switching: Switching,
 }
 
-impl Assessment<'_> {
+impl Inputs<'_> {
     fn count(&self, is: impl Fn(MemberState) -> bool) -> u32 {
         count(self.members.iter().filter(|member| is(member.state)))
     }
@@ -123,7 +123,7 @@ pub(crate) fn status(
     switching: Switching,
     conflicts: &[String],
 ) -> Status {
-    let assessment = Assessment {
+    let inputs = Inputs {
         situation,
         claims,
         course,
@@ -133,19 +133,19 @@ pub(crate) fn status(
         switching,
     };
     let old = situation.observed.status();
-    let mut status = figures(&assessment, &old);
+    let mut status = figures(&inputs, &old);
     let mut conditions = Conditions::new(situation.observed, &old);
-    let convergence = Convergence::of(&assessment);
+    let convergence = Convergence::of(&inputs);
     conditions.set("Ready", &convergence.ready);
-    conditions.set("QuorumAvailable", &quorum_available::quorum(&assessment));
+    conditions.set("QuorumAvailable", &quorum_available::quorum(&inputs));
     conditions.set("Progressing", &convergence.progressing);
-    conditions.set("Degraded", &degraded::degraded(&assessment));
-    conditions.set("KeysPinned", &keys_pinned::pinned(&assessment));
-    conditions.set("RepliesAgree", &replies_agree::replies_agree(&assessment));
+    conditions.set("Degraded", &degraded::degraded(&inputs));
+    conditions.set("KeysPinned", &keys_pinned::pinned(&inputs));
+    conditions.set("RepliesAgree", &replies_agree::replies_agree(&inputs));
     let change = &situation.desired.settings;
     if [change.old.state.kind, change.new.state.kind].contains(&StateType::Directory) {
-        conditions.set("DirectoriesAgree", &directories_agree::agree(&assessment));
-        if let Some(verdict) = ticket::ticket(&assessment) {
+        conditions.set("DirectoriesAgree", &directories_agree::agree(&inputs));
+        if let Some(verdict) = ticket::ticket(&inputs) {
             conditions.set(TICKET_CONDITION, &verdict);
         }
     }
@@ -162,45 +162,45 @@ pub(crate) fn status(
         let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
         conditions.set(REPLAYS_ISOLATED, &verdict);
     }
-    if let Some(verdict) = members_agree::agree(&assessment) {
+    if let Some(verdict) = members_agree::agree(&inputs) {
         conditions.set("MembersAgree", &verdict);
     }
     conditions.set(
         "FaultsIndependent",
-        &faults_independent::independent(&assessment),
+        &faults_independent::independent(&inputs),
     );
     convergence.write(&mut conditions);
     status.conditions = conditions.done();
-    status.phase = Some(phase::phase(&assessment, &status));
-    status.members = assessment.members;
+    status.phase = Some(phase::phase(&inputs, &status));
+    status.members = inputs.members;
     status
 }
 
-fn figures(assessment: &Assessment<'_>, old: &Status) -> Status {
-    let (situation, observed) = (assessment.situation, assessment.situation.observed);
+fn figures(inputs: &Inputs<'_>, old: &Status) -> Status {
+    let (situation, observed) = (inputs.situation, inputs.situation.observed);
     let (sizes, view) = (situation.sizes, observed.facts().view());
     let configured = situation.pinned.configuration.as_ref();
     let behavior = configured.map(|it| it.http().behavior);
     Status {
         observed_generation: observed.service.metadata.generation,
-        change: switch::summary(assessment).unwrap_or_else(|| reconfiguration::summary(assessment)),
+        change: switch::summary(inputs).unwrap_or_else(|| reconfiguration::summary(inputs)),
         replicas: sizes.replicas,
         ready_replicas: situation.ready(),
         fault_tolerance: sizes.faults,
-        faults_left: assessment.faults_left(),
+        faults_left: inputs.faults_left(),
         quorum: sizes.quorum(),
         reply_quorum: sizes.reply_quorum,
         view: view.map(|(view, _)| view).or(old.view),
         primary: view.map(|(_, primary)| primary),
         membership: situation.pinned.membership.clone(),
         key_generation: Some(situation.key_generation()),
-        configuration: reconfiguration::configuration(assessment, switch::successor(assessment)),
+        configuration: reconfiguration::configuration(inputs, switch::successor(inputs)),
         behavior: behavior.or(observed.facts().behavior()).or(old.behavior),
-        app: app_version(assessment, old),
+        app: app_version(inputs, old),
         sidecar_image: sidecar_image(observed),
-        upgrade: Some(situation.upgrade(assessment.course)),
+        upgrade: Some(situation.upgrade(inputs.course)),
         local_members: remote::local_members(situation),
-        replacing: assessment.course.replacing.clone(),
+        replacing: inputs.course.replacing.clone(),
         ..Status::default()
     }
 }
@@ -212,8 +212,8 @@ fn sidecar_image(observed: &Observed) -> String {
 
 /// The version that all replicas without an override run, with the same treatment of HTTP, once a
 /// replica was ready: from then on requests may have been executed.
-fn app_version(assessment: &Assessment<'_>, old: &Status) -> AppVersionStatus {
-    let situation = assessment.situation;
+fn app_version(inputs: &Inputs<'_>, old: &Status) -> AppVersionStatus {
+    let situation = inputs.situation;
     let spec = &situation.observed.service.spec;
     let plain = |ordinal: &u32| AppVersion::is_common(spec, *ordinal);
     let mut assigned = (0..situation.replicas())
@@ -225,13 +225,13 @@ fn app_version(assessment: &Assessment<'_>, old: &Status) -> AppVersionStatus {
     let same = same.map(|(app, _)| app.digest());
     let served = situation.pods.values().any(|pod| pod.ready) || !old.app.revision.is_empty();
     let revision = same.unwrap_or_else(|| old.app.revision.clone());
-    let attempt = assessment.switching.attempt.clone();
+    let attempt = inputs.switching.attempt.clone();
     let switched = attempt.as_ref().filter(|it| it.stage == Stage::Switched);
     let previous = switched.map(|it| it.from.clone());
     AppVersionStatus {
         revision: if served { revision } else { String::new() },
         desired_revision: AppVersion::shared(spec).digest(),
-        switch_sequence: switch::paused_at(assessment).or(old.app.switch_sequence),
+        switch_sequence: switch::paused_at(inputs).or(old.app.switch_sequence),
         switch: attempt,
         previous_version: previous.or_else(|| old.app.previous_version.clone()),
     }

@@ -3,7 +3,7 @@
 use byzantine_status::Cause;
 
 use super::wording::listed;
-use super::{Assessment, Reason, Verdict};
+use super::{Inputs, Reason, Verdict};
 use crate::observe::facts::count;
 use crate::observe::observed::Observed;
 
@@ -23,8 +23,8 @@ pub(super) fn has_no_reader(observed: &Observed, ordinal: u32) -> bool {
 }
 
 /// Cause and next step, if the apps in ready pods leave no quorum that executes every request.
-pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
-    let (situation, quorum) = (assessment.situation, assessment.quorum());
+pub(super) fn outage(inputs: &Inputs<'_>) -> Option<String> {
+    let (situation, quorum) = (inputs.situation, inputs.quorum());
     let observed = situation.observed;
     let claim = observed.facts().claimed(|report| {
         let causes = observed.causes(report.replica);
@@ -52,8 +52,8 @@ pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
 
 /// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped, unless a
 /// remedy keeps that write.
-pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict) -> Verdict {
-    let observed = assessment.situation.observed;
+pub(super) fn naming_stopped_write(inputs: &Inputs<'_>, verdict: Verdict) -> Verdict {
+    let observed = inputs.situation.observed;
     let claim = observed.facts().claimed(|report| {
         let causes = observed.causes(report.replica);
         causes.iter().find_map(Cause::stopped_write)
@@ -63,7 +63,7 @@ pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict
     else {
         return verdict;
     };
-    let quorum = assessment.quorum();
+    let quorum = inputs.quorum();
     let condition = if count(stopped.iter()) >= quorum {
         String::new()
     } else if observed.service.spec.is_distributed() {

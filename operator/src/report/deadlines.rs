@@ -5,7 +5,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::Assessment;
+use super::Inputs;
 use super::reconfiguration::is_reconnecting;
 use crate::crd::status::{Member, MemberState};
 use crate::observe::pod::{PodView, Trouble, is_on_lost_node};
@@ -19,7 +19,7 @@ const MISCONFIGURED: i64 = 60;
 /// Seconds for a pod to disappear or be created, and for peers to connect to a ready one.
 pub(super) const TURNOVER: i64 = 60;
 
-impl Assessment<'_> {
+impl Inputs<'_> {
     /// Seconds since a time; 0 if it is unknown.
     pub(super) fn since(&self, time: Option<i64>) -> i64 {
         time.map_or(0, |time| self.situation.observed.now.saturating_sub(time))

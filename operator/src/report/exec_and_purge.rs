@@ -3,7 +3,7 @@
 use byzantine_config::Operation;
 use byzantine_switch::Attempt;
 
-use super::{Assessment, Reason, Verdict};
+use super::{Inputs, Reason, Verdict};
 use crate::crd::operation::Request;
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::situation::Obstacle;
@@ -33,9 +33,9 @@ pub(super) fn is_passed_dry_run(attempt: &SwitchStatus) -> bool {
 }
 
 /// Condition Progressing after the attempt of a field that is still there has been refused.
-pub(super) fn refused(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let (request, attempt) = (request(assessment)?, assessment.switching.attempt.as_ref()?);
-    let (field, removal) = (request.field(), removal(assessment));
+pub(super) fn refused(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let (request, attempt) = (request(inputs)?, inputs.switching.attempt.as_ref()?);
+    let (field, removal) = (request.field(), removal(inputs));
     if !is_passed_dry_run(attempt) {
         let detail = &attempt.detail;
         let message = format!(
@@ -44,7 +44,7 @@ pub(super) fn refused(assessment: &Assessment<'_>) -> Option<Verdict> {
         return Some(Verdict::no(Reason::SwitchRefused, message));
     }
     // The owner has asked for this halt.
-    let reason = if assessment.situation.desired.held_back.app {
+    let reason = if inputs.situation.desired.held_back.app {
         Reason::Paused
     } else {
         Reason::UpToDate
@@ -57,8 +57,8 @@ pub(super) fn refused(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// Condition Progressing while the field cannot begin, or keeps a new version from beginning.
-pub(super) fn held(assessment: &Assessment<'_>, obstacle: &Obstacle) -> Option<Verdict> {
-    let (field, removal) = (request(assessment)?.field(), removal(assessment));
+pub(super) fn held(inputs: &Inputs<'_>, obstacle: &Obstacle) -> Option<Verdict> {
+    let (field, removal) = (request(inputs)?.field(), removal(inputs));
     let (why, next) = match obstacle {
         Obstacle::Ticket => {
             let message = format!(
@@ -94,9 +94,9 @@ pub(super) fn held(assessment: &Assessment<'_>, obstacle: &Obstacle) -> Option<V
 }
 
 /// Condition Progressing if the spec has a field that does nothing.
-pub(super) fn spent(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let field = request(assessment)?.field();
-    let what = if assessment.switching.is_applied {
+pub(super) fn spent(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let field = request(inputs)?.field();
+    let what = if inputs.switching.is_applied {
         "has taken effect, and does nothing more"
     } else {
         "does nothing, because its ticket is used up or wrong"
@@ -106,13 +106,13 @@ pub(super) fn spent(assessment: &Assessment<'_>) -> Option<Verdict> {
     Some(Verdict::no(Reason::UpToDate, message))
 }
 
-fn request(assessment: &Assessment<'_>) -> Option<Request> {
-    Request::of(&assessment.situation.observed.service)
+fn request(inputs: &Inputs<'_>) -> Option<Request> {
+    Request::of(&inputs.situation.observed.service)
 }
 
 /// Removing only the field would start the version that it was meant to accompany.
-fn removal(assessment: &Assessment<'_>) -> &'static str {
-    if assessment.situation.desired.held_back.app {
+fn removal(inputs: &Inputs<'_>) -> &'static str {
+    if inputs.situation.desired.held_back.app {
         "remove the field and revert the app in one edit"
     } else {
         "remove the field"

@@ -3,7 +3,7 @@
 use kube::ResourceExt as _;
 
 use super::wording::listed;
-use super::{Assessment, Reason, Verdict};
+use super::{Inputs, Reason, Verdict};
 use crate::shared::names;
 
 /// Seconds in which the garbage collector removes the objects of a deleted service.
@@ -19,12 +19,12 @@ pub(super) fn verdict(conflicts: &[String]) -> Verdict {
 }
 
 /// Whether all conflicts are with objects that a deleted service of the same name has just left.
-pub(super) fn awaits_collection(assessment: &Assessment<'_>) -> bool {
-    let observed = assessment.situation.observed;
+pub(super) fn awaits_collection(inputs: &Inputs<'_>) -> bool {
+    let observed = inputs.situation.observed;
     let created = observed.service.creation_timestamp();
     let (name, age) = (
         observed.service.name_any(),
-        assessment.since(created.map(|it| it.0.as_second())),
+        inputs.since(created.map(|it| it.0.as_second())),
     );
     let is_left_over = |conflict: &String| {
         observed.objects.iter().any(|((kind, object), existing)| {
@@ -33,5 +33,5 @@ pub(super) fn awaits_collection(assessment: &Assessment<'_>) -> bool {
                 && existing.controller().is_some()
         })
     };
-    age < GARBAGE_COLLECTION && assessment.conflicts.iter().all(is_left_over)
+    age < GARBAGE_COLLECTION && inputs.conflicts.iter().all(is_left_over)
 }

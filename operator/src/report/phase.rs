@@ -1,6 +1,6 @@
 //! `status.phase`, which summarizes the conditions in one word.
 
-use super::{Assessment, Reason};
+use super::{Inputs, Reason};
 use crate::crd::Status;
 use crate::crd::status::Phase;
 
@@ -10,14 +10,14 @@ pub fn is_unsettled(status: &Status) -> bool {
     !well || status.ready_replicas < status.replicas || status.successor().is_some()
 }
 
-pub(super) fn phase(assessment: &Assessment<'_>, status: &Status) -> Phase {
+pub(super) fn phase(inputs: &Inputs<'_>, status: &Status) -> Phase {
     let is = |kind: &str, value: &str| {
         let mut conditions = status.conditions.iter();
         conditions.any(|condition| condition.type_ == kind && condition.status == value)
     };
-    if assessment.situation.observed.service.spec.paused {
+    if inputs.situation.observed.service.spec.paused {
         Phase::Paused
-    } else if !assessment.is_member() {
+    } else if !inputs.is_member() {
         Phase::Enrolling
     } else if is("Ready", "False") {
         Phase::Unavailable

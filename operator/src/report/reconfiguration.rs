@@ -5,7 +5,7 @@ use byzantine_proof::{Configuration, SuccessionError};
 use byzantine_resource::Schedule;
 
 use super::wording::{self, named};
-use super::{Assessment, Reason, Verdict, losses, remote};
+use super::{Inputs, Reason, Verdict, losses, remote};
 use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
 use crate::observe::sidecar_status::quoted;
 use crate::situation::{Blocker, Intent};
@@ -16,10 +16,10 @@ const RECONNECTION: i64 = 10;
 /// The current configuration, and what the sidecars are asked to do. The `pause` of a switch
 /// takes precedence over any other successor.
 pub(super) fn configuration(
-    assessment: &Assessment<'_>,
+    inputs: &Inputs<'_>,
     pause: Option<SuccessorStatus>,
 ) -> Option<ConfigurationStatus> {
-    let (situation, succession) = (assessment.situation, &assessment.succession);
+    let (situation, succession) = (inputs.situation, &inputs.succession);
     let current = situation.pinned.configuration.as_ref()?;
     let successor = succession.next.as_ref().and_then(|(intent, next)| {
         Some(SuccessorStatus {
@@ -33,7 +33,7 @@ pub(super) fn configuration(
     });
     Some(ConfigurationStatus {
         number: current.number(),
-        since: since(assessment, current),
+        since: since(inputs, current),
         text: current.to_text(),
         successor: pause.or(successor),
         awaited_keys: succession.awaited_keys.clone(),
@@ -42,39 +42,37 @@ pub(super) fn configuration(
     })
 }
 
-fn since(assessment: &Assessment<'_>, current: &Configuration) -> i64 {
-    let observed = assessment.situation.observed;
+fn since(inputs: &Inputs<'_>, current: &Configuration) -> i64 {
+    let observed = inputs.situation.observed;
     let known = observed.status().configuration;
     let known = known.filter(|it| it.number == current.number());
     known.map_or(observed.now, |it| it.since)
 }
 
 /// Whether links may be missing only because each configuration has its own.
-pub(super) fn is_reconnecting(assessment: &Assessment<'_>) -> bool {
-    let observed = assessment.situation.observed;
-    let Some(current) = &assessment.situation.pinned.configuration else {
+pub(super) fn is_reconnecting(inputs: &Inputs<'_>) -> bool {
+    let observed = inputs.situation.observed;
+    let Some(current) = &inputs.situation.pinned.configuration else {
         return false;
     };
     let mut reported = observed.reports.values().flat_map(|it| &it.configuration);
     let is_ending =
         observed.status().successor().is_some() && reported.any(|it| it.number > current.number());
-    is_ending || current.number() > 0 && observed.now - since(assessment, current) < RECONNECTION
+    is_ending || current.number() > 0 && observed.now - since(inputs, current) < RECONNECTION
 }
 
 /// The change that is under way, or the result of the last one, in a few words.
-pub(super) fn summary(assessment: &Assessment<'_>) -> String {
-    let current = assessment.situation.pinned.configuration.as_ref();
-    let Some((intent, next)) = &assessment.succession.next else {
+pub(super) fn summary(inputs: &Inputs<'_>) -> String {
+    let current = inputs.situation.pinned.configuration.as_ref();
+    let Some((intent, next)) = &inputs.succession.next else {
         return current.map_or_default(reached);
     };
     match (intent, next) {
-        _ if losses::quorum(assessment.situation).is_some() => "Held back".to_owned(),
+        _ if losses::quorum(inputs.situation).is_some() => "Held back".to_owned(),
         (_, Err(Blocker::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
         (_, Err(Blocker::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
         (_, Err(_)) => "Held back".to_owned(),
-        _ if remote::approvals(assessment.situation).is_some() => {
-            "Waiting for approvals".to_owned()
-        }
+        _ if remote::approvals(inputs.situation).is_some() => "Waiting for approvals".to_owned(),
         (Intent::Replace(ordinal), _) => format!("r{ordinal} is catching up"),
         (Intent::Resize(sizes), _) => format!("Resizing to {} replicas", sizes.replicas),
         (Intent::Rotate(_), _) => "Rotating keys".to_owned(),
@@ -93,8 +91,8 @@ fn reached(current: &Configuration) -> String {
 }
 
 /// Condition Progressing, if the spec differs from the configuration.
-pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let (intent, next) = assessment.succession.next.as_ref()?;
+pub(super) fn progressing(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let (intent, next) = inputs.succession.next.as_ref()?;
     let what = match intent {
         Intent::Replace(ordinal) => format!("replacing replica {ordinal}"),
         Intent::Resize(sizes) => format!(
@@ -108,8 +106,8 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
     };
     Some(match next {
         Ok(next) => {
-            let message = format!("{what}: {}", ordering(assessment, next));
-            let message = match surprising_schedule(assessment) {
+            let message = format!("{what}: {}", ordering(inputs, next));
+            let message = match surprising_schedule(inputs) {
                 Some(warning) if matches!(intent, Intent::Schedules) => {
                     format!("{message}. Warning: {warning}")
                 }
@@ -122,15 +120,15 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// The warning about the first schedule whose meaning may surprise.
-fn surprising_schedule(assessment: &Assessment<'_>) -> Option<String> {
-    let schedules = assessment.situation.observed.service.view().schedules;
+fn surprising_schedule(inputs: &Inputs<'_>) -> Option<String> {
+    let schedules = inputs.situation.observed.service.view().schedules;
     let warning = schedules.iter().find_map(Schedule::warning)?;
     Some(wording::one_line(&warning))
 }
 
 /// What the members wait for, in the words of the first one that says.
-pub(super) fn ordering(assessment: &Assessment<'_>, next: &Configuration) -> String {
-    let reports = assessment.situation.observed.reports.iter();
+pub(super) fn ordering(inputs: &Inputs<'_>, next: &Configuration) -> String {
+    let reports = inputs.situation.observed.reports.iter();
     let mut details = reports.filter_map(|(ordinal, report)| {
         let own = report.configuration.as_ref().filter(|it| it.member)?;
         let successor = own.successor.as_ref()?;
@@ -138,7 +136,7 @@ pub(super) fn ordering(assessment: &Assessment<'_>, next: &Configuration) -> Str
         waits.then(|| format!(". Replica {ordinal} reports: {}", quoted(&successor.detail)))
     });
     let (number, detail) = (next.number(), details.next().unwrap_or_default());
-    if let Some(approvals) = remote::approvals(assessment.situation) {
+    if let Some(approvals) = remote::approvals(inputs.situation) {
         let digest = next.digest();
         return format!(
             "configuration {number} ({digest}) is not ordered yet: {approvals}{detail}"

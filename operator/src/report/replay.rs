@@ -3,15 +3,15 @@
 //! Only a replica's own sidecar sees its replay, so each report counts for that replica alone.
 
 use super::wording::listed;
-use super::{Assessment, Reason, Verdict, members};
+use super::{Inputs, Reason, Verdict, members};
 use crate::crd::status::{Member, MemberState};
 use crate::observe::pod::Trouble;
 use crate::observe::sidecar_status::quoted;
 
 /// The reason for Degraded, if a replay explains the state of one of these members.
-pub(super) fn reason(assessment: &Assessment<'_>, members: &[&Member]) -> Option<Reason> {
+pub(super) fn reason(inputs: &Inputs<'_>, members: &[&Member]) -> Option<Reason> {
     members.iter().find_map(|member| {
-        let pod = assessment.situation.pods.get(&member.ordinal)?;
+        let pod = inputs.situation.pods.get(&member.ordinal)?;
         match (member.state, pod.trouble.as_ref()?) {
             (MemberState::Diverged, Trouble::ReplayMismatch { .. }) => Some(Reason::ReplayMismatch),
             (MemberState::Rebuilding, Trouble::Replaying { .. }) => Some(Reason::Replaying),
@@ -21,13 +21,13 @@ pub(super) fn reason(assessment: &Assessment<'_>, members: &[&Member]) -> Option
 }
 
 /// `RepliesAgree`, if a mismatch has stopped a replay.
-pub(super) fn mismatch(assessment: &Assessment<'_>) -> Option<Verdict> {
-    assessment.situation.pods.iter().find_map(|(ordinal, pod)| {
+pub(super) fn mismatch(inputs: &Inputs<'_>) -> Option<Verdict> {
+    inputs.situation.pods.iter().find_map(|(ordinal, pod)| {
         let trouble = pod.trouble.as_ref()?;
         matches!(trouble, Trouble::ReplayMismatch { .. }).then(|| {
             let message = format!(
                 "replica {ordinal}: {}",
-                members::described(assessment.situation, *ordinal, trouble)
+                members::described(inputs.situation, *ordinal, trouble)
             );
             Verdict::no(Reason::ReplayMismatch, message)
         })
@@ -35,8 +35,8 @@ pub(super) fn mismatch(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// `RepliesAgree`, if a replay continued after differences.
-pub(super) fn differences(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let reports = assessment.situation.observed.reports.iter();
+pub(super) fn differences(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let reports = inputs.situation.observed.reports.iter();
     let differing: Vec<_> = reports
         .filter_map(|(ordinal, report)| Some((ordinal, report.app.replay_differences.as_ref()?)))
         .collect();

@@ -2,7 +2,7 @@
 
 use byzantine_resource::CONFIRM_CONVERSION_ANNOTATION;
 
-use super::{Assessment, Reason, Verdict, exec_and_purge, reconfiguration, remote};
+use super::{Inputs, Reason, Verdict, exec_and_purge, reconfiguration, remote};
 use crate::crd::status::SuccessorStatus;
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::observe::facts::count;
@@ -25,8 +25,8 @@ const WRITABLE_ROOT: &str = "the new state type is held back: the trial would no
     securityContext.readOnlyRootFilesystem to true, or revert the change";
 
 /// The paused configuration for the sidecars. They approve it only after the trial.
-pub(super) fn successor(assessment: &Assessment<'_>) -> Option<SuccessorStatus> {
-    let switching = &assessment.switching;
+pub(super) fn successor(inputs: &Inputs<'_>) -> Option<SuccessorStatus> {
+    let switching = &inputs.switching;
     Some(SuccessorStatus {
         text: switching.successor.as_ref()?.to_text(),
         approved: switching.attempt.as_ref()?.stage == Stage::Pausing,
@@ -35,21 +35,17 @@ pub(super) fn successor(assessment: &Assessment<'_>) -> Option<SuccessorStatus> 
 }
 
 /// The last sequence before the pause, while the service is paused.
-pub(super) fn paused_at(assessment: &Assessment<'_>) -> Option<u64> {
-    let current = assessment.situation.pinned.configuration.as_ref()?;
+pub(super) fn paused_at(inputs: &Inputs<'_>) -> Option<u64> {
+    let current = inputs.situation.pinned.configuration.as_ref()?;
     current.switch()?;
-    assessment
-        .situation
-        .observed
-        .facts()
-        .start(current.number())
+    inputs.situation.observed.facts().start(current.number())
 }
 
 /// The stage in a few words, if a switch is the latest change.
-pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
-    let hold = assessment.switching.hold.as_ref();
-    let attempt = assessment.switching.attempt.as_ref();
-    if !attempt.is_some_and(SwitchStatus::is_active) && assessment.succession.next.is_some() {
+pub(super) fn summary(inputs: &Inputs<'_>) -> Option<String> {
+    let hold = inputs.switching.hold.as_ref();
+    let attempt = inputs.switching.attempt.as_ref();
+    if !attempt.is_some_and(SwitchStatus::is_active) && inputs.succession.next.is_some() {
         return None;
     }
     match hold {
@@ -59,9 +55,9 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
         Some(Hold::Refused) | None => {}
         Some(_) => return Some("Held back".to_owned()),
     }
-    let (attempt, current) = attempt.zip(assessment.situation.pinned.configuration.as_ref())?;
-    let status = assessment.situation.observed.status();
-    let sequence = paused_at(assessment).or(status.app.switch_sequence);
+    let (attempt, current) = attempt.zip(inputs.situation.pinned.configuration.as_ref())?;
+    let status = inputs.situation.observed.status();
+    let sequence = paused_at(inputs).or(status.app.switch_sequence);
     match (
         attempt.stage,
         sequence.filter(|_| current.switch().is_some()),
@@ -82,9 +78,9 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
 }
 
 /// Condition Progressing during an attempt.
-pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let attempt = assessment.switching.attempt.as_ref()?;
-    let message = match (attempt.stage, &assessment.switching.successor) {
+pub(super) fn under_way(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let attempt = inputs.switching.attempt.as_ref()?;
+    let message = match (attempt.stage, &inputs.switching.successor) {
         (Stage::Preparing, _) => {
             "the old version is preparing for a trial of the new one".to_owned()
         }
@@ -95,13 +91,13 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
         (Stage::Pausing, Some(next)) if next.switch().is_none() => {
             "no quorum can hand over the same snapshot, so the pause is being ended".to_owned()
         }
-        (Stage::Pausing, Some(next)) if attempt.trial >= assessment.situation.sizes.replicas => {
-            reconfiguration::ordering(assessment, next)
+        (Stage::Pausing, Some(next)) if attempt.trial >= inputs.situation.sizes.replicas => {
+            reconfiguration::ordering(inputs, next)
         }
         (Stage::Pausing, Some(next)) => {
             format!(
                 "the trial passed; {}",
-                reconfiguration::ordering(assessment, next)
+                reconfiguration::ordering(inputs, next)
             )
         }
         (Stage::Pausing, None) => "requests wait while the old version takes a snapshot".to_owned(),
@@ -116,8 +112,8 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// Condition Progressing if the spec has another version and no attempt is under way.
-pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
-    Some(match assessment.switching.hold.as_ref()? {
+pub(super) fn held(inputs: &Inputs<'_>) -> Option<Verdict> {
+    Some(match inputs.switching.hold.as_ref()? {
         Hold::Replay => Verdict::no(Reason::Stalled, NEEDS_REPLAY),
         Hold::Settings(hold) => {
             let next = hold.next_step();
@@ -126,7 +122,7 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
         }
         Hold::User => Verdict::no(Reason::Stalled, OTHER_USER),
         Hold::WritableRoot => Verdict::no(Reason::Stalled, WRITABLE_ROOT),
-        Hold::Unsealed(why) => unsealed(assessment, *why),
+        Hold::Unsealed(why) => unsealed(inputs, *why),
         Hold::Distributed => Verdict::no(Reason::Stalled, remote::NO_SWITCH),
         Hold::Blocker(blocker) => reconfiguration::blocked("switching the app", blocker),
         Hold::Busy => Verdict::yes(
@@ -134,9 +130,9 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
             "the app will be switched once all replicas are ready and caught up. Next: if this \
              persists, see status.members",
         ),
-        Hold::Operation(obstacle) => exec_and_purge::held(assessment, obstacle)?,
-        Hold::Refused => exec_and_purge::refused(assessment).or_else(|| {
-            let detail = &assessment.switching.attempt.as_ref()?.detail;
+        Hold::Operation(obstacle) => exec_and_purge::held(inputs, obstacle)?,
+        Hold::Refused => exec_and_purge::refused(inputs).or_else(|| {
+            let detail = &inputs.switching.attempt.as_ref()?.detail;
             let message = format!(
                 "the new app version was refused, and the old one serves: {detail}. Next: correct \
                  or revert the app; any change of the spec starts another attempt"
@@ -146,7 +142,7 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
     })
 }
 
-fn unsealed(assessment: &Assessment<'_>, why: Unsealed) -> Verdict {
+fn unsealed(inputs: &Inputs<'_>, why: Unsealed) -> Verdict {
     match why {
         Unsealed::OldSidecar(ordinal) => {
             let message = format!(
@@ -161,8 +157,8 @@ fn unsealed(assessment: &Assessment<'_>, why: Unsealed) -> Verdict {
             "the secret will be rotated once the members that are to leave are gone",
         ),
         Unsealed::NextSecret(name) => {
-            let secret = names::later_secret(&assessment.situation.subject().name(), name);
-            let next = if assessment.situation.is_remote(0) {
+            let secret = names::later_secret(&inputs.situation.subject().name(), name);
+            let next = if inputs.situation.is_remote(0) {
                 "copy it from the cluster of replica 0"
             } else {
                 "if this lasts for more than two minutes, restart the pods"
@@ -181,8 +177,8 @@ fn unsealed(assessment: &Assessment<'_>, why: Unsealed) -> Verdict {
 }
 
 /// What the owner has yet to do about a conversion, if f+1 replicas say so.
-pub(super) fn unconfirmed(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let situation = assessment.situation;
+pub(super) fn unconfirmed(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let situation = inputs.situation;
     let label = situation.pinned.configuration.as_ref()?.app();
     let directories = situation.observed.reports.values();
     let directories = directories.filter_map(|it| it.directory.as_ref());

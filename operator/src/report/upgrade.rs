@@ -1,13 +1,13 @@
 //! Condition Progressing while the service waits to be upgraded to the operator's release.
 
-use super::{Assessment, Reason, Verdict};
+use super::{Inputs, Reason, Verdict};
 use crate::crd::upgrade::UpgradeStage;
 use crate::shared::names;
 
 /// Why the pods are not upgraded yet, if they wait.
-pub(super) fn waiting(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let situation = assessment.situation;
-    let upgrade = situation.upgrade(assessment.course);
+pub(super) fn waiting(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let situation = inputs.situation;
+    let upgrade = situation.upgrade(inputs.course);
     match upgrade.stage {
         UpgradeStage::Waiting => Some(Verdict::no(
             Reason::UpgradePending,

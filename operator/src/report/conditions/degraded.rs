@@ -5,20 +5,20 @@ use byzantine_status::Cause;
 use super::quorum_available;
 use crate::crd::status::{Member, MemberState};
 use crate::observe::facts::count;
-use crate::report::{Assessment, Reason, Verdict, app_failures, replay};
+use crate::report::{Inputs, Reason, Verdict, app_failures, replay};
 use crate::situation::ClaimTrouble;
 
 /// Whether a replica is not as it should be.
-pub(in crate::report) fn degraded(assessment: &Assessment<'_>) -> Verdict {
-    if !assessment.is_member() {
+pub(in crate::report) fn degraded(inputs: &Inputs<'_>) -> Verdict {
+    if !inputs.is_member() {
         let message = "the service has not started yet; see the Ready condition";
         return Verdict::unknown(Reason::AllHealthy, message);
     }
-    if let Some(full) = full_ledger(assessment) {
+    if let Some(full) = full_ledger(inputs) {
         return Verdict::yes(Reason::LedgerFull, full);
     }
-    let verdict = replicas(assessment);
-    let Some(full) = full_app_volume(assessment) else {
+    let verdict = replicas(inputs);
+    let Some(full) = full_app_volume(inputs) else {
         return verdict;
     };
     if matches!(verdict.reason, Reason::AllHealthy | Reason::ReplicaStarting) {
@@ -30,8 +30,8 @@ pub(in crate::report) fn degraded(assessment: &Assessment<'_>) -> Verdict {
 }
 
 /// The worst finding about the replicas, apart from their free space.
-fn replicas(assessment: &Assessment<'_>) -> Verdict {
-    if let Some(unknown) = quorum_available::no_reports(assessment) {
+fn replicas(inputs: &Inputs<'_>) -> Verdict {
+    if let Some(unknown) = quorum_available::no_reports(inputs) {
         return unknown;
     }
     let order = [
@@ -41,28 +41,28 @@ fn replicas(assessment: &Assessment<'_>) -> Verdict {
         (MemberState::Rebuilding, Reason::ReplicaLagging),
         (MemberState::CatchingUp, Reason::ReplicaLagging),
     ];
-    let unwell = assessment.members.iter();
+    let unwell = inputs.members.iter();
     let unwell = unwell.filter(|member| order.iter().any(|(state, _)| member.state == *state));
-    let (starting, failing): (Vec<_>, Vec<_>) = unwell.partition(|it| assessment.is_starting(it));
+    let (starting, failing): (Vec<_>, Vec<_>) = unwell.partition(|it| inputs.is_starting(it));
     for (state, reason) in order {
         let of = failing.iter().filter(|member| member.state == state);
         let of: Vec<&Member> = of.copied().collect();
         if !of.is_empty() {
-            let reason = replay::reason(assessment, &of).unwrap_or(reason);
+            let reason = replay::reason(inputs, &of).unwrap_or(reason);
             return Verdict::yes(reason, listed(&of));
         }
     }
-    if let Some(outage) = app_failures::outage(assessment) {
+    if let Some(outage) = app_failures::outage(inputs) {
         return Verdict::yes(Reason::AppUnhealthy, outage);
     }
-    if let Some(deleted) = deleted_ledger(assessment) {
+    if let Some(deleted) = deleted_ledger(inputs) {
         return Verdict::yes(Reason::KeyChanged, deleted);
     }
-    let impaired: Vec<&Member> = assessment.impaired().collect();
+    let impaired: Vec<&Member> = inputs.impaired().collect();
     if !impaired.is_empty() {
         return Verdict::yes(Reason::AppUnhealthy, listed(&impaired));
     }
-    if let Some(reason) = replay::reason(assessment, &starting) {
+    if let Some(reason) = replay::reason(inputs, &starting) {
         return Verdict::yes(reason, listed(&starting));
     }
     if !starting.is_empty() {
@@ -96,17 +96,17 @@ fn listed(members: &[&Member]) -> String {
 }
 
 /// Replicas that still serve, and lose their keys as soon as their pods stop.
-fn deleted_ledger(assessment: &Assessment<'_>) -> Option<String> {
+fn deleted_ledger(inputs: &Inputs<'_>) -> Option<String> {
     let is_deleted = |member: &&Member| {
-        assessment.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
+        inputs.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
     };
-    let each = assessment.members.iter().filter(is_deleted);
+    let each = inputs.members.iter().filter(is_deleted);
     let each: Vec<_> = each
         .map(|it| format!("replica {}: {}", it.ordinal, it.message))
         .collect();
     let risk = match each.len() {
         0 => return None,
-        _ if count(each.iter()) + assessment.quorum() > assessment.situation.sizes.replicas => {
+        _ if count(each.iter()) + inputs.quorum() > inputs.situation.sizes.replicas => {
             "the quorum is lost for good if these pods stop, so retain their volumes first; "
         }
         _ => "",
@@ -115,8 +115,8 @@ fn deleted_ledger(assessment: &Assessment<'_>) -> Option<String> {
 }
 
 /// A sidecar that says its disk is full says so about itself only.
-fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
-    let observed = assessment.situation.observed;
+fn full_ledger(inputs: &Inputs<'_>) -> Option<String> {
+    let observed = inputs.situation.observed;
     let ordinal = observed.reporter_of(&Cause::DiskFull)?;
     Some(format!(
         "replica {ordinal} reports that its ledger volume is nearly full. Next: increase \
@@ -125,8 +125,8 @@ fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
     ))
 }
 
-fn full_app_volume(assessment: &Assessment<'_>) -> Option<String> {
-    let observed = assessment.situation.observed;
+fn full_app_volume(inputs: &Inputs<'_>) -> Option<String> {
+    let observed = inputs.situation.observed;
     let ordinal = observed.reporter_of(&Cause::AppVolumeFull)?;
     Some(format!(
         "replica {ordinal} reports that its app's volume is nearly full, and rejects most writes. \

@@ -6,14 +6,14 @@ use byzantine_status::inert;
 
 use crate::observe::sidecar_status::quoted;
 use crate::report::wording::listed;
-use crate::report::{Assessment, Reason, Verdict};
+use crate::report::{Inputs, Reason, Verdict};
 
 /// The most files that a message names.
 const NAMED_FILES: usize = 5;
 
 /// Whether the apps have equal files at restart points.
-pub(in crate::report) fn agree(assessment: &Assessment<'_>) -> Verdict {
-    let reports = assessment.situation.observed.reports.iter();
+pub(in crate::report) fn agree(inputs: &Inputs<'_>) -> Verdict {
+    let reports = inputs.situation.observed.reports.iter();
     let differing: Vec<_> = reports
         .filter_map(|(ordinal, report)| {
             let difference = report.directory.as_ref()?.difference.as_ref()?;

@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::report::{Assessment, Reason, Verdict};
+use crate::report::{Inputs, Reason, Verdict};
 
 /// Whether replicas share a node, a zone or an image that may change under them.
-pub(in crate::report) fn independent(assessment: &Assessment<'_>) -> Verdict {
-    let f = assessment.situation.sizes.faults;
-    if assessment.situation.sizes.replicas == 1 {
-        return images(assessment);
+pub(in crate::report) fn independent(inputs: &Inputs<'_>) -> Verdict {
+    let f = inputs.situation.sizes.faults;
+    if inputs.situation.sizes.replicas == 1 {
+        return images(inputs);
     }
-    if let Some((node, count)) = most_shared(&nodes(assessment)).filter(|(_, count)| *count > f) {
+    if let Some((node, count)) = most_shared(&nodes(inputs)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes \
              if there are too few, and move a replica with kubectl byz replace"
         );
         return Verdict::no(Reason::SharedNode, message);
     }
-    if let Some((zone, count)) = most_shared(&zones(assessment)).filter(|(_, count)| *count > f) {
+    if let Some((zone, count)) = most_shared(&zones(inputs)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run in zone {zone}, but only {f} may fail at a time. Next: add nodes \
              in other zones if there are too few, set spec.template.topologySpreadConstraints, and \
@@ -25,21 +25,21 @@ pub(in crate::report) fn independent(assessment: &Assessment<'_>) -> Verdict {
         );
         return Verdict::no(Reason::SharedZone, message);
     }
-    images(assessment)
+    images(inputs)
 }
 
-fn nodes(assessment: &Assessment<'_>) -> Vec<String> {
-    let pods = assessment.situation.pods.values();
+fn nodes(inputs: &Inputs<'_>) -> Vec<String> {
+    let pods = inputs.situation.pods.values();
     pods.filter_map(|pod| pod.node.clone()).collect()
 }
 
 /// The zones of the pods, if the cluster is known to have more than one.
-fn zones(assessment: &Assessment<'_>) -> Vec<String> {
-    let known = &assessment.situation.observed.zones;
+fn zones(inputs: &Inputs<'_>) -> Vec<String> {
+    let known = &inputs.situation.observed.zones;
     if known.values().collect::<BTreeSet<_>>().len() < 2 {
         return Vec::new();
     }
-    let nodes = nodes(assessment);
+    let nodes = nodes(inputs);
     nodes
         .iter()
         .filter_map(|node| known.get(node).cloned())
@@ -55,8 +55,8 @@ fn most_shared(places: &[String]) -> Option<(String, u32)> {
     Some((most.0.clone(), most.1))
 }
 
-fn images(assessment: &Assessment<'_>) -> Verdict {
-    let situation = assessment.situation;
+fn images(inputs: &Inputs<'_>) -> Verdict {
+    let situation = inputs.situation;
     let mut running: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (ordinal, pod) in &situation.pods {
         let revision = situation.revisions.named(*ordinal, &pod.revision);
@@ -84,7 +84,7 @@ fn images(assessment: &Assessment<'_>) -> Verdict {
         );
         return Verdict::no(Reason::ImageNotPinned, message);
     }
-    let message = if zones(assessment).is_empty() {
+    let message = if zones(inputs).is_empty() {
         "no node runs more than faultTolerance replicas; no second zone is known"
     } else {
         "no node or zone runs more than faultTolerance replicas"

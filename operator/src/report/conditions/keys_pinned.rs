@@ -4,47 +4,47 @@ use byzantine_proof::Configuration;
 
 use crate::observe::sidecar_status::EnrolmentState;
 use crate::report::wording::awaiting_keys;
-use crate::report::{Assessment, Reason, Verdict};
+use crate::report::{Inputs, Reason, Verdict};
 use crate::situation::ClaimTrouble;
 
 /// Whose keys are missing or wrong.
-pub(in crate::report) fn pinned(assessment: &Assessment<'_>) -> Verdict {
-    let lost = assessment.claims.troubles.iter();
+pub(in crate::report) fn pinned(inputs: &Inputs<'_>) -> Verdict {
+    let lost = inputs.claims.troubles.iter();
     let mut lost = lost.filter(|(_, trouble)| {
         matches!(trouble, ClaimTrouble::LedgerLost | ClaimTrouble::VolumeLost)
     });
     if let Some((ordinal, _)) = lost.next() {
-        return Verdict::no(Reason::KeyChanged, message_of(assessment, *ordinal));
+        return Verdict::no(Reason::KeyChanged, message_of(inputs, *ordinal));
     }
-    if let Some(verdict) = reported(assessment).or_else(|| foreign(assessment)) {
+    if let Some(verdict) = reported(inputs).or_else(|| foreign(inputs)) {
         return verdict;
     }
-    let mut members = 0..assessment.situation.sizes.replicas;
-    if let Some(guest) = members.find(|it| assessment.situation.is_outside(*it)) {
-        return Verdict::no(Reason::WaitingForReplica, message_of(assessment, guest));
+    let mut members = 0..inputs.situation.sizes.replicas;
+    if let Some(guest) = members.find(|it| inputs.situation.is_outside(*it)) {
+        return Verdict::no(Reason::WaitingForReplica, message_of(inputs, guest));
     }
-    if assessment.is_member() {
+    if inputs.is_member() {
         let message = "the keys of all replicas are pinned and unchanged";
         return Verdict::yes(Reason::AllPinned, message);
     }
     let (all, keys) = (
-        0..assessment.situation.replicas(),
-        &assessment.situation.pinned.keys,
+        0..inputs.situation.replicas(),
+        &inputs.situation.pinned.keys,
     );
     let missing = all.filter(|it| !keys.contains_key(it));
     Verdict::no(Reason::WaitingForReplica, awaiting_keys(missing))
 }
 
-fn message_of(assessment: &Assessment<'_>, ordinal: u32) -> String {
-    let mut members = assessment.members.iter();
+fn message_of(inputs: &Inputs<'_>, ordinal: u32) -> String {
+    let mut members = inputs.members.iter();
     let member = members.find(|member| member.ordinal == ordinal);
     let message = member.map_or("", |member| &member.message);
     format!("replica {ordinal}: {message}")
 }
 
 /// What sidecars say about their own keys.
-fn reported(assessment: &Assessment<'_>) -> Option<Verdict> {
-    assessment
+fn reported(inputs: &Inputs<'_>) -> Option<Verdict> {
+    inputs
         .situation
         .observed
         .reports
@@ -65,12 +65,9 @@ fn reported(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// A sidecar that runs with the membership of another service of the same name.
-fn foreign(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let current = assessment.situation.pinned.current()?;
-    let (mut reports, text) = (
-        assessment.situation.observed.reports.iter(),
-        current.to_text(),
-    );
+fn foreign(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let current = inputs.situation.pinned.current()?;
+    let (mut reports, text) = (inputs.situation.observed.reports.iter(), current.to_text());
     let (ordinal, _) = reports.find(|(_, report)| {
         let own = report.configuration.as_ref();
         let own = own.filter(|it| !it.text.ends_with(&text));

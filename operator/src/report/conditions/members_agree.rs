@@ -1,7 +1,7 @@
 //! The condition `MembersAgree`: whether `spec.members` matches the membership and the local replicas.
 
 use crate::report::wording::named;
-use crate::report::{Assessment, Reason, Verdict};
+use crate::report::{Inputs, Reason, Verdict};
 use crate::shared::names;
 use crate::situation::{Difference, Fingerprints, GenesisBlocker, Situation};
 
@@ -9,8 +9,8 @@ const EXCHANGE: &str = "Next: send status.localMembers to their administrators, 
     entries into spec.members";
 
 /// The condition `MembersAgree`, if the service has or had remote members.
-pub(in crate::report) fn agree(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let situation = assessment.situation;
+pub(in crate::report) fn agree(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let situation = inputs.situation;
     let conditions = situation.observed.status().conditions;
     let had = conditions.iter().any(|it| it.type_ == "MembersAgree");
     if !had && !situation.observed.service.spec.is_distributed() {
@@ -22,13 +22,13 @@ pub(in crate::report) fn agree(assessment: &Assessment<'_>) -> Option<Verdict> {
 }
 
 /// What keeps a service with remote members from starting.
-pub(super) fn obstacle(assessment: &Assessment<'_>) -> Option<Verdict> {
-    agree(assessment).filter(|it| !assessment.is_member() && it.reason != Reason::MembersMatch)
+pub(super) fn obstacle(inputs: &Inputs<'_>) -> Option<Verdict> {
+    agree(inputs).filter(|it| !inputs.is_member() && it.reason != Reason::MembersMatch)
 }
 
 /// A difference that only an administrator can remove.
-pub(super) fn stall(assessment: &Assessment<'_>) -> Option<Verdict> {
-    agree(assessment).filter(|it| it.reason == Reason::MembersDiffer)
+pub(super) fn stall(inputs: &Inputs<'_>) -> Option<Verdict> {
+    agree(inputs).filter(|it| it.reason == Reason::MembersDiffer)
 }
 
 fn mismatch(situation: &Situation<'_>) -> Option<Verdict> {

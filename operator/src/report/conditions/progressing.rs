@@ -2,63 +2,54 @@
 
 use crate::render::Volume;
 use crate::report::{
-    Assessment, Reason, Verdict, exec_and_purge, losses, members, reconfiguration, switch, upgrade,
+    Inputs, Reason, Verdict, exec_and_purge, losses, members, reconfiguration, switch, upgrade,
 };
 use crate::shared::names;
 use crate::shared::object::Kind;
 use crate::situation::Step;
 
 /// Whether a change is coming in, and what keeps it.
-pub(super) fn progressing(assessment: &Assessment<'_>) -> Verdict {
-    if let Some(lost) = losses::quorum(assessment.situation) {
+pub(super) fn progressing(inputs: &Inputs<'_>) -> Verdict {
+    if let Some(lost) = losses::quorum(inputs.situation) {
         return Verdict::no(Reason::Stalled, lost.message);
     }
-    if let Some(verdict) = switch::under_way(assessment) {
+    if let Some(verdict) = switch::under_way(inputs) {
         return verdict;
     }
     // A rollout that waits for a replica may be waiting for its replacement.
-    if matches!(assessment.course.step, Step::UpToDate | Step::Waiting(_))
-        && let Some(verdict) = reconfiguration::progressing(assessment)
+    if matches!(inputs.course.step, Step::UpToDate | Step::Waiting(_))
+        && let Some(verdict) = reconfiguration::progressing(inputs)
     {
         return verdict;
     }
-    match &assessment.course.step {
+    match &inputs.course.step {
         Step::Paused => Verdict::no(
             Reason::Paused,
             "rollouts are suspended by spec.paused. Next: set it to false to resume",
         ),
         Step::Failed { ordinal, reason } => {
-            Verdict::no(Reason::Stalled, failed(assessment, *ordinal, reason))
+            Verdict::no(Reason::Stalled, failed(inputs, *ordinal, reason))
         }
-        Step::Overdue(ordinal) => Verdict::no(Reason::Stalled, overdue(assessment, *ordinal)),
-        Step::Replacing(ordinal) => replacing(assessment, *ordinal),
+        Step::Overdue(ordinal) => Verdict::no(Reason::Stalled, overdue(inputs, *ordinal)),
+        Step::Replacing(ordinal) => replacing(inputs, *ordinal),
         Step::Waiting(ordinal) => Verdict::yes(Reason::WaitingForCatchUp, waiting(*ordinal)),
-        Step::UpToDate if !assessment.is_member() => {
+        Step::UpToDate if !inputs.is_member() => {
             Verdict::yes(Reason::Enrolling, "the replicas are enrolling their keys")
         }
-        Step::UpToDate => {
-            switch::held(assessment).unwrap_or_else(|| match &assessment.claims.larger {
-                Some(larger) => {
-                    Verdict::no(Reason::Stalled, format!("held back: {}", smaller(larger)))
-                }
-                None => unretained_secret(assessment)
-                    .or_else(|| upgrade::waiting(assessment))
-                    .or_else(|| switch::unconfirmed(assessment))
-                    .or_else(|| exec_and_purge::spent(assessment))
-                    .unwrap_or_else(|| {
-                        Verdict::no(Reason::UpToDate, "all replicas are up to date")
-                    }),
-            })
-        }
+        Step::UpToDate => switch::held(inputs).unwrap_or_else(|| match &inputs.claims.larger {
+            Some(larger) => Verdict::no(Reason::Stalled, format!("held back: {}", smaller(larger))),
+            None => unretained_secret(inputs)
+                .or_else(|| upgrade::waiting(inputs))
+                .or_else(|| switch::unconfirmed(inputs))
+                .or_else(|| exec_and_purge::spent(inputs))
+                .unwrap_or_else(|| Verdict::no(Reason::UpToDate, "all replicas are up to date")),
+        }),
     }
 }
 
 /// The retention became `Retain`, but the resource is the Secret's only owner.
-fn unretained_secret(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let (observed, name) = (
-        assessment.situation.observed,
-        assessment.situation.subject().name(),
-    );
+fn unretained_secret(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let (observed, name) = (inputs.situation.observed, inputs.situation.subject().name());
     let (secret, warning) = (names::secret(&name), names::secret_warning(&name));
     let map = observed.object(Kind::ConfigMap, &warning)?;
     let patch = r#"{"metadata":{"ownerReferences":null}}"#;
@@ -72,10 +63,10 @@ fn unretained_secret(assessment: &Assessment<'_>) -> Option<Verdict> {
         .then(|| Verdict::no(Reason::Stalled, message))
 }
 
-fn replacing(assessment: &Assessment<'_>, ordinal: u32) -> Verdict {
-    let pod = assessment.situation.pods.get(&ordinal);
+fn replacing(inputs: &Inputs<'_>, ordinal: u32) -> Verdict {
+    let pod = inputs.situation.pods.get(&ordinal);
     let back = pod.is_some_and(|pod| pod.ready && !pod.going);
-    let turn = assessment.course.replacing.as_ref();
+    let turn = inputs.course.replacing.as_ref();
     let new = pod
         .zip(turn)
         .is_some_and(|(pod, turn)| pod.revision == turn.revision);
@@ -97,14 +88,14 @@ fn waiting(ordinal: u32) -> String {
     )
 }
 
-fn failed(assessment: &Assessment<'_>, ordinal: u32, reason: &str) -> String {
-    if assessment.situation.outvoted() == Some(ordinal) && assessment.course.replacing.is_none() {
+fn failed(inputs: &Inputs<'_>, ordinal: u32, reason: &str) -> String {
+    if inputs.situation.outvoted() == Some(ordinal) && inputs.course.replacing.is_none() {
         return format!(
             "the rollout stopped at replica {ordinal}: {reason}. Next: revert the app; once all \
              replicas run the old version, apply the new one with spec.rollout.app: Switch"
         );
     }
-    let back = assessment.course.replacing.is_some();
+    let back = inputs.course.replacing.is_some();
     let now = if back {
         "it is being rolled back to"
     } else {
@@ -117,12 +108,12 @@ fn failed(assessment: &Assessment<'_>, ordinal: u32, reason: &str) -> String {
     )
 }
 
-fn overdue(assessment: &Assessment<'_>, ordinal: u32) -> String {
-    let pod = assessment.situation.pods.get(&ordinal);
+fn overdue(inputs: &Inputs<'_>, ordinal: u32) -> String {
+    let pod = inputs.situation.pods.get(&ordinal);
     let trouble = pod.and_then(|pod| pod.trouble.as_ref());
     let cause = trouble.map_or_else(
         || "it has not restarted or caught up yet".to_owned(),
-        |it| members::described(assessment.situation, ordinal, it),
+        |it| members::described(inputs.situation, ordinal, it),
     );
     format!(
         "replacing replica {ordinal} exceeded spec.rollout.timeout: {cause}. No further replica is \

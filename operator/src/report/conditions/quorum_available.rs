@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::observe::facts::count;
 use crate::report::reconfiguration::is_reconnecting;
-use crate::report::{Assessment, Reason, Verdict, app_failures, losses, members};
+use crate::report::{Inputs, Reason, Verdict, app_failures, losses, members};
 use crate::shared::names;
 
 /// Seconds for which an overloaded node, or a throttled operator, may explain missing reports.
@@ -14,26 +14,26 @@ const SILENCE: i64 = 30;
 const LASTING: &str = "still ";
 
 /// Whether requests can be ordered, and whether another fault would stop that.
-pub(in crate::report) fn quorum(assessment: &Assessment<'_>) -> Verdict {
+pub(in crate::report) fn quorum(inputs: &Inputs<'_>) -> Verdict {
     let (voting, quorum, n) = (
-        voting(assessment),
-        assessment.quorum(),
-        assessment.situation.sizes.replicas,
+        voting(inputs),
+        inputs.quorum(),
+        inputs.situation.sizes.replicas,
     );
-    let f = assessment.situation.sizes.faults;
-    if let Some(lost) = losses::quorum(assessment.situation) {
+    let f = inputs.situation.sizes.faults;
+    if let Some(lost) = losses::quorum(inputs.situation) {
         return Verdict::no(Reason::TooFewReplicas, lost.message);
     }
-    if let Some(unknown) = no_reports(assessment) {
+    if let Some(unknown) = no_reports(inputs) {
         return unknown;
     }
-    if let Some(outage) = app_failures::outage(assessment) {
+    if let Some(outage) = app_failures::outage(inputs) {
         return Verdict::no(Reason::TooFewReplicas, outage);
     }
     // A sidecar without a working app has links, but cannot certify a response.
-    let pods = assessment.situation.pods.range(..n);
+    let pods = inputs.situation.pods.range(..n);
     let voting = voting.min(n - count(pods.filter(|(_, pod)| !pod.ready)));
-    if !assessment.is_member() || voting < quorum {
+    if !inputs.is_member() || voting < quorum {
         let message = format!(
             "{voting} of {n} replicas are participating in consensus; {quorum} are needed. Next: \
              check status.members and restore the unhealthy replicas"
@@ -44,13 +44,13 @@ pub(in crate::report) fn quorum(assessment: &Assessment<'_>) -> Verdict {
         let message = "the only replica is serving; as a single provider, it tolerates no fault";
         return Verdict::yes(Reason::QuorumHealthy, message);
     }
-    if assessment.unwell() >= f {
+    if inputs.unwell() >= f {
         let message = format!(
             "requests are being ordered, but {} of {n} replicas are unhealthy and faultTolerance \
              is {f}: one more fault can stop the service. Next: check status.members and restore \
              the unhealthy \
              replicas",
-            assessment.unwell()
+            inputs.unwell()
         );
         return Verdict::yes(Reason::BudgetSpent, message);
     }
@@ -61,23 +61,23 @@ pub(in crate::report) fn quorum(assessment: &Assessment<'_>) -> Verdict {
 }
 
 /// Replicas that f+1 others reach. Around a reconfiguration, ready ones count too.
-pub(super) fn voting(assessment: &Assessment<'_>) -> u32 {
-    let facts = assessment.situation.observed.facts();
-    let all = 0..assessment.situation.sizes.replicas;
-    let (pods, reconnecting) = (&assessment.situation.pods, is_reconnecting(assessment));
+pub(super) fn voting(inputs: &Inputs<'_>) -> u32 {
+    let facts = inputs.situation.observed.facts();
+    let all = 0..inputs.situation.sizes.replicas;
+    let (pods, reconnecting) = (&inputs.situation.pods, is_reconnecting(inputs));
     let is_excused = |ordinal: &u32| {
         let is_ready = pods.get(ordinal).is_some_and(|it| it.ready);
-        reconnecting && (is_ready || assessment.situation.is_remote(*ordinal))
-            || members::is_presumed_well(assessment.situation, *ordinal)
+        reconnecting && (is_ready || inputs.situation.is_remote(*ordinal))
+            || members::is_presumed_well(inputs.situation, *ordinal)
     };
     count(all.filter(|ordinal| facts.participates(*ordinal) || is_excused(ordinal)))
 }
 
 /// A mesh or a network policy may keep the operator from sidecars that serve normally.
-pub(super) fn no_reports(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let situation = assessment.situation;
+pub(super) fn no_reports(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let situation = inputs.situation;
     let is_ready = situation.pods.values().any(|pod| pod.ready);
-    let lasts = assessment.duration_of("QuorumAvailable", "Unknown") >= SILENCE;
+    let lasts = inputs.duration_of("QuorumAvailable", "Unknown") >= SILENCE;
     let lasting = if lasts { LASTING } else { "" };
     let message = format!(
         "{lasting}no sidecar answers the operator, so only the pods' readiness is known and rollouts wait. \
@@ -85,7 +85,7 @@ pub(super) fn no_reports(assessment: &Assessment<'_>) -> Option<Verdict> {
          service mesh",
         names::ADMIN_PORT
     );
-    (assessment.is_member() && is_ready && situation.observed.reports.is_empty())
+    (inputs.is_member() && is_ready && situation.observed.reports.is_empty())
         .then(|| Verdict::unknown(Reason::NoReports, message))
 }
 

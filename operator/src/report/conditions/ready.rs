@@ -6,52 +6,52 @@ use crate::crd::status::{Member, MemberState};
 use crate::observe::facts::count;
 use crate::observe::pod::Trouble;
 use crate::report::wording::awaiting_keys;
-use crate::report::{Assessment, Reason, Verdict, app_failures, losses, members, name_conflicts};
+use crate::report::{Inputs, Reason, Verdict, app_failures, losses, members, name_conflicts};
 
 /// Whether clients are answered.
-pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
-    if !assessment.conflicts.is_empty() {
-        if name_conflicts::awaits_collection(assessment) {
+pub(super) fn ready(inputs: &Inputs<'_>) -> Verdict {
+    if !inputs.conflicts.is_empty() {
+        if name_conflicts::awaits_collection(inputs) {
             let message = "waiting for the objects of a deleted service of this name to be removed";
             return Verdict::no(Reason::Starting, message);
         }
-        return name_conflicts::verdict(assessment.conflicts);
+        return name_conflicts::verdict(inputs.conflicts);
     }
-    if let Some(lost) = losses::quorum(assessment.situation) {
+    if let Some(lost) = losses::quorum(inputs.situation) {
         return lost;
     }
-    if let Some(outage) = app_failures::outage(assessment) {
+    if let Some(outage) = app_failures::outage(inputs) {
         return Verdict::no(Reason::QuorumLost, outage);
     }
-    let ready = assessment.situation.ready();
-    let (quorum, n) = (assessment.quorum(), assessment.situation.sizes.replicas);
-    if assessment.is_member() && voting(assessment) >= quorum && ready >= quorum {
-        if assessment.situation.awaits_outcalls() && !was_serving(assessment) {
+    let ready = inputs.situation.ready();
+    let (quorum, n) = (inputs.quorum(), inputs.situation.sizes.replicas);
+    if inputs.is_member() && voting(inputs) >= quorum && ready >= quorum {
+        if inputs.situation.awaits_outcalls() && !was_serving(inputs) {
             let message = "the members have not agreed on spec.outbound yet, so outcalls would \
                            fail. Next: if this persists, see the Progressing condition";
             return Verdict::no(Reason::Starting, message);
         }
-        let unwell = match ready.saturating_sub(assessment.active()) {
+        let unwell = match ready.saturating_sub(inputs.active()) {
             0 => String::new(),
             some => format!(", {some} of them not in step with the others"),
         };
-        let left = assessment.faults_left();
+        let left = inputs.faults_left();
         let message =
             format!("{ready} of {n} replicas are serving requests{unwell}; {left} more may fail");
         return Verdict::yes(Reason::Serving, message);
     }
     // Only the sidecars know whether remote members complete the quorum.
-    let is_distributed = assessment.situation.observed.service.spec.is_distributed();
-    if let Some(unknown) = no_reports(assessment).filter(|_| is_distributed) {
+    let is_distributed = inputs.situation.observed.service.spec.is_distributed();
+    if let Some(unknown) = no_reports(inputs).filter(|_| is_distributed) {
         return unknown;
     }
-    let recovery_hint = losses::recovery_hint(assessment.situation).unwrap_or_default();
-    if let Some(verdict) = obstacle(assessment).or_else(|| members_agree::obstacle(assessment)) {
+    let recovery_hint = losses::recovery_hint(inputs.situation).unwrap_or_default();
+    if let Some(verdict) = obstacle(inputs).or_else(|| members_agree::obstacle(inputs)) {
         let message = verdict.message + &recovery_hint;
         return Verdict { message, ..verdict };
     }
-    if !assessment.is_member() {
-        let members = assessment.members.iter();
+    if !inputs.is_member() {
+        let members = inputs.members.iter();
         let pending = members.filter(|it| it.state == MemberState::Pending);
         let message = awaiting_keys(pending.map(|it| it.ordinal));
         return Verdict::no(Reason::Enrolling, message);
@@ -59,11 +59,11 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
     let state = if ready < quorum {
         format!("{ready} of {n} replicas are ready; {quorum} are needed")
     } else {
-        let connected = voting(assessment);
+        let connected = voting(inputs);
         format!("{connected} of {n} replicas are connected to each other; {quorum} are needed")
     };
-    if is_starting(assessment) {
-        let cause = members::common_cause(assessment.situation, &troubles(assessment, |_| true));
+    if is_starting(inputs) {
+        let cause = members::common_cause(inputs.situation, &troubles(inputs, |_| true));
         let cause = cause.map_or_else(String::new, |it| format!("; {}", it.message));
         return Verdict::no(Reason::Starting, state + &cause);
     }
@@ -72,38 +72,37 @@ pub(super) fn ready(assessment: &Assessment<'_>) -> Verdict {
 }
 
 /// Whether the replicas that are starting will complete a quorum, and none was lost by accident.
-fn is_starting(assessment: &Assessment<'_>) -> bool {
-    let members = assessment.members.iter();
-    let hopeful =
-        members.filter(|it| it.state == MemberState::Active || assessment.is_starting(it));
-    (!was_serving(assessment) || assessment.situation.is_changing_versions())
-        && count(hopeful) >= assessment.quorum()
+fn is_starting(inputs: &Inputs<'_>) -> bool {
+    let members = inputs.members.iter();
+    let hopeful = members.filter(|it| it.state == MemberState::Active || inputs.is_starting(it));
+    (!was_serving(inputs) || inputs.situation.is_changing_versions())
+        && count(hopeful) >= inputs.quorum()
 }
 
-fn was_serving(assessment: &Assessment<'_>) -> bool {
-    let previous = assessment.previous("Ready");
+fn was_serving(inputs: &Inputs<'_>) -> bool {
+    let previous = inputs.previous("Ready");
     previous.is_some_and(|it| Reason::Serving.is(&it.reason) || Reason::QuorumLost.is(&it.reason))
 }
 
 /// What keeps replicas from being ready, apart from the steps of a normal start.
-fn obstacle(assessment: &Assessment<'_>) -> Option<Verdict> {
+fn obstacle(inputs: &Inputs<'_>) -> Option<Verdict> {
     let is_obstacle = |member: &Member| {
-        let pod = assessment.situation.pods.get(&member.ordinal);
+        let pod = inputs.situation.pods.get(&member.ordinal);
         let trouble = pod.and_then(|pod| pod.trouble.as_ref());
-        !assessment.is_starting(member) || matches!(trouble, Some(Trouble::Replaying { .. }))
+        !inputs.is_starting(member) || matches!(trouble, Some(Trouble::Replaying { .. }))
     };
-    let cause = members::common_cause(assessment.situation, &troubles(assessment, is_obstacle))?;
-    Some(app_failures::naming_stopped_write(assessment, cause))
+    let cause = members::common_cause(inputs.situation, &troubles(inputs, is_obstacle))?;
+    Some(app_failures::naming_stopped_write(inputs, cause))
 }
 
-fn troubles(assessment: &Assessment<'_>, of: impl Fn(&Member) -> bool) -> Vec<(u32, Trouble)> {
+fn troubles(inputs: &Inputs<'_>, of: impl Fn(&Member) -> bool) -> Vec<(u32, Trouble)> {
     let trouble = |member: &Member| {
-        let pod = assessment.situation.pods.get(&member.ordinal)?;
-        let unexplained = assessment
+        let pod = inputs.situation.pods.get(&member.ordinal)?;
+        let unexplained = inputs
             .is_stuck(member.ordinal, pod)
             .then_some(Trouble::PodNotStarted);
         Some((member.ordinal, pod.trouble.clone().or(unexplained)?))
     };
-    let members = assessment.members.iter();
+    let members = inputs.members.iter();
     members.filter(|it| of(it)).filter_map(trouble).collect()
 }

@@ -4,7 +4,7 @@
 
 use super::{Conditions, RECONCILING, STALLED, progressing, ready, stalled};
 use crate::crd::Status;
-use crate::report::{Assessment, Reason, Verdict};
+use crate::report::{Inputs, Reason, Verdict};
 
 /// Reasons of `Progressing` that leave nothing of the spec to apply.
 const AT_REST: &[Reason] = &[
@@ -24,20 +24,17 @@ pub(in crate::report) struct Convergence {
 }
 
 impl Convergence {
-    pub(in crate::report) fn of(assessment: &Assessment<'_>) -> Self {
-        let (ready, mut progressing) = (
-            ready::ready(assessment),
-            progressing::progressing(assessment),
-        );
-        let refused = refused_write(assessment);
+    pub(in crate::report) fn of(inputs: &Inputs<'_>) -> Self {
+        let (ready, mut progressing) = (ready::ready(inputs), progressing::progressing(inputs));
+        let refused = refused_write(inputs);
         let is_idle =
             AT_REST.contains(&progressing.reason) || progressing.reason == Reason::Enrolling;
         let is_pending = refused.is_some() || !is_idle;
-        let stalled = stalled::stall(assessment, &ready, (!is_idle).then_some(&progressing));
+        let stalled = stalled::stall(inputs, &ready, (!is_idle).then_some(&progressing));
         let reconciling = if !is_idle {
             Some(progressing.clone())
         } else if ready.is_true() {
-            unready_replica(assessment)
+            unready_replica(inputs)
         } else {
             Some(ready.clone())
         };
@@ -72,19 +69,19 @@ impl Convergence {
 }
 
 /// Whether writes are still refused is known only after the plan has been carried out.
-fn refused_write(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let generation = assessment.situation.observed.service.metadata.generation;
-    let stalled = assessment.previous(STALLED)?;
+fn refused_write(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let generation = inputs.situation.observed.service.metadata.generation;
+    let stalled = inputs.previous(STALLED)?;
     (Reason::WriteRefused.is(&stalled.reason) && stalled.observed_generation == generation)
         .then(|| Verdict::yes(Reason::WriteRefused, stalled.message.clone()))
 }
 
-fn unready_replica(assessment: &Assessment<'_>) -> Option<Verdict> {
-    let pods = &assessment.situation.pods;
-    let member = assessment.members.iter().find(|it| {
-        assessment.is_local(it.ordinal) && !pods.get(&it.ordinal).is_some_and(|pod| pod.ready)
+fn unready_replica(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let pods = &inputs.situation.pods;
+    let member = inputs.members.iter().find(|it| {
+        inputs.is_local(it.ordinal) && !pods.get(&it.ordinal).is_some_and(|pod| pod.ready)
     })?;
-    let reason = if assessment.is_starting(member) {
+    let reason = if inputs.is_starting(member) {
         Reason::ReplicaStarting
     } else {
         Reason::ReplicaDown

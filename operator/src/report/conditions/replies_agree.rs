@@ -1,11 +1,11 @@
 //! The condition `RepliesAgree`: whether the apps of all replicas give the same responses.
 
 use crate::observe::sidecar_status::quoted;
-use crate::report::{Assessment, Reason, Verdict, app_failures, replay, wording};
+use crate::report::{Inputs, Reason, Verdict, app_failures, replay, wording};
 
 /// Whether the apps give the same answers.
-pub(in crate::report) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
-    let facts = assessment.situation.observed.facts();
+pub(in crate::report) fn replies_agree(inputs: &Inputs<'_>) -> Verdict {
+    let facts = inputs.situation.observed.facts();
     if let Some(request) = facts.unsettled().map(quoted) {
         let message = format!(
             "no quorum agreed on the response to {request}. Next: run byz doctor on the app to \
@@ -13,8 +13,8 @@ pub(in crate::report) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
         );
         return Verdict::no(Reason::NoQuorumAnswer, message);
     }
-    if let Some(mismatch) = replay::mismatch(assessment) {
-        return app_failures::naming_stopped_write(assessment, mismatch);
+    if let Some(mismatch) = replay::mismatch(inputs) {
+        return app_failures::naming_stopped_write(inputs, mismatch);
     }
     let diverged = facts.diverged();
     if diverged.is_empty() && facts.has_outvoted() {
@@ -25,7 +25,7 @@ pub(in crate::report) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
     }
     if diverged.is_empty() {
         let agree = "no response differed from the certified one";
-        let differences = replay::differences(assessment);
+        let differences = replay::differences(inputs);
         return differences.unwrap_or_else(|| Verdict::yes(Reason::NoDivergence, agree));
     }
     let message = format!(
