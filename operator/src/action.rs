@@ -1,4 +1,4 @@
-//! What a plan wants done.
+//! The result of the plan stage: the writes to make, and the status to report afterwards.
 
 use crate::crd::Status;
 use crate::shared::object::{Kind, Object};
@@ -6,16 +6,17 @@ use crate::shared::object::{Kind, Object};
 /// One write of an object.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Bring an object about: the one with this UID, or a new one.
+    /// Create an object, or update the one with this UID.
     Apply {
-        /// As it should be.
+        /// The desired object.
         object: Object,
-        /// The object that is to be changed; absent when there is none of that name.
+        /// The UID of the object to update, or `None` to create one.
         uid: Option<String>,
     },
-    /// Make a Secret with random content, unless there is one of that name. It is never read.
+    /// Create a Secret with random content, unless one of that name exists. The operator never
+    /// reads it.
     Conceal(Object),
-    /// Delete an object, and only that one.
+    /// Delete an object if it still has this UID.
     Delete {
         /// Its kind.
         kind: Kind,
@@ -43,23 +44,23 @@ impl Action {
         }
     }
 
-    /// Whether it makes an object that is not there.
+    /// Whether the action applies an object that does not exist yet.
     pub fn makes_new(&self) -> bool {
         matches!(self, Self::Apply { uid: None, .. })
     }
 
-    /// Whether it makes a volume.
+    /// Whether the action creates a volume claim.
     pub fn makes_volume(&self) -> bool {
         self.makes_new() && self.kind() == Kind::PersistentVolumeClaim
     }
 }
 
-/// Something worth an Event.
+/// An Event to publish on the resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Whether somebody should look at it.
+    /// Whether the Event has the type `Warning`.
     pub warning: bool,
-    /// One word.
+    /// The Event's reason, in one word.
     pub reason: String,
     /// What the operator was doing, in one word.
     pub action: &'static str,
@@ -67,12 +68,12 @@ pub struct Note {
     pub message: String,
 }
 
-/// What the resource is to say, if it is still as it was read.
+/// The planned status. It is written only if the resource has not changed since it was read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Statement {
-    /// All of it, but for what comes of the actions.
+    /// The new status, before any refused writes are added to it.
     pub status: Status,
-    /// What it said when it was read.
+    /// The status that the resource had when it was read.
     pub before: Option<Status>,
     /// The resource's version when it was read.
     pub resource_version: String,
@@ -80,25 +81,25 @@ pub struct Statement {
     pub now: i64,
 }
 
-/// What is to be done.
+/// The writes and the status that one reconcile decides on.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
     /// Writes, in this order.
     pub actions: Vec<Action>,
-    /// What the resource says after them; nothing, if it is being deleted.
+    /// The status to write after the actions, or `None` if the resource is being deleted.
     pub statement: Option<Statement>,
     /// Seconds after which to reconcile again, if nothing happens before.
     pub again: u64,
 }
 
 impl Plan {
-    /// Whether it writes nothing.
+    /// Whether the plan has no actions and leaves the status unchanged.
     pub fn is_idle(&self) -> bool {
         let is_new = |it: &Statement| it.before.as_ref() != Some(&it.status);
         self.actions.is_empty() && !self.statement.as_ref().is_some_and(is_new)
     }
 
-    /// Whether it makes a volume.
+    /// Whether any action creates a volume claim.
     pub fn makes_volumes(&self) -> bool {
         self.actions.iter().any(Action::makes_volume)
     }

@@ -1,4 +1,7 @@
-//! Observe, plan, do: one reconcile of one service.
+//! Stage 3, apply: sends the actions of a plan to the API server, in order.
+//!
+//! If the API server refuses a write, only the actions that depend on it are skipped; see
+//! [`refusals`].
 
 pub(crate) mod cluster;
 pub(crate) mod events;
@@ -11,9 +14,9 @@ use crate::shared::object::Kind;
 
 use refusals::{Refusal, Refusals};
 
-/// Where actions are done.
+/// The destination of a plan's writes: the API server, or a fake one in tests.
 pub trait Target {
-    /// Does one action, or fails without a trace.
+    /// Performs one action. A failed action changes nothing.
     fn perform(&self, action: &Action) -> impl Future<Output = Result<(), OperatorError>> + Send;
 
     /// Writes the status if the resource still has that version, and returns its next one.
@@ -24,9 +27,11 @@ pub trait Target {
     ) -> impl Future<Output = Result<String, OperatorError>> + Send;
 }
 
-/// Writes the status before volumes are made, and returns the resource's version; none if it was
-/// refused. It fails if anything was pinned since this was observed: an operator that wakes up late
-/// does not make a volume whose keys were lost meanwhile.
+/// If the plan creates volume claims, writes the status first. Returns the resource's version, or
+/// `None` if the API server refused the status.
+///
+/// The write conflicts if the resource has changed since it was observed. So an outdated plan
+/// cannot recreate the volume of a replica whose keys were pinned, and then lost, in the meantime.
 pub(crate) async fn announce(
     target: &impl Target,
     plan: &Plan,
@@ -42,8 +47,8 @@ pub(crate) async fn announce(
     }
 }
 
-/// Does all that rests on nothing that was refused. What was refused lately is not sent again yet,
-/// and counts as refused.
+/// Performs each action that does not depend on a refused one. A refused action is not sent again
+/// until its backoff has passed, and stays in `refusals` meanwhile.
 pub(crate) async fn perform(
     target: &impl Target,
     plan: &Plan,
@@ -53,7 +58,7 @@ pub(crate) async fn perform(
 ) -> Result<(), OperatorError> {
     let before = std::mem::take(refusals);
     for action in &plan.actions {
-        // The next pod may need a volume that is not made.
+        // Deleting a pod is unsafe too: its successor may need a claim that was not created.
         let needs_volume = action.makes_volume() || action.kind() == Kind::Pod;
         if refusals.stop(action) || !announced && needs_volume {
             continue;

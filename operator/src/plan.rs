@@ -1,9 +1,16 @@
-//! From what is observed to what is to be done. Pure: the same observation gives the same plan.
+//! Stage 2, plan: decides what to change. The same observation always gives the same plan.
 //!
-//! Invariants: at most one replica is in replacement, and that is in the status before its pod is
-//! touched; a revision changes only for that replica, for a switch that is in the status, or for a
-//! new incarnation; what is not ours stays as it is; a pinned replica's lost ledger volume is not
-//! replaced, not even by an old plan.
+//! A plan includes the next status, which `report` computes from the decisions made here.
+//!
+//! Invariants:
+//!
+//! - At most one replica is being updated by a rollout, and the status names it before its pod is
+//!   touched.
+//! - A replica's revision changes only for that rollout, for a switch that is in the status, or for
+//!   a new incarnation.
+//! - Objects that have another owner are left unchanged.
+//! - The lost ledger volume of a replica with pinned keys is never created again, even by an
+//!   outdated plan.
 
 mod adoption;
 mod claims;
@@ -47,16 +54,16 @@ use switch::old_versions;
 
 pub use crate::situation::{ClaimTrouble, Claims, Course, Desired, HeldBack, Situation, Step};
 
-/// Seconds between reconciles of a service with which nothing is wrong.
+/// Seconds between reconciles of a healthy service.
 const STEADY: u64 = 15;
 
-/// Seconds between reconciles of one that is changing.
+/// Seconds between reconciles of a service that is unhealthy or changing.
 const BUSY: u64 = 2;
 
-/// Seconds between reconciles during a switch, whose pause they prolong.
+/// Seconds between reconciles during a switch. A longer interval would prolong its pause.
 const SWITCHING: u64 = 1;
 
-/// What is to be done.
+/// Returns the writes and the status for an observed service.
 pub fn plan(observed: &Observed) -> Plan {
     if observed.service.metadata.deletion_timestamp.is_some() {
         return Plan::default();
@@ -66,7 +73,9 @@ pub fn plan(observed: &Observed) -> Plan {
         problems.extend(observed.service.spec.creation_problem());
     }
     let planned = if problems.is_empty() {
-        // A cluster may refuse to change an owner. That must stop only plans that depend on it.
+        // Orphans get their owner back before anything else is planned. The disruption budget and
+        // the network policy come last instead: the API server may refuse the change, and no plan
+        // depends on them.
         let is_needed =
             |it: &Action| !matches!(it.kind(), Kind::PodDisruptionBudget | Kind::NetworkPolicy);
         let adoptions = orphans::actions(observed).into_iter();
@@ -111,7 +120,7 @@ fn follow(observed: &Observed) -> Plan {
     actions.extend(claims.actions.iter().cloned());
     actions.extend(resume::actions(&situation));
     actions.extend(new_secret(&situation));
-    // Volumes and names come first: a pod that needs them would only wait.
+    // Sort by kind, so that claims and Services are created before the pods that need them.
     actions.sort_by_key(Action::kind);
     let pods = objects::replaced_pod(&situation, &course).into_iter();
     let pods = pods.chain(old_versions::stale_pods(&situation));
@@ -149,7 +158,8 @@ pub(crate) fn status(
     report::status(situation, claims, course, succession, switching, conflicts)
 }
 
-/// Once a secret is in use, it is there: a lost one is restored, and never made anew.
+/// Creates the randomness Secret before any keys are pinned, or the Secret of a rotation. A Secret
+/// that is in use is never created again: if it is lost, the user must restore it.
 fn new_secret(situation: &Situation<'_>) -> Option<Action> {
     if !remote::creates_secret(situation) {
         return None;

@@ -1,7 +1,10 @@
-//! From the situation to the status: what is, why, and what to do.
+//! Stage 4, report: computes a service's status and Events from the plan's decisions.
 //!
-//! Messages name causes and next steps, and hold nothing that changes from second to second, so
-//! that a status is written only when something happened.
+//! The conditions are in `conditions`, in files named after them. The other modules explain one
+//! topic each, for several conditions or for other fields of the status.
+//!
+//! A message gives a cause and a next step. It contains nothing that changes from second to second,
+//! so the status is written only when something has happened.
 
 mod adoption;
 mod app_failures;
@@ -76,12 +79,12 @@ impl Inputs<'_> {
         count(self.members.iter().filter(|member| is(member.state)))
     }
 
-    /// Replicas that take part.
+    /// The number of replicas in the state `Active`.
     fn active(&self) -> u32 {
         self.count(|state| state == MemberState::Active)
     }
 
-    /// Replicas that take part, but have no ready reader.
+    /// The active replicas that have no ready reader.
     fn impaired(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|it| {
             it.state == MemberState::Active
@@ -89,7 +92,7 @@ impl Inputs<'_> {
         })
     }
 
-    /// Replicas that do not serve.
+    /// The number of members that are not active, or have no ready reader.
     fn unwell(&self) -> u32 {
         let serving = self.active() - count(self.impaired());
         self.situation.sizes.replicas.saturating_sub(serving)
@@ -210,8 +213,9 @@ fn sidecar_image(observed: &Observed) -> String {
     own.unwrap_or_else(|| observed.settings.sidecar_image.clone())
 }
 
-/// The version that all replicas without an override run, with the same treatment of HTTP, once a
-/// replica was ready: from then on requests may have been executed.
+/// Computes `status.app`. Its revision is the app version that all replicas without an override are
+/// assigned, with equal HTTP settings. It stays empty until a replica has been ready, and so tells
+/// whether requests may have been executed.
 fn app_version(inputs: &Inputs<'_>, old: &Status) -> AppVersionStatus {
     let situation = inputs.situation;
     let spec = &situation.observed.service.spec;

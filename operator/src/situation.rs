@@ -1,5 +1,7 @@
-//! What the observed objects imply: desired revisions, the state of volumes, which replica to
-//! replace next, and which configuration follows. Both the plan and the status are derived from it.
+//! What the plan stage hands to the report stage: the [`Situation`] of a service, and the decisions
+//! that were made about it.
+//!
+//! This module has the types, and the queries that both stages need. `plan` computes the values.
 
 mod architecture;
 pub(crate) mod claims;
@@ -38,17 +40,17 @@ pub(crate) use fingerprints::{Difference, Fingerprints};
 pub(crate) use incarnations::{Incarnation, Incarnations};
 pub(crate) use remote::GenesisBlocker;
 
-/// What the plan and the status are both made from.
+/// An observation, with the membership and each replica's assigned and desired revision.
 pub struct Situation<'a> {
     /// What was observed.
     pub observed: &'a Observed,
     /// The revisions that replicas have.
     pub revisions: Revisions,
-    /// What they should run.
+    /// The revisions that replicas should run.
     pub desired: Desired,
     /// The pods of the replicas.
     pub pods: BTreeMap<u32, PodView>,
-    /// Whose keys are pinned.
+    /// The pinned keys, the membership and the configuration.
     pub pinned: Pinned,
     /// The sizes of the current membership.
     pub sizes: Sizes,
@@ -81,7 +83,8 @@ impl<'a> Situation<'a> {
         i64::try_from(seconds).unwrap_or(i64::MAX)
     }
 
-    /// Whether the spec gives a member a higher incarnation than the one whose keys count.
+    /// Whether the spec gives a member a higher incarnation than the one whose keys are in the
+    /// membership.
     pub(crate) fn is_abandoned(&self, ordinal: u32) -> bool {
         let wanted = self.observed.service.spec.incarnation_of(ordinal);
         let is_member = self.pinned.membership.is_some() && ordinal < self.sizes.replicas;

@@ -17,7 +17,7 @@ use crate::shared::claim_names::mounted_ledger;
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object};
 
-/// One service of the cluster.
+/// The API server, as the [`Target`] of one service's writes.
 pub struct Service<'a> {
     cluster: &'a Cluster,
     namespace: &'a str,
@@ -55,7 +55,8 @@ impl Target for Service<'_> {
     }
 }
 
-/// What others put into a list stays there when ours is applied, and may not go with it.
+/// Whether server-side apply did not produce the desired object. It keeps list items that other
+/// field managers own, and these can also make the object invalid. A merge patch replaces the list.
 fn is_left_behind(object: &Object, applied: &Result<DynamicObject, kube::Error>) -> bool {
     match applied {
         Ok(now) => serde_json::to_value(now).is_ok_and(|now| !object.is_in(&now)),
@@ -65,7 +66,7 @@ fn is_left_behind(object: &Object, applied: &Result<DynamicObject, kube::Error>)
 }
 
 impl Cluster {
-    /// One service, to write what was decided about it.
+    /// Returns the [`Target`] for the writes of one service.
     pub fn service<'a>(&'a self, namespace: &'a str, name: &'a str) -> Service<'a> {
         Service {
             cluster: self,
@@ -81,7 +82,8 @@ impl Cluster {
         uid: Option<&String>,
     ) -> Result<(), OperatorError> {
         let mut body = object.body.clone();
-        // Whoever deleted it since must not find it made anew: that is for the next plan.
+        // With the UID, the write fails if the object has been deleted since it was observed. The
+        // next plan decides whether to create it again.
         if let Some(uid) = uid {
             body["metadata"]["uid"] = json!(uid);
         }
@@ -140,8 +142,9 @@ impl Cluster {
         deleted.map(drop).map_err(|source| failed(what(), source))
     }
 
-    /// Whether a pod is terminating already, and its `StatefulSet` would give the next one another
-    /// ledger. Only then may the next one start while this one is perhaps still running.
+    /// Whether a pod is already terminating, and its `StatefulSet` now mounts another ledger claim.
+    /// Only then is a forced deletion safe, because the old pod may still run when the new one
+    /// starts.
     async fn is_superseded(&self, namespace: &str, name: &str) -> Result<bool, OperatorError> {
         let pod = self.named(namespace, Kind::Pod, name.to_owned()).await?;
         let pod = pod.map(|(_, it)| it).filter(Existing::is_going);
@@ -151,7 +154,7 @@ impl Cluster {
         let set = self
             .named(namespace, Kind::StatefulSet, set.to_owned())
             .await?;
-        // Its controller could otherwise make the next pod from the template before.
+        // Until the StatefulSet controller has seen the new template, it could use the old one.
         let set = set.map(|(_, it)| it.body);
         let set =
             set.filter(|it| it["status"]["observedGeneration"] == it["metadata"]["generation"]);
@@ -162,7 +165,7 @@ impl Cluster {
 }
 
 impl Service<'_> {
-    /// Records that the status was true at that time.
+    /// Sets `status.checkedAt` to `now`.
     pub(crate) async fn confirm_status(&self, now: i64) -> Result<(), OperatorError> {
         let time = Timestamp::from_second(now).unwrap_or_default().to_string();
         let patch = Patch::Merge(json!({"status": {CHECKED_AT: time}}));

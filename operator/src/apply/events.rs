@@ -17,7 +17,7 @@ use crate::shared::names;
 /// The module path of earlier releases, so that log output stays the same.
 const LOG_TARGET: &str = "byzantine_operator::controller::events";
 
-/// The most texts that are remembered. When there are more, merging starts over.
+/// The most messages that have a recorder. At this limit, all recorders are dropped.
 const MAX_TEXTS: usize = 1000;
 
 /// Writes the Events of services.
@@ -27,7 +27,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// Writes to that API server.
+    /// Creates a writer that uses `client`.
     pub fn new(client: Client) -> Self {
         Self {
             client,
@@ -35,7 +35,8 @@ impl Events {
         }
     }
 
-    /// A failure is logged: it is no reason to stop reconciling.
+    /// Logs and publishes an Event. A failure to publish is only logged, so the reconcile
+    /// continues.
     pub(crate) async fn publish(&self, service: &ObjectReference, note: &Note) {
         let event = Event {
             type_: if note.warning {

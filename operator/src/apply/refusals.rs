@@ -1,7 +1,8 @@
-//! Writes that the API server refused: what rests on them, and when each is tried again.
+//! Writes that the API server refused: when each is retried, and which other writes must wait for
+//! it.
 //!
-//! A quota, a webhook, a missing right or a storage class may refuse one write for ever. Everything
-//! else goes on meanwhile.
+//! A quota, a webhook, a missing permission or a storage class can refuse one write indefinitely.
+//! The writes that do not depend on it continue.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use crate::action::Action;
 use crate::error::OperatorError;
 use crate::shared::object::Kind;
 
-/// After the first failure, and doubled after each further one.
+/// The backoff after the first failure. It doubles with each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
 
 /// The longest pause.
@@ -24,21 +25,22 @@ pub fn pause(failures: u32) -> Duration {
 /// A write that was refused.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Refusal {
-    /// What was tried.
+    /// The refused action.
     pub action: Action,
-    /// What the API server said.
+    /// The API server's error message.
     pub words: String,
-    /// How often in a row.
+    /// How many times in a row the action was refused.
     pub times: u32,
-    /// Seconds since 1970 from which on it is tried again.
+    /// When to retry, in seconds since 1970.
     pub again: i64,
 }
 
 impl Refusal {
-    /// A refusal of what may have been refused before.
+    /// Records that `action` failed with `error`. `before` is the action's previous refusal, if
+    /// any.
     ///
     /// # Errors
-    /// The error itself, if it is none.
+    /// Returns `error` if it is not a refusal, such as a conflict or a network failure.
     pub fn new(
         action: &Action,
         error: OperatorError,
@@ -64,7 +66,7 @@ impl Refusal {
 pub struct Refusals(Vec<Refusal>);
 
 impl Refusals {
-    /// Adds one.
+    /// Adds a refusal.
     pub fn add(&mut self, refusal: Refusal) {
         self.0.push(refusal);
     }
@@ -74,25 +76,26 @@ impl Refusals {
         self.0.is_empty()
     }
 
-    /// All of them.
+    /// The refusals, in the order of their actions.
     pub fn all(&self) -> &[Refusal] {
         &self.0
     }
 
-    /// The refusal of exactly that; another wish may find favour at once.
+    /// The refusal of an identical action. A changed action has none, and so is tried at once.
     pub fn of(&self, action: &Action) -> Option<&Refusal> {
         self.0.iter().find(|refusal| refusal.action == *action)
     }
 
-    /// Whether an action rests on something that was refused.
+    /// Whether `action` must be skipped because it depends on a refused one.
     pub fn stop(&self, action: &Action) -> bool {
         let mut refused = self.0.iter().map(|refusal| &refusal.action);
         refused.any(|refused| rests_on(action, refused))
     }
 }
 
-/// A pod goes only when its successor can be made, and a template changes only when the revision
-/// that it has is kept. A `StatefulSet` that is missing is made in any case.
+/// Whether `action` depends on `refused`. A pod is deleted only if its successor can be created,
+/// and a `StatefulSet` is updated only once its new revision is stored. A missing `StatefulSet` is
+/// always created.
 fn rests_on(action: &Action, refused: &Action) -> bool {
     let same = replica(action) == replica(refused);
     match (action.kind(), refused.kind()) {

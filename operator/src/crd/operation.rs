@@ -1,8 +1,10 @@
-//! The operation that `spec.exec` or `spec.purge` asks for, and what a label says about one.
+//! The operation that `spec.exec` or `spec.purge` asks for, and the label of the app version that
+//! it leads to.
 //!
-//! A field counts only while it has the current ticket. That is a digest of the resource's UID, the
-//! serving version and the latest attempt, so the write that begins an attempt also uses the ticket
-//! up, and a resource that is restored or created again has other ones.
+//! Either field takes effect only while it has the current ticket. The ticket is a digest of the
+//! resource's UID, the serving version and the latest attempt. So the status write that begins an
+//! attempt also uses the ticket up, and a resource that is restored or created again has other
+//! tickets.
 
 use byzantine_config::{Command, Operation};
 use byzantine_proof::{Configuration, Digest};
@@ -13,7 +15,7 @@ use super::ByzantineService;
 use super::switch::SwitchStatus;
 use crate::shared::digest;
 
-/// Begins the label of every version after a purge.
+/// The prefix of the label of every app version after a purge.
 const PURGED: &str = "vp";
 
 /// An operation in the spec.
@@ -26,7 +28,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// That of a valid spec.
+    /// Reads the operation from a valid spec, if it has one.
     pub(crate) fn of(service: &ByzantineService) -> Option<Self> {
         let view = service.view();
         let Some(exec) = view.exec else {
@@ -36,7 +38,7 @@ impl Request {
                 is_dry_run: false,
             });
         };
-        // No client knows the UID.
+        // Clients of the service do not know the UID, so they cannot compute the salt.
         let uid = service.uid().unwrap_or_default();
         let parts = [uid.as_bytes(), exec.ticket.as_bytes()];
         let salt = Digest::tagged("byzantine-command-salt/v1", &parts);
@@ -54,7 +56,7 @@ impl Request {
         }
     }
 
-    /// Its place in the manifest.
+    /// The path of the operation's field in the manifest.
     pub(crate) fn field(&self) -> &'static str {
         match self.command {
             Some(_) => "spec.exec",
@@ -66,8 +68,10 @@ impl Request {
         self.ticket == ticket
     }
 
-    /// The name of the version that it leads to. The stem is short, to leave room for a seal. It
-    /// is that of no pause that was ordered, and the salt tells two trials of a command apart.
+    /// The name of the app version that the operation leads to.
+    ///
+    /// Its stem is short, to leave room for a seal, and is numbered so that no earlier pause has
+    /// used it. The salt tells two trials of the same command apart.
     pub(crate) fn name(&self, current: &Configuration) -> String {
         let stem = format!("{}{}", prefix_after(current.app()), current.number() + 2);
         match &self.command {
@@ -76,14 +80,15 @@ impl Request {
         }
     }
 
-    /// Changes with any edit of the field.
+    /// A digest that changes with any edit of the field.
     pub(crate) fn digest(&self) -> String {
         let command = self.command.as_ref().map(|it| it.name(""));
         digest::short(&json!([self.ticket, command, self.is_dry_run]))
     }
 }
 
-/// The ticket for the attempt that follows `last`. The letter keeps YAML from reading a number.
+/// The ticket for the attempt that follows `last`. It starts with a letter, so that YAML never
+/// parses it as a number.
 pub(crate) fn ticket(
     service: &ByzantineService,
     current: &Configuration,
@@ -99,7 +104,7 @@ pub(crate) fn is_purged(label: &str) -> bool {
     label.starts_with(PURGED) || Operation::of_label(label) == Some(Operation::Purge)
 }
 
-/// What the label of a version begins with that follows the one with this label.
+/// The label prefix for the version that follows the version `label`.
 pub(crate) fn prefix_after(label: &str) -> &'static str {
     if is_purged(label) { PURGED } else { "v" }
 }

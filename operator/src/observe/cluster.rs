@@ -1,6 +1,7 @@
-//! The API server and the sidecars: reads everything that a plan rests on, and writes what it says.
+//! Reads a service and its objects from the API server, and asks its sidecars for their status.
 //!
-//! Reads are consistent: lists and gets without a resource version. The exception is [`Listings`].
+//! Reads are consistent: lists and gets have no resource version. The exception is the cache in
+//! [`Listings`].
 
 mod heartbeat;
 mod listings;
@@ -29,7 +30,7 @@ use crate::shared::settings::Settings;
 
 pub use listings::Listings;
 
-/// The API server and the sidecars.
+/// The clients for the API server and the sidecars, with their caches.
 pub struct Cluster {
     pub(crate) client: Client,
     sidecars: Sidecars,
@@ -37,10 +38,10 @@ pub struct Cluster {
     nodes: nodes::Nodes,
 }
 
-/// A service as it was found.
+/// An observation, with the details that only the report stage needs.
 pub(crate) struct Examined {
     pub(crate) observed: Observed,
-    /// Whether its status is to be confirmed.
+    /// Whether `status.checkedAt` is due to be renewed.
     pub(crate) is_due: bool,
     /// What each sidecar says of its ledger.
     pub(crate) ledgers: BTreeMap<u32, LedgerStatus>,
@@ -49,7 +50,7 @@ pub(crate) struct Examined {
 }
 
 impl Cluster {
-    /// Speaks to that API server.
+    /// Uses `client` to reach the API server.
     pub fn new(client: Client) -> Self {
         Self {
             client,
@@ -59,12 +60,12 @@ impl Cluster {
         }
     }
 
-    /// What it remembers of earlier lists.
+    /// The cache of each service's listed objects.
     pub fn listings(&self) -> &Listings {
         &self.listings
     }
 
-    /// Everything about a service; nothing, if there is none of that name.
+    /// Observes a service. Returns `None` if it does not exist.
     ///
     /// # Errors
     /// [`OperatorError::Cluster`].
@@ -188,7 +189,7 @@ impl Cluster {
     }
 }
 
-/// The items of a list do not say what they are; here they do.
+/// Returns an object with its key. Adds `apiVersion` and `kind`, which the items of a list lack.
 fn keyed(kind: Kind, mut object: DynamicObject) -> ((Kind, String), Existing) {
     object.metadata.managed_fields = None;
     let (name, resource) = (object.name_any(), kind.resource());

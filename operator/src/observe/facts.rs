@@ -1,7 +1,8 @@
-//! What f+1 equal reports say, so that at least one correct replica says it.
+//! The facts on which f+1 sidecars agree, so that at least one correct replica vouches for each.
 //!
-//! Nothing that moves a pod or names a replica in the status rests on less, unless some replicas
-//! run elsewhere: the operator can ask only its own sidecars, and may have fewer than f+1.
+//! The operator needs that much agreement before it replaces a pod or blames a replica in the
+//! status. With `spec.members` it can ask only its own sidecars, and if these are fewer than f+1,
+//! all must agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
@@ -10,12 +11,12 @@ use byzantine_behavior::Feature;
 
 use super::sidecar_status::{Divergence, PeerReport, Report};
 
-/// What the reports of the sidecars amount to.
+/// Answers questions about a service from the reports of f+1 sidecars.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     reports: &'a BTreeMap<u32, Report>,
     faults: u32,
-    /// f, however few replicas can be asked.
+    /// The service's f. Unlike `faults`, it is not lowered when few replicas are local.
     tolerated: u32,
     lag: u64,
     /// Whether some replicas run elsewhere, and give no report.
@@ -23,7 +24,8 @@ pub struct Facts<'a> {
 }
 
 impl<'a> Facts<'a> {
-    /// Reports by the replica that was asked, f, and how many sequences behind is still caught up.
+    /// Takes the reports by ordinal, f, and the number of sequences by which a replica may lag and
+    /// still count as caught up.
     pub fn new(reports: &'a BTreeMap<u32, Report>, faults: u32, lag: u64) -> Self {
         Self {
             reports,
@@ -44,7 +46,7 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// View and primary.
+    /// The latest view that f+1 sidecars report, and its primary.
     pub fn view(&self) -> Option<(u64, u32)> {
         let reported = self.named(|report| BTreeSet::from([(report.view, report.primary)]));
         reported.last().copied()
@@ -69,9 +71,10 @@ impl<'a> Facts<'a> {
         starts.iter().copied().find(attested)
     }
 
-    /// Whether f+1 others have a link to the replica.
-    /// Among some replicas only, any link to or from it counts, so that one restarting sidecar does
-    /// not make the others seem down.
+    /// Whether f+1 other replicas are connected to the replica.
+    ///
+    /// With remote members, any reported link to or from the replica counts, so that one restarting
+    /// sidecar does not make the others seem down.
     pub fn participates(&self, ordinal: u32) -> bool {
         if self.partial {
             return self.members().any(|report| {
@@ -82,7 +85,8 @@ impl<'a> Facts<'a> {
         self.others_report(ordinal, |_, peer| peer.connected)
     }
 
-    /// Whether f+1 others have a link to the replica and saw it one checkpoint interval behind at most.
+    /// Whether f+1 other replicas are connected to the replica, and see it at most one checkpoint
+    /// interval behind.
     pub fn is_caught_up(&self, ordinal: u32) -> bool {
         let near = |report: &Report, peer: &PeerReport| {
             peer.connected
@@ -91,8 +95,8 @@ impl<'a> Facts<'a> {
         self.others_report(ordinal, near)
     }
 
-    /// Replicas that f+1 saw sign two statements where one is allowed. Fewer never suffice for an
-    /// accusation, even where fewer can be asked.
+    /// The replicas that f+1 sidecars saw sign conflicting messages. Fewer reports never convict a
+    /// replica, even if fewer sidecars are local.
     pub fn convicted(&self) -> BTreeSet<u32> {
         let faults = self.tolerated;
         Self { faults, ..*self }.named(|report| {
@@ -104,11 +108,12 @@ impl<'a> Facts<'a> {
         })
     }
 
-    /// Replicas whose apps answered differently from what was settled, within the last checkpoint
-    /// interval: whoever has answered like the others since then is one of them again.
+    /// The replicas whose apps were outvoted within the last checkpoint interval. Earlier
+    /// divergences do not count.
     ///
-    /// Where an outvoted app keeps voting, it counts only while the reporter charges it with a wrong
-    /// response. A sidecar withdraws that charge if an app that is not deterministic explains it.
+    /// In behavior versions where an outvoted app keeps voting, a report counts only while it also
+    /// has a `wrong-answer` observation for that replica. A sidecar withdraws the observation if
+    /// nondeterminism of the app explains the response.
     pub fn diverged(&self) -> BTreeSet<u32> {
         self.named(|report| {
             let is_charged = |replica: &u32| {
@@ -134,8 +139,8 @@ impl<'a> Facts<'a> {
         settled.map(|it| it.replica)
     }
 
-    /// A request on which no quorum gave the same answer. What f+1 say was settled is not one:
-    /// others may have noticed a difference later than that.
+    /// The latest request for which no quorum gave the same response. A request that f+1 sidecars
+    /// report as settled is excluded, because the other reports may be out of step.
     pub fn unsettled(&self) -> Option<&'a str> {
         let last = *(&self.differing(false) - &self.differing(true)).last()?;
         let is_it = |found: &&Divergence| !found.settled && place(found) == last;
@@ -143,7 +148,8 @@ impl<'a> Facts<'a> {
         found.find_map(|it| Some(it?.request.as_str()))
     }
 
-    /// Requests that f+1 say were answered differently, and that were settled or not.
+    /// The sequence and index of each request for which f+1 sidecars report a divergence with this
+    /// value of `settled`.
     fn differing(&self, settled: bool) -> BTreeSet<(u64, u32)> {
         self.named(|report| {
             let found = report.divergences.iter().filter(|it| it.settled == settled);
@@ -166,12 +172,13 @@ impl<'a> Facts<'a> {
         most.filter(|(_, by)| count(by.iter()) > self.faults)
     }
 
-    /// What the replica says of itself; its own word only.
+    /// The replica's own report, which no other replica has confirmed.
     pub fn own(&self, ordinal: u32) -> Option<&'a Report> {
         self.reports.get(&ordinal)
     }
 
-    /// Reports of those that are members and speak of themselves.
+    /// The reports of members, without any that claims to come from another replica than the one
+    /// asked.
     fn members(&self) -> impl Iterator<Item = &'a Report> + use<'a> {
         let own = self
             .reports
@@ -193,7 +200,7 @@ impl<'a> Facts<'a> {
             let needed = (self.faults + 1).min(count(others.iter()));
             return count(saying) >= needed && self.participates(ordinal);
         }
-        // A single provider has no witness, and its own word is all that the service rests on.
+        // A single provider has no peer to confirm its report, so its own report suffices.
         let is_alone = self.faults == 0 && others.is_empty();
         count(saying) > self.faults || is_alone && self.members().next().is_some()
     }
@@ -208,7 +215,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// How many there are: replicas, pods and what they say are few.
+/// Counts an iterator's items as a `u32`, saturating. It is meant for replicas, pods and reports.
 pub fn count(all: impl Iterator) -> u32 {
     u32::try_from(all.count()).unwrap_or(u32::MAX)
 }

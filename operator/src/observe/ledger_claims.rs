@@ -1,4 +1,4 @@
-//! The ledger claims that exist for a replica.
+//! Finds the existing ledger claims of a replica.
 
 use kube::ResourceExt as _;
 

@@ -1,5 +1,5 @@
-//! Who the members are: the keys that the enrolment server pinned, and the configuration that the
-//! replicas have ordered since.
+//! The current membership: the keys that the enrolment server pinned, and the configuration that
+//! the replicas have ordered since.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::enrolment::{GENESIS, Pin, Pins, membership_of};
 use crate::shared::names;
 use crate::shared::object::Kind;
 
-/// Whose keys are pinned.
+/// The pinned keys of a service, with its membership and configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pinned {
     /// Vote keys in base64, by ordinal.
@@ -28,13 +28,14 @@ pub struct Pinned {
     /// The membership of epoch 0.
     pub(crate) genesis: Option<Membership>,
     pub(crate) pins: Pins,
-    /// What the ledger claims say, which stands in for `ConfigMap`s that are missing.
+    /// The record on the ledger claims, which is used if a `ConfigMap` is missing.
     pub(crate) record: Option<Record>,
 }
 
 impl Pinned {
-    /// Reads the configuration, else the first epoch's `ConfigMap`, else the pins of an enrolment
-    /// that is still going on. What the status says was pinned stays so if somebody deletes them.
+    /// Takes the keys from the current configuration, or else from the `ConfigMap` of epoch 0, or
+    /// else from the pins of an unfinished enrolment. Keys in the status stay pinned even if those
+    /// `ConfigMap`s are deleted.
     pub fn of(observed: &Observed) -> Self {
         let (status, name) = (observed.status(), observed.service.name_any());
         let map = config_map(observed, &names::epoch_config_map(&name, GENESIS));
@@ -140,7 +141,7 @@ fn pinned_so_far(status: &Status, pins: &Pins) -> BTreeMap<u32, String> {
         .collect()
 }
 
-/// A `ConfigMap` of the service's own.
+/// The `ConfigMap` with this name, if the service owns it.
 fn config_map(observed: &Observed, name: &str) -> Option<ConfigMap> {
     let map = observed.object(Kind::ConfigMap, name)?;
     let read = serde_json::from_value(map.body.clone()).ok();

@@ -1,4 +1,4 @@
-//! Everything that a plan rests on: what the API server and the sidecars said, and the time.
+//! The result of the observe stage, and the only input of the plan stage.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,22 +24,22 @@ pub type Objects = BTreeMap<(Kind, String), Existing>;
 /// Holds [`Architectures`] in the service's metadata, in memory only, since [`Observed`] is frozen.
 const ARCHITECTURES: &str = "byzantine.dev/architectures";
 
-/// Likewise holds the [`Causes`] of each report, for which [`Report`] has no field.
+/// The in-memory annotation with the [`Causes`] of each report, for which [`Report`] has no field.
 const CAUSES: &str = "byzantine.dev/causes";
 
-/// Likewise holds what each report says about purges.
+/// The in-memory annotation with what each report says about purges.
 const HELD_DATA: &str = "byzantine.dev/held-data";
 
 /// What the nodes' labels say about their architectures.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Architectures {
-    /// That of each node that runs a replica, as far as known.
+    /// The architecture of each node that runs a replica, where known.
     pub(crate) nodes: BTreeMap<String, String>,
-    /// Until a replica has a node: the one with more nodes than the other.
+    /// The architecture with the most nodes. It is set only until a replica has a node.
     pub(crate) commonest: Option<String>,
 }
 
-/// Everything that a plan rests on.
+/// A service, its objects and its sidecars' reports at one time.
 #[derive(Clone, Debug)]
 pub struct Observed {
     /// The resource.
@@ -52,12 +52,13 @@ pub struct Observed {
     pub reports: BTreeMap<u32, Report>,
     /// The zones of nodes, as far as known.
     pub zones: BTreeMap<String, String>,
-    /// The operator's own.
+    /// The operator's settings.
     pub settings: Settings,
 }
 
 impl Observed {
-    /// `None` if asking again would not tell more, as where the operator may not read nodes.
+    /// The architectures of the nodes, or `None` if they cannot be known, as when the operator may
+    /// not read nodes.
     pub(crate) fn architectures(&self) -> Option<Architectures> {
         serde_json::from_str(self.service.annotations().get(ARCHITECTURES)?).ok()?
     }
@@ -106,7 +107,8 @@ impl Observed {
         annotations.insert(HELD_DATA.to_owned(), text);
     }
 
-    /// Whether no pod may run: the resource is annotated, or one of its claims.
+    /// Whether the resource or one of its claims has the annotation `byzantine.dev/stopped`, so
+    /// that no pod may run.
     pub(crate) fn is_stopped(&self) -> bool {
         let annotations = self.service.annotations();
         annotations.contains_key(names::STOPPED_ANNOTATION) || self.retired_claim().is_some()
@@ -140,7 +142,7 @@ impl Observed {
         }
     }
 
-    /// An object.
+    /// The object of this kind and name, if it was observed.
     pub fn object(&self, kind: Kind, name: &str) -> Option<&Existing> {
         self.objects.get(&(kind, name.to_owned()))
     }
@@ -151,12 +153,12 @@ impl Observed {
         objects.map(|(_, existing)| existing)
     }
 
-    /// Whether the object is the service's own.
+    /// Whether the resource is the object's controller.
     pub fn owns(&self, existing: &Existing) -> bool {
         existing.controller() == self.service.uid().as_deref()
     }
 
-    /// The arguments with which a command of `byz` finds the service.
+    /// The arguments that select this service in a `byz` command: `NAME -n NAMESPACE`.
     pub(crate) fn words(&self) -> String {
         let service = &self.service;
         format!("{} -n {}", service.name_any(), service.namespace_name())
@@ -180,10 +182,10 @@ impl Observed {
         (0..MAX_REPLICAS).filter_map(pod).collect()
     }
 
-    /// A pod, with what only its sidecar knows about the app.
+    /// Reads a pod, and adds the app's trouble from its sidecar's report.
     fn view(&self, ordinal: u32, pod: &Existing) -> PodView {
         let mut view = PodView::of(pod);
-        // The kubelet's cause comes first.
+        // Trouble that the kubelet reports takes precedence.
         if let Some(report) = self
             .reports
             .get(&ordinal)
@@ -195,14 +197,14 @@ impl Observed {
         view
     }
 
-    /// The way on that most replicas report, if that keeps every write.
+    /// The remedy for a differing replay that most replicas report, if it keeps every write.
     pub(crate) fn remedy(&self) -> Option<Remedy> {
         let remedies: Vec<Remedy> = self.reports.values().filter_map(Report::remedy).collect();
         let (remedy, _) = Remedy::most_reported(&remedies)?;
         (remedy != Remedy::NoCopy).then_some(remedy)
     }
 
-    /// That way on, if this replica needs one.
+    /// The service's remedy, if this replica reports that it needs one.
     pub(crate) fn remedy_for(&self, ordinal: u32) -> Option<Remedy> {
         self.reports
             .get(&ordinal)?
@@ -210,7 +212,7 @@ impl Observed {
             .and_then(|_| self.remedy())
     }
 
-    /// What the reports amount to.
+    /// The facts on which enough reports agree.
     pub fn facts(&self) -> Facts<'_> {
         let spec = &self.service.spec;
         let status = self.service.status.as_ref();
@@ -224,7 +226,7 @@ impl Observed {
         facts.among(count(spec.local(replicas)))
     }
 
-    /// What the resource said of itself.
+    /// The resource's status as it was read, or an empty one.
     pub fn status(&self) -> Status {
         self.service.status.clone().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! A replica's pod as the operator sees it.
+//! Reads a replica's pod: whether it is ready, and if not, why.
 
 mod app;
 mod output;
@@ -34,13 +34,13 @@ pub struct PodView {
     pub node: Option<String>,
     /// The template revision that it was made from.
     pub revision: String,
-    /// Whether it is on its way out.
+    /// Whether the pod is terminating.
     pub going: bool,
-    /// Whether clients are sent to it.
+    /// Whether the pod is ready and not terminating.
     pub ready: bool,
     /// Whether its containers run, healthy or not.
     pub running: bool,
-    /// The image that its app really runs.
+    /// The ID of the image that the app's container runs.
     pub app_image_id: Option<String>,
     /// What keeps it from being ready.
     pub trouble: Option<Trouble>,
@@ -55,26 +55,26 @@ pub struct PodView {
 /// What keeps a pod from being ready.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
-    /// An image does not come.
+    /// An image cannot be pulled.
     #[error("the image {image} of container {container} cannot be pulled ({detail})")]
     ImagePull {
-        /// For which container.
+        /// The container's name.
         container: String,
         /// The image.
         image: String,
         /// What the kubelet says.
         detail: String,
     },
-    /// No node takes it.
+    /// The scheduler finds no node for the pod.
     #[error("the pod cannot be scheduled ({detail})")]
     Unschedulable {
         /// What the scheduler says.
         detail: String,
     },
-    /// A container ends again and again, or cannot be made.
+    /// A container keeps exiting, or cannot be created.
     #[error("container {container} keeps failing ({detail})")]
     Crashing {
-        /// Which.
+        /// The container's name.
         container: String,
         /// What the kubelet says.
         detail: String,
@@ -82,7 +82,7 @@ pub enum Trouble {
     /// The launcher cannot start the app.
     #[error("the launcher cannot start the app ({detail})")]
     Launcher {
-        /// Its last words, with the cause.
+        /// The launcher's last line of output, with the cause.
         detail: String,
     },
     /// The app runs and does not answer its health path.
@@ -129,8 +129,8 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    /// What to do about it in general. The status has a more specific step where the pod or its
-    /// sidecar tells more.
+    /// The general next step. The status gives a more specific one if the pod or its sidecar tells
+    /// more.
     pub fn next_step(&self) -> &'static str {
         match self {
             Self::ImagePull { .. } => {
@@ -179,7 +179,8 @@ impl Trouble {
         }
     }
 
-    /// The crashing container, unless its last words already tell the cause.
+    /// The crashing container whose log the user should read, unless its quoted output already
+    /// tells the cause.
     pub(crate) fn container_to_read(&self) -> Option<&str> {
         let Self::Crashing { container, detail } = self else {
             return None;
@@ -188,8 +189,8 @@ impl Trouble {
         (!is_explained).then_some(container.as_str())
     }
 
-    /// Whether only nodes that cannot take the pod have its volumes.
-    /// The scheduler's wording depends on its version.
+    /// Whether the pod's volumes are tied to nodes that cannot run it. The scheduler's wording
+    /// depends on its version.
     pub(crate) fn is_tied_to_node(&self) -> bool {
         let words = [
             "volume node affinity conflict",
@@ -198,7 +199,7 @@ impl Trouble {
         matches!(self, Self::Unschedulable { detail } if words.iter().any(|it| detail.contains(it)))
     }
 
-    /// Whether a healthy pod may pass through this while it starts.
+    /// Whether a healthy pod can have this trouble while it starts.
     pub(crate) fn is_part_of_start(&self) -> bool {
         !self.is_kubelet_error()
             && !matches!(
@@ -225,7 +226,8 @@ impl Trouble {
     }
 }
 
-/// What the operator may have added to a pod's placement, and the scheduler's message does not name.
+/// The placement constraints that the operator may have added to a pod. The scheduler's message
+/// does not name them.
 pub(crate) struct Placement<'a> {
     architecture: Option<&'a str>,
     avoids_node: bool,
@@ -242,7 +244,8 @@ impl<'a> Placement<'a> {
         }
     }
 
-    /// What to do if no node takes the pod, unless the general step will do.
+    /// The next step for an unschedulable pod with these constraints, or `None` if the general one
+    /// applies.
     pub(crate) fn next_step(&self) -> Option<&'static str> {
         let any_node = "add a node; Karpenter adds none for such a pod, so there repeat the \
             replacement with --any-node";
@@ -254,7 +257,7 @@ impl<'a> Placement<'a> {
             .or(self.architecture.and(Some(other_node)))
     }
 
-    /// Follows the scheduler's message.
+    /// Describes the constraints, as a suffix for the scheduler's message.
     fn remarks(&self) -> String {
         let needs = self
             .architecture
@@ -277,7 +280,7 @@ const PULL_REASONS: [&str; 5] = [
     "RegistryUnavailable",
 ];
 
-/// Reasons for which a container waits because it does not live.
+/// Reasons for which a container waits because it crashes or cannot start.
 const CRASH_REASONS: [&str; 5] = [
     "CrashLoopBackOff",
     "CreateContainerConfigError",
@@ -361,7 +364,8 @@ fn has_completed(container: &Value) -> bool {
     !is_ours(container) && container["state"]["terminated"]["exitCode"] == 0
 }
 
-/// Between two back-offs the kubelet shows a crashing container as running or terminated.
+/// Detects a crash loop from the restart count, because between two back-offs the kubelet shows the
+/// container as running or terminated.
 fn repeated_crash(container: &Value, timeline: Timeline) -> Option<Trouble> {
     let started = timeline::time(container, "/lastState/terminated/startedAt")?;
     if container["restartCount"].as_u64()? < 2 || started < timeline.changed? {
@@ -393,7 +397,8 @@ fn launcher_failure(container: &Value) -> Option<Trouble> {
         Some("CrashLoopBackOff") => &container["lastState"]["terminated"],
         _ => &container["state"]["terminated"],
     };
-    // The launcher of a reader also writes lines that it survives.
+    // A reader's launcher also logs errors that are not fatal, so its last line does not explain an
+    // OOM kill.
     let message = text(ended, "/message").filter(|_| ended["reason"] != "OOMKilled");
     let last = message?.trim_end().lines().last()?;
     let detail = quoted(last.strip_prefix("byz-launch: ")?);

@@ -1,5 +1,7 @@
-//! What must last as long as a service's volumes, although only the resource and the objects that
-//! it owns would hold it otherwise. It is an annotation on each ledger claim, and has no secrets.
+//! The record: the state that a resource needs to resume on retained volumes after it was deleted.
+//!
+//! It is an annotation on each ledger claim, so it lasts as long as the volumes. It contains no
+//! secrets.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +23,7 @@ pub const RECORD_ANNOTATION: &str = "byzantine.dev/record";
 /// The most epochs that are recorded besides the first. Clients derive any other from the first.
 pub(crate) const MAX_LATER_EPOCHS: usize = 16;
 
-/// What a service that is created again on its volumes continues with.
+/// The state from which a service resumes when it is created again on its volumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct Record {
@@ -51,7 +53,7 @@ pub(crate) struct Record {
 #[serde(default)]
 pub(crate) struct RecordedApp {
     pub(crate) image: String,
-    /// Of the whole version, with its files.
+    /// The digest of the whole version, including its files.
     pub(crate) digest: String,
     #[serde(skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
@@ -87,8 +89,9 @@ impl RecordedApp {
 }
 
 impl Record {
-    /// The latest record of the service that most claims belong to. The claims of replicas that
-    /// never joined are not kept current, so they have no vote.
+    /// Reads the record from the ledger claims. If they belong to different services of this name,
+    /// the service with the most claims wins, and its latest record is returned. Claims of replicas
+    /// that never joined are not updated, and do not count.
     pub(crate) fn of(observed: &Observed) -> Option<Self> {
         let mut holders: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
         for (ordinal, claim) in ledgers(observed) {
@@ -156,7 +159,7 @@ impl Record {
         serde_json::from_value(self.status.clone()).unwrap_or_default()
     }
 
-    /// How many volumes must confirm it: f+1, or all of this operator's if they are fewer.
+    /// How many volumes must confirm the record: f+1, or all local ones if they are fewer.
     pub(crate) fn needed(&self) -> usize {
         let faults = usize::try_from(self.status().fault_tolerance).unwrap_or(usize::MAX);
         faults.saturating_add(1).min(self.volumes.max(1))
@@ -186,8 +189,8 @@ pub(crate) const OPTIONAL: [&str; 2] = [
     "the readers' paths (spec.app.readers, spec.app.readOnlyPaths)",
 ];
 
-/// The values that a new resource must repeat. While one exists, the API server keeps them from
-/// changing, or a switch changes them.
+/// The values that a resource must repeat to resume on the volumes. While a resource exists, they
+/// are immutable or change only by a switch.
 pub(crate) fn fixed(service: &ByzantineService) -> BTreeMap<String, Value> {
     let (spec, app) = (&service.spec, &service.spec.app);
     let restart_every = app.state.restart_every;

@@ -1,6 +1,7 @@
-//! Which revision each replica was assigned, and which it had before.
+//! The revision that each replica is assigned, and its earlier ones.
 //!
-//! `ControllerRevision`s say it: of a replica's, the one with the highest number is assigned.
+//! Each is stored in a `ControllerRevision`. Of a replica's revisions, the one with the highest
+//! number is assigned.
 
 use std::collections::BTreeMap;
 
@@ -22,9 +23,9 @@ pub struct Kept {
     pub number: i64,
     /// What the replica runs.
     pub revision: Revision,
-    /// Its name.
+    /// The revision's digest, which identifies it.
     pub digest: String,
-    /// Why it must not be tried again.
+    /// Why the revision failed, if it did. A failed revision is not tried again.
     pub failed: Option<String>,
 }
 
@@ -33,7 +34,7 @@ pub struct Kept {
 pub struct Revisions(BTreeMap<u32, Vec<Kept>>);
 
 impl Revisions {
-    /// Reads those that are the service's own.
+    /// Reads the `ControllerRevision`s that the service owns.
     pub fn of(observed: &Observed) -> Self {
         let mut all: BTreeMap<u32, Vec<Kept>> = BTreeMap::new();
         let name = observed.service.name_any();
@@ -51,29 +52,30 @@ impl Revisions {
         Self(all)
     }
 
-    /// All of a replica, newest first.
+    /// A replica's revisions, newest first.
     pub fn history(&self, ordinal: u32) -> &[Kept] {
         self.0.get(&ordinal).map_or(&[], Vec::as_slice)
     }
 
-    /// The one that the replica is to run.
+    /// The revision that the replica is assigned.
     pub fn assigned(&self, ordinal: u32) -> Option<&Kept> {
         self.history(ordinal).first()
     }
 
-    /// The one of that name.
+    /// The replica's revision with this digest.
     pub fn named(&self, ordinal: u32, digest: &str) -> Option<&Kept> {
         self.history(ordinal)
             .iter()
             .find(|kept| kept.digest == digest)
     }
 
-    /// Why the revision of that name must not be tried again.
+    /// Why the revision with this digest failed, if it did.
     pub fn failure(&self, ordinal: u32, digest: &str) -> Option<&str> {
         self.named(ordinal, digest)?.failed.as_deref()
     }
 
-    /// The newest one, other than `digest`, that has not failed and has the assigned label and claims.
+    /// The revision to roll back to from `digest`: the newest other one that has not failed, and
+    /// that has the version label and ledger claim of the assigned one.
     pub fn before(&self, ordinal: u32, digest: &str) -> Option<&Kept> {
         let mut history = self.history(ordinal).iter();
         let assigned = &self.assigned(ordinal)?.revision;

@@ -1,6 +1,7 @@
-//! What one sidecar says at `/status`, as far as the operator needs it.
+//! The parts of a sidecar's `/status` that the operator reads, as a [`Report`].
 //!
-//! A single report proves nothing: it may come from a faulty replica. See module `facts`.
+//! A single report proves nothing, because it may come from a faulty replica. [`super::facts`]
+//! finds what f+1 reports agree on.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +14,11 @@ pub const MAX_REPORT_BYTES: usize = 1 << 20;
 /// The longest text of a sidecar that a message quotes.
 const MAX_QUOTED_CHARS: usize = 1000;
 
-/// What one sidecar says.
+/// The status that one sidecar reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Report {
-    /// Who it says it is.
+    /// The ordinal that the sidecar claims to have.
     pub replica: u32,
     /// The behavior version that it runs; 0 if it reports none.
     pub behavior: u32,
@@ -29,19 +30,19 @@ pub struct Report {
     pub view: u64,
     /// The primary of that view.
     pub primary: u32,
-    /// What is not as it should be.
+    /// The replica's problems, as text.
     pub reasons: Vec<String>,
     /// The last sequence that its app executed.
     pub executed_sequence: u64,
     /// The other replicas as it sees them.
     pub peers: Vec<PeerReport>,
-    /// What it noticed.
+    /// The faults that the sidecar has observed.
     pub observations: Vec<Observation>,
-    /// Answers that differed.
+    /// Responses that differed between replicas.
     pub divergences: Vec<Divergence>,
     /// The evidence files that it holds.
     pub evidence: Vec<EvidenceReport>,
-    /// How its enrolment goes, while it is not a member.
+    /// The state of its enrolment, while it is not a member.
     pub enrolment: Option<EnrolmentReport>,
     /// Its configuration. Sidecars that cannot reconfigure report none.
     pub configuration: Option<ConfigurationReport>,
@@ -68,17 +69,18 @@ impl Report {
         self.is_guest() || state.is_some_and(|it| it != EnrolmentState::Other)
     }
 
-    /// Its causes, given the member `causes` that was sent with it.
+    /// The replica's causes: those in `sent`, the `causes` field of the same status, or else those
+    /// that its text implies.
     pub(crate) fn causes(&self, sent: &Causes) -> Vec<Cause> {
         sent.or_from_text(&self.reasons, &self.app.detail, self.app.replay_mismatch)
     }
 
-    /// Whether its text says that its app does not answer, and not that it is being rebuilt.
+    /// Whether the report's text says that the app is down, as opposed to being rebuilt.
     pub fn misses_app(&self) -> bool {
         self.causes(&Causes::default()).contains(&Cause::AppDown)
     }
 
-    /// The way on, while the replay of its `Directory` app differs.
+    /// The replica's remedy, while the replay of its `Directory` app differs.
     pub(crate) fn remedy(&self) -> Option<Remedy> {
         self.directory.as_ref()?.points.remedy
     }
@@ -95,7 +97,7 @@ impl Report {
 pub struct ConfigurationReport {
     /// The number of the configuration.
     pub number: u64,
-    /// The last sequence before it.
+    /// The last sequence before this configuration began.
     pub start: u64,
     /// Whether it lists the sidecar's keys.
     pub member: bool,
@@ -143,7 +145,7 @@ pub enum VersionPhase {
     Paused,
     /// The new version has loaded the state.
     Passed,
-    /// It could not give or load the state.
+    /// The app could not hand over or load the state.
     Failed,
     /// Any other phase.
     #[default]
@@ -217,7 +219,7 @@ impl ReplayProgress {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct ReplayDifferences {
-    /// How many.
+    /// The number of differing responses.
     pub count: u64,
     /// The first one: the request, the difference and the likely causes.
     pub first: String,
@@ -234,21 +236,21 @@ pub(crate) fn quoted(text: &str) -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PeerReport {
-    /// Which one.
+    /// The peer's ordinal.
     pub replica: u32,
-    /// Whether the link to it stands.
+    /// Whether the sidecar is connected to the peer.
     pub connected: bool,
-    /// What it last said it had executed.
+    /// The last executed sequence that the peer announced.
     pub executed_sequence: u64,
 }
 
-/// Something that a sidecar noticed.
+/// A fault that a sidecar has observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Observation {
-    /// What; `equivocation` is proof against `replica`.
+    /// The kind of fault. `equivocation` means that the sidecar has evidence against `replica`.
     pub kind: String,
-    /// About which replica.
+    /// The replica that the observation is about.
     pub replica: Option<u32>,
 }
 
@@ -261,11 +263,11 @@ pub struct EvidenceReport {
     pub lines: Vec<String>,
 }
 
-/// An answer that differed from what was settled, or could not be settled.
+/// A response that differed from the certified one, or for which no quorum agreed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Divergence {
-    /// Whose app answered otherwise.
+    /// The replica whose app gave the differing response.
     pub replica: u32,
     /// The sequence of the request.
     pub sequence: u64,
@@ -277,26 +279,26 @@ pub struct Divergence {
     pub settled: bool,
 }
 
-/// How far a replica is on its way to be a member.
+/// The progress of a replica's enrolment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EnrolmentReport {
-    /// In one word.
+    /// The state of the enrolment.
     pub state: EnrolmentState,
     /// Cause and next step.
     pub detail: String,
 }
 
-/// In one word, how far a replica is on its way to be a member.
+/// The state of a replica's enrolment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 pub enum EnrolmentState {
-    /// The operator says no.
+    /// The enrolment server has rejected the replica.
     Refused,
     /// It is a member, but its keys are gone.
     KeysLost,
-    /// What lies on its volume is not its own.
+    /// Its volume holds the data of another replica or service.
     ForeignVolume,
-    /// Nothing is wrong, or this version does not know what.
+    /// Enrolment is in progress, or has a state that this release does not know.
     #[default]
     #[serde(other)]
     Other,

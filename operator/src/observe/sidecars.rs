@@ -1,7 +1,7 @@
-//! Asks sidecars for their reports.
+//! Fetches `/status` from the admin ports of sidecars.
 //!
-//! A pod on a dead node answers nothing, not even with a refusal. After one timeout it is asked in
-//! the background, so that its service does not occupy the reconciles that others need.
+//! A request to a pod on a dead node hangs until it times out. After one timeout, that pod is asked
+//! in the background, so that it does not delay the reconciles of other services.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
@@ -36,7 +36,7 @@ pub struct Sidecars {
     silent: Arc<Mutex<HashSet<String>>>,
 }
 
-/// All that a sidecar says.
+/// A sidecar's report, with the parts of its status that [`Report`] lacks.
 pub(crate) struct Answer {
     pub(crate) report: Report,
     pub(crate) causes: Causes,
@@ -58,7 +58,7 @@ impl Default for Sidecars {
     fn default() -> Self {
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(PAGE_TIMEOUT));
-        // A pod's address may be another pod's a second later: connections are not kept.
+        // Connections are not reused, because another pod can take over an address at any time.
         let client = Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(0)
             .build(connector);
@@ -71,8 +71,8 @@ impl Default for Sidecars {
 }
 
 impl Sidecars {
-    /// What the sidecar at that address says; nothing, if it does not answer in time or makes no
-    /// sense.
+    /// Fetches the report of the sidecar at `address`. Returns `None` on a timeout, an error or an
+    /// invalid response.
     pub async fn report(&self, address: &str) -> Option<Report> {
         Some(self.answer(address).await?.report)
     }

@@ -8,11 +8,11 @@ use crate::crd::Status;
 /// How many replicas there are, how many may fail, and how many must sign a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sizes {
-    /// n.
+    /// n, the number of replicas.
     pub replicas: u32,
-    /// f.
+    /// f, the fault tolerance.
     pub faults: u32,
-    /// k.
+    /// k, the reply quorum.
     pub reply_quorum: u32,
 }
 

@@ -1,5 +1,5 @@
-//! Takes over a Deployment: stops it, reads its volume, starts the replicas from that data, and
-//! leads its Services to them. The volume is only read.
+//! Adopts a Deployment: stops it, reads its volume, starts the replicas from that data, and points
+//! its Services at them. The adoption does not write to the volume.
 
 mod checks;
 mod copying;
@@ -32,7 +32,7 @@ const GO_BACK: &str = "set spec.workloadRef.release to true to start the Deploym
 
 /// An adoption that has begun.
 struct Adoption<'a> {
-    /// With the resolved spec.
+    /// The observation, with the resolved spec.
     observed: &'a Observed,
     workload: Workload<'a>,
     record: &'a Record,
@@ -98,7 +98,8 @@ fn has_volumes(observed: &Observed) -> bool {
     })
 }
 
-/// Without the record, a rollout would drop the adopted files, and a release the later ones.
+/// Whether the service cannot continue without its adoption record. A rollout would drop the
+/// adopted files, and a release would drop the data written since.
 fn needs_record(observed: &Observed, release: bool) -> bool {
     let mut revisions = observed.all(Kind::ControllerRevision);
     let is_seeded = revisions.any(|it| {
@@ -130,7 +131,8 @@ fn released_volumes(observed: &Observed) -> Problem {
     Problem::new("metadata.name", name, why, next)
 }
 
-/// What has changed that an adoption cannot follow.
+/// Finds a change that an adoption cannot follow: another Deployment in the spec, or another claim
+/// in the Deployment.
 fn mismatch(
     record: &Record,
     workload: Option<Workload<'_>>,
@@ -153,9 +155,9 @@ fn mismatch(
     ))
 }
 
-/// Only writes the record.
+/// A plan that only writes the record.
 fn written(observed: &Observed, record: &Record) -> Plan {
-    // The status reaches the two lasting stages only after their actions.
+    // The status shows `Adopted` and `Released` only once the actions of those stages are planned.
     let shown = match record.stage {
         Stage::Adopted => Stage::Starting,
         Stage::Released => Stage::Returning,
@@ -184,12 +186,13 @@ impl Adoption<'_> {
         let has_volume = self.record.volume.is_some();
         let is_new = self.observed.status().membership.is_none() && !has_volumes(self.observed);
         match self.record.stage {
-            // The record has outlived the replicas' data, so the Deployment's is all there is.
+            // The replicas' volumes are gone, so adopt the Deployment's data again.
             Stage::Adopted if has_volume && is_new => {
                 self.advance(Stage::Stopping, |it| it.seed = None)
             }
             Stage::Adopted if release && has_volume => self.advance(Stage::Pausing, |_| {}),
-            // Before that stage no client has reached a replica, so there is nothing to copy back.
+            // Either no client has reached a replica yet, or there is no volume, so there is
+            // nothing to copy back.
             stage if release && stage <= Stage::Adopted => self.advance(Stage::Returning, |_| {}),
             Stage::Stopping | Stage::Reading => self.read(),
             Stage::Starting => self.start(),
@@ -224,7 +227,7 @@ impl Adoption<'_> {
         }
     }
 
-    /// What may still write to the Deployment's volume.
+    /// Reports a pod or Deployment that may still write to the adopted claim.
     fn writer(&self) -> Option<Activity> {
         let claim = &self.record.volume.as_ref()?.claim;
         let writer = self
@@ -258,7 +261,7 @@ impl Adoption<'_> {
     fn read(&self) -> Plan {
         let mut actions = self.fence();
         if let Some(activity) = self.writer() {
-            // What was read while something else could write does not count.
+            // Delete the reading pod: a digest is invalid if another pod could write meanwhile.
             actions.extend(copying::removal(self.observed));
             return self.report(actions, activity);
         }
@@ -284,8 +287,9 @@ impl Adoption<'_> {
         self.report(actions, activity)
     }
 
-    /// Whether the volume is known to hold what was read. The Deployment may have run since, for
-    /// example while the resource was deleted; the error is the plan for that case.
+    /// Whether the volume still has the recorded digest. The Deployment may have run since it was
+    /// read, for example while the resource was deleted. `Err` is the plan to return if the volume
+    /// is in use or has changed.
     fn check_seed(&self) -> Result<bool, Box<Plan>> {
         let Some(seed) = &self.record.seed else {
             return Ok(true);
@@ -309,7 +313,8 @@ impl Adoption<'_> {
         }
     }
 
-    /// A Deployment without a volume serves until the replicas do.
+    /// Plans the stage `Starting`. A Deployment without a volume keeps serving until the replicas
+    /// are ready.
     fn start(&self) -> Plan {
         let is_current = match self.check_seed() {
             Ok(is_current) => is_current,
@@ -337,7 +342,8 @@ impl Adoption<'_> {
         plan
     }
 
-    /// The volume is read again only when no replica has the seed to offer, and never after a purge.
+    /// Plans the stage `Adopted`. The pod that serves the adopted files runs only while no replica
+    /// is ready to serve them, and never after a purge.
     fn serve(&self) -> Plan {
         let is_needed = self.observed.pods().values().all(|pod| !pod.ready)
             && !is_purged(&serving_label(&self.observed.status()));

@@ -1,4 +1,5 @@
-//! Volumes: made once, grown on demand, and never silently made again when a key was on them.
+//! Creates and enlarges the replicas' volume claims. A lost ledger claim that held pinned keys is
+//! reported, and not created again.
 
 use byzantine_resource::Quantity;
 
@@ -11,7 +12,7 @@ use crate::situation::claims::{existing, trouble};
 use crate::situation::{ClaimTrouble, Claims, Situation};
 
 impl Claims {
-    /// Looks at all volumes.
+    /// Plans the claims of all local replicas.
     pub fn new(situation: &Situation<'_>) -> Self {
         let mut claims = Self::default();
         let record = record::text(situation);
@@ -41,7 +42,8 @@ impl Claims {
         }
     }
 
-    /// The app's volume holds nothing that the ledger does not: it may be made again.
+    /// Plans a replica's app claims. A missing one is created again, because the app's data can be
+    /// rebuilt from the ledger.
     fn app(&mut self, situation: &Situation<'_>, ordinal: u32) {
         let own = situation.desired.label(ordinal);
         // A switch has its claims made during the trial, which shortens the pause.
@@ -93,8 +95,9 @@ impl Claims {
     }
 }
 
-/// A claim's size only grows; whether more is on its volume than is wanted now. A wish to grow it
-/// that has not come true may be taken back.
+/// Keeps the size that `existing` requests if `object` asks for less, because a claim cannot
+/// shrink. Returns true if the volume is really larger than the spec asks, so that reverting a
+/// resize that never happened is not an error.
 fn keep_what_cannot_change(object: &mut Object, existing: &Existing) -> bool {
     let bytes = |size: Option<&str>| size.and_then(|size| Quantity::new(size).bytes());
     let wanted = bytes(render::size_of(&object.body));

@@ -40,7 +40,8 @@ impl Copies {
                 copies.objects.push(object.clone());
                 Some(object.name)
             } else {
-                // Deleting a required ConfigMap is no new version: none could start.
+                // Keep the copy in use. The deletion of a required ConfigMap is not a new app
+                // version, because that version could not start.
                 in_use(observed).find_map(|mut it| it.remove(&name))
             };
             copies.names.extend(copy.map(|copy| (name, copy)));

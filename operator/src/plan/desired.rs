@@ -1,7 +1,8 @@
-//! What each replica should run, and what of the spec a rollout does not apply.
+//! Computes the revision that each replica should run, and the parts of the spec that a rollout
+//! must hold back.
 //!
-//! The version of the app and the treatment of HTTP decide answers, so all replicas must change
-//! them at one agreed point: by a reconfiguration.
+//! The app version and the HTTP settings determine the responses, so all replicas must change them
+//! at one agreed point, by a switch or a reconfiguration.
 
 use byzantine_config::{Operation, SecretName};
 use byzantine_proof::{Configuration, INITIAL_VERSION};
@@ -24,13 +25,13 @@ use crate::situation::desired::has_served;
 use crate::situation::{Desired, HeldBack, Incarnations, SettingsChange};
 
 impl Desired {
-    /// The spec, except for what is held back.
+    /// Computes the desired revisions for the spec's number of replicas.
     pub fn new(observed: &Observed, revisions: &Revisions) -> Self {
         let replicas = observed.service.spec.replica_count();
         Self::of(observed, revisions, &Pinned::of(observed), replicas)
     }
 
-    /// What a given number of replicas should run.
+    /// Computes the desired revisions for a given number of replicas.
     pub(super) fn of(
         observed: &Observed,
         revisions: &Revisions,
@@ -66,7 +67,8 @@ impl Desired {
             let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
             let kept = kept.filter(|it| needs_switch(it, &app, switches));
             held_back.app |= kept.is_some();
-            // The others get what the trial has passed, whatever the spec says by then.
+            // A replica that takes part in a switch runs the version of the trial, even if the spec
+            // has changed since.
             let (version, kept) = match attempt.as_ref().filter(|it| it.includes(ordinal)) {
                 Some(it) => (&*it.version, history.app(ordinal, model(it)).cloned()),
                 None => (serving, kept),
@@ -109,8 +111,8 @@ fn needs_switch(old: &AppVersion, new: &AppVersion, switches: bool) -> bool {
     old.extras.connections != new.extras.connections || (switches && old != new)
 }
 
-/// The label whose app and settings the version of an attempt has. A purge has no trial, and keeps
-/// those that serve.
+/// The label from which an attempt's version takes its app and settings. A purge has no trial, and
+/// keeps those of the serving version.
 fn model(attempt: &SwitchStatus) -> &str {
     match Operation::of_label(&attempt.version) {
         Some(Operation::Purge) => &attempt.from,
@@ -118,7 +120,8 @@ fn model(attempt: &SwitchStatus) -> &str {
     }
 }
 
-/// How many replicas a sidecar's file lists. Without agreed addresses, it has to list every one.
+/// How many peers a sidecar's configuration file lists: those of epoch 0. With remote members it
+/// lists all, because their addresses are not part of the agreed configuration.
 fn listed(observed: &Observed, pinned: &Pinned, replicas: u32) -> u32 {
     if observed.service.spec.is_distributed() {
         return replicas;
@@ -142,14 +145,14 @@ fn placed(
     let revision = Revision::of(subject, ordinal, app, origins, &incarnation.claims);
     let annotations = subject.service.annotations();
     match annotations.get(&names::avoid_node_annotation(ordinal)) {
-        // The claims that it is waiting to leave may be on that node.
+        // While the replica still runs on its old claims, it may need their node.
         Some(node) if !incarnation.waits && !node.is_empty() => revision.avoiding(node),
         _ => revision,
     }
 }
 
-/// What most replicas were assigned, once they serve. An operator that was asleep may have given
-/// one of them something else: it comes back to what the others have.
+/// Derives the serving settings from the revisions that most replicas have. If an outdated operator
+/// has assigned one replica something else, that replica returns to what the others run.
 struct History<'a> {
     subject: Subject<'a>,
     revisions: &'a Revisions,
@@ -165,8 +168,8 @@ impl<'a> History<'a> {
         serving.unwrap_or(INITIAL_VERSION)
     }
 
-    /// What a replica runs with that version, which keeps its own state type, restart rule and
-    /// connections.
+    /// Renders a replica's revision for an app version. The version keeps its own state type,
+    /// restart rule and connections.
     fn revision(
         &self,
         ordinal: u32,
@@ -240,7 +243,7 @@ impl<'a> History<'a> {
     }
 }
 
-/// The first of those that occur most often.
+/// The most frequent value. In a tie, the first one wins.
 fn most_common<'a, T: PartialEq>(all: &[&'a T]) -> Option<&'a T> {
     let count = |one: &T| all.iter().filter(|other| **other == one).count();
     all.iter().rev().copied().max_by_key(|one| count(one))

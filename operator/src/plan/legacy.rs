@@ -1,7 +1,4 @@
-//! Replaces the headless peer Services of earlier releases, since `clusterIP` is immutable.
-//!
-//! Established links do not depend on a Service. Only one is missing at a time, so a cluster that
-//! refuses the new ones costs one replica its name at most.
+//! What only the sidecars, revisions and objects of earlier releases need.
 
 use std::borrow::Cow;
 
@@ -23,8 +20,11 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind};
 use crate::situation::Situation;
 
-/// Drops the updates of headless peer Services, and deletes the first one. The next plan creates it
-/// again.
+/// Replaces the headless peer Services of earlier releases, because `clusterIP` is immutable. Drops
+/// their updates and deletes the first one, which the next plan creates again.
+///
+/// Established links do not depend on a Service. Only one is missing at a time, so if the cluster
+/// refuses the new ones, at most one replica loses its DNS name.
 pub(super) fn replace_headless_services(situation: &Situation<'_>, actions: &mut Vec<Action>) {
     let (observed, name) = (situation.observed, situation.subject().name());
     let peers = (0..situation.replicas()).map(|ordinal| names::replica(&name, ordinal));
@@ -41,8 +41,9 @@ pub(super) fn replace_headless_services(situation: &Situation<'_>, actions: &mut
     }
 }
 
-/// A version from before `ConfigMap`s were copied has no recorded content. What they hold when its
-/// first replica gets copies becomes its content, so that is a rollout and no switch.
+/// Adds `ConfigMap` copies to an app version that was created before the operator made copies. The
+/// version adopts the content that the originals have when its first replica gets copies, so this
+/// takes a rollout and not a switch.
 pub(super) fn with_copies<'a>(
     version: &AppVersion,
     same_label: impl Iterator<Item = &'a AppVersion>,
@@ -52,8 +53,9 @@ pub(super) fn with_copies<'a>(
     all.fold(version.clone(), AppVersion::copying)
 }
 
-/// Gives the app the variable that `agreedTiming` stands for, as its revisions have it. A resource
-/// that was created again on retained volumes has none, and only the digests of its record.
+/// Adds the environment variable that `agreedTiming` stands for, in the form that the existing
+/// revisions have. A resource that was created again on retained volumes has no revisions, so the
+/// digests in its record are compared instead.
 pub(crate) fn add_timing_variable(spec: &mut Spec, observed: &Observed) {
     let additions = observed.service.additions();
     if additions.agreed_timing.is_none() {
@@ -75,8 +77,9 @@ pub(crate) fn add_timing_variable(spec: &mut Spec, observed: &Observed) {
     });
 }
 
-/// An annotation could spell `stopGrace` in ways that the field cannot, and list `writablePaths` in
-/// another order. A field that means the same as what was `rendered` is rendered like it.
+/// Keeps the spelling of `stopGrace` and the order of `writablePaths` from `rendered` if the spec
+/// means the same, so that the revision does not change. The annotations of earlier releases
+/// allowed spellings that the fields do not.
 pub(super) fn keep_spelling(service: &mut Cow<'_, ByzantineService>, rendered: &Additions) {
     let given = service.additions();
     let mut kept = given.clone();
@@ -111,7 +114,8 @@ pub(super) fn old_sidecar(observed: &Observed) -> Option<u32> {
     reporting.find(|ordinal| is_old(observed, *ordinal))
 }
 
-/// Whether a sidecar cannot reconfigure. Its word does not count if f+1 with its image can.
+/// Whether a sidecar cannot reconfigure. Its report is ignored if f+1 sidecars with the same image
+/// can.
 pub(super) fn is_old(observed: &Observed, ordinal: u32) -> bool {
     if !observed.reports.get(&ordinal).is_some_and(Report::is_old) {
         return false;
@@ -123,7 +127,8 @@ pub(super) fn is_old(observed: &Observed, ordinal: u32) -> bool {
     count(able) <= observed.status().fault_tolerance
 }
 
-/// The name of a sidecar's image and what it was resolved to: a tag may have moved.
+/// The name and the ID of a sidecar's image. The name alone is not enough, because a tag may have
+/// moved.
 fn sidecar_image(observed: &Observed, ordinal: u32) -> Option<[Option<&Value>; 2]> {
     let pod = observed.object(Kind::Pod, &names::pod(&observed.subject().name(), ordinal))?;
     Some([

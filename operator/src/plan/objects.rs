@@ -1,4 +1,4 @@
-//! The objects that should be, against those that are.
+//! Lists the objects that a service should have, and compares them with those that exist.
 
 use kube::ResourceExt as _;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object};
 use crate::situation::{Course, Situation};
 
-/// Everything but volumes.
+/// The desired objects, apart from volume claims and Secrets.
 pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> {
     let subject = situation.subject();
     let mut objects = vec![render::budget_for(subject, situation.sizes.replicas)];
@@ -52,8 +52,8 @@ pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> 
     objects
 }
 
-/// The template of a replica's next pod. What is changed here matters only to the scheduler, and is
-/// no part of the revision, so it restarts no pod.
+/// The template of a replica's next pod: its revision, with scheduling constraints added. These are
+/// not part of the revision, so a change to them restarts no pod.
 fn next_pod(situation: &Situation<'_>, ordinal: u32, revision: &Revision) -> Value {
     let mut template = revision.marked_template();
     if let Some(architecture) = situation.architecture() {
@@ -63,16 +63,18 @@ fn next_pod(situation: &Situation<'_>, ordinal: u32, revision: &Revision) -> Val
     }
     let annotations = situation.observed.service.annotations();
     let avoided = annotations.get(&names::avoid_node_annotation(ordinal));
-    // Karpenter adds no node for a pod that names one.
+    // Drop the rule once the replica is placed, because Karpenter provisions no node for a pod
+    // whose affinity names one.
     if let Some(node) = avoided.filter(|_| situation.is_placed(ordinal)) {
         render::stop_avoiding(&mut template["spec"], node);
     }
     template
 }
 
-/// What a replica is assigned, and the object that keeps it. The replica in replacement gets its new
-/// revision; others keep theirs. New ones, and those with another app version or other claims,
-/// get the desired one.
+/// The revision to assign to a replica, and its `ControllerRevision`.
+///
+/// The replica that the rollout is updating gets its new revision. A new replica, or one whose app
+/// version or claims must change, gets the desired revision. All others keep theirs.
 fn assignment<'a>(
     situation: &'a Situation<'_>,
     course: &Course,
@@ -98,7 +100,7 @@ fn assignment<'a>(
     Some((revision, revision.keep(subject, ordinal, number, failed)))
 }
 
-/// What a revision of that name says.
+/// The replica's desired or stored revision with this digest.
 fn content<'a>(situation: &'a Situation<'_>, ordinal: u32, digest: &str) -> Option<&'a Revision> {
     match situation.desired.revision(ordinal) {
         Some((name, desired)) if name == digest => Some(desired),
@@ -106,7 +108,8 @@ fn content<'a>(situation: &'a Situation<'_>, ordinal: u32, digest: &str) -> Opti
     }
 }
 
-/// The replacement that was written earlier and still holds: only such a one moves anything.
+/// The rollout step that the status already records, if this plan confirms it. No pod or revision
+/// changes for a step that is not recorded yet.
 fn turn<'a>(situation: &'a Situation<'_>, course: &Course) -> Option<&'a Replacement> {
     let spec = &situation.observed.service.spec;
     let status = situation.observed.service.status.as_ref()?;
@@ -123,7 +126,8 @@ fn failure_mark(situation: &Situation<'_>, course: &Course) -> Option<Object> {
     Some(kept.revision.keep(subject, *ordinal, number, Some(reason)))
 }
 
-/// What must be applied, and the objects that bear one of our names and are not ours.
+/// Returns the actions that create or update the `wanted` objects, and the names of those that
+/// exist with another owner.
 pub(super) fn compare(observed: &Observed, wanted: Vec<Object>) -> (Vec<Action>, Vec<String>) {
     let (mut actions, mut conflicts) = (Vec::new(), Vec::new());
     for object in wanted {
@@ -145,7 +149,7 @@ pub(super) fn change(object: Object, existing: &Existing) -> Option<Action> {
     due.then_some(Action::Apply { object, uid })
 }
 
-/// The network policy of a service that no longer wants one.
+/// Deletes the network policy if the spec has disabled it.
 fn unwanted_policy(observed: &Observed) -> Option<Action> {
     let name = observed.service.name_any();
     let unwanted = !observed.service.spec.network_policy.enabled;
@@ -181,8 +185,8 @@ pub(super) fn delete(kind: Kind, existing: &Existing) -> Action {
     }
 }
 
-/// The pod that has to go for the replacement that was written earlier. It goes after its template
-/// was changed, in the same plan.
+/// Deletes the pod that the recorded rollout step replaces. The same plan updates its template
+/// first.
 pub(super) fn replaced_pod(situation: &Situation<'_>, course: &Course) -> Option<Action> {
     let turn = turn(situation, course)?;
     let pod = situation.pods.get(&turn.ordinal)?;

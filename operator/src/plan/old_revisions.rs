@@ -1,14 +1,14 @@
-//! Revisions that no replica needs any more.
+//! Deletes the `ControllerRevision`s that no replica needs any more.
 
 use crate::action::Action;
 use crate::shared::object::Kind;
 use crate::situation::{Course, Situation};
 
-/// The assigned revision, and as many before it, are kept for each replica.
+/// The number of revisions that are kept for each replica, including the assigned one.
 const HISTORY: usize = 3;
 
-/// Deletes what is older, except what still says that a desired revision has failed or what a
-/// replacement is about.
+/// Deletes older revisions, except the desired one, which may be marked as failed, and the target
+/// of the current rollout step.
 pub(super) fn actions(situation: &Situation<'_>, course: &Course) -> Vec<Action> {
     let mut actions = Vec::new();
     for ordinal in 0..situation.replicas() {

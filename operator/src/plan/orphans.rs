@@ -14,10 +14,12 @@ use crate::render::{Revision, seed};
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object, compact};
 
-/// Gives each its owner, and changes nothing else. No other plan is right until all have one.
+/// Restores the owner reference of each orphan, and changes nothing else. All other planning
+/// assumes that the service owns its objects.
 pub(super) fn actions(observed: &Observed) -> Vec<Action> {
     let labels = names::labels(&observed.service.name_any());
-    // What is meant to outlive the resource lacks one of these labels.
+    // Objects that are meant to outlive the resource lack one of these labels, and stay without an
+    // owner.
     let is_labelled = |it: &Existing| {
         labels
             .iter()
@@ -36,14 +38,16 @@ pub(super) fn actions(observed: &Observed) -> Vec<Action> {
         .collect()
 }
 
-/// A `StatefulSet` takes every ownerless revision that its selector matches, also the operator's.
+/// Whether an object has no controller. A `ControllerRevision` that a `StatefulSet` controls also
+/// counts, because a `StatefulSet` adopts every ownerless revision that its selector matches.
 fn is_orphan(observed: &Observed, kind: Kind, existing: &Existing) -> bool {
     let is_set = |uid| observed.all(Kind::StatefulSet).any(|set| set.uid() == uid);
     let is_taken = |uid| kind == Kind::ControllerRevision && is_set(uid);
     !existing.is_going() && existing.controller().is_none_or(is_taken)
 }
 
-/// Whether the operator makes such an object. A user's copy of one has its labels too.
+/// Whether the operator creates an object of this kind and name. Labels do not prove that, because
+/// a user's copy has them too.
 fn is_own(observed: &Observed, record: &Record, kind: Kind, existing: &Existing) -> bool {
     let (service, name) = (observed.service.name_any(), existing.name());
     let of_replica = |named: fn(&str, u32) -> String| {
@@ -52,7 +56,7 @@ fn is_own(observed: &Observed, record: &Record, kind: Kind, existing: &Existing)
     let is_shared = name == service || name == seed::name(&service);
     match kind {
         Kind::ConfigMap => is_own_config_map(&service, record, existing),
-        // Those of a StatefulSet have the same labels.
+        // A StatefulSet's own revisions have the same labels, so check the content.
         Kind::ControllerRevision => Revision::kept(existing).is_some(),
         Kind::StatefulSet => name == seed::name(&service) || of_replica(names::replica),
         Kind::Service => {

@@ -1,7 +1,8 @@
 //! The order in which a change to the upstreams reaches a service.
 //!
-//! The variables belong to the app's version, so a sidecar keeps the ports of the version that it
-//! runs. The configuration names an upstream only once every sidecar has its port.
+//! The upstreams' environment variables are part of the app version, so a sidecar keeps the ports
+//! of the version that it runs. The configuration names an upstream only once every sidecar has its
+//! port.
 
 use std::borrow::Cow;
 
@@ -25,7 +26,8 @@ pub(crate) fn add_upstream_variables(spec: &mut Spec, outbound: &byzantine_resou
     spec.app.env.splice(0..0, variables);
 }
 
-/// Leaves an `app` that the spec no longer asks for with the upstreams that its variables point to.
+/// If a replica still runs an `app` that the spec no longer asks for, keeps the upstreams whose
+/// ports that app's variables point to.
 pub(super) fn keep_ports(
     service: &mut Cow<'_, ByzantineService>,
     revisions: &Revisions,
@@ -59,7 +61,8 @@ pub(super) fn keep_ports(
 }
 
 impl Situation<'_> {
-    /// Whether the configuration differs from the spec, and the local sidecars are ready for that.
+    /// Whether the configuration's outcall settings differ from the spec, and all local sidecars
+    /// already have the spec's upstreams.
     pub(super) fn outcalls_are_due(&self) -> bool {
         let current = self.pinned.configuration.as_ref();
         if current.is_none_or(|it| it.outcalls() == self.wanted_outcalls().as_ref()) {

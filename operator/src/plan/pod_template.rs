@@ -1,4 +1,5 @@
-//! Folds a pod template into `spec.app` and `spec.template`, whose own fields take precedence.
+//! Folds a pod template into `spec.app` and `spec.template`. Fields that the spec sets itself take
+//! precedence.
 
 mod container;
 mod schema;
@@ -36,7 +37,7 @@ const SHARED_SECURITY: [&str; 5] = [
 /// A pod template while it is being folded.
 struct Folding<'a> {
     spec: &'a mut Spec,
-    /// Where users find the pod spec, for messages.
+    /// The location of the pod spec, for error messages.
     place: &'a str,
     parts: Parts,
     problems: Vec<Problem>,
@@ -112,7 +113,8 @@ impl Folding<'_> {
         })
     }
 
-    /// The pod's user becomes the app's. The sidecar keeps its own, and the volumes their group.
+    /// Applies the pod's security context. Its user and group become the app's; the sidecar keeps
+    /// its own user, and the volumes keep their group.
     fn security(&mut self, mut security: Fields) {
         self.identity(&mut security, "securityContext");
         self.check_profiles(&security, "securityContext");

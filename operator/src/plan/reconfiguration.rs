@@ -1,8 +1,8 @@
-//! Which configuration the members are to approve next.
+//! Chooses the successor: the configuration that the members should approve next.
 //!
 //! The spec is compared with the current configuration, and one difference at a time becomes a
-//! successor. Nothing is remembered between reconciles, so any operator continues where another
-//! one stopped.
+//! successor. Nothing is kept in memory between reconciles, so a restarted operator continues where
+//! the last one stopped.
 
 use byzantine_behavior::{Feature, adopted};
 use byzantine_proof::{
@@ -18,7 +18,7 @@ use crate::render;
 use crate::situation::{Blocker, Intent, Situation, Succession};
 
 impl Succession {
-    /// Decides. A change that waits does not hold up those after it.
+    /// Chooses the next reconfiguration. A blocked change does not hold up the less urgent ones.
     pub(crate) fn new(situation: &Situation<'_>) -> Self {
         let status = situation.observed.status();
         let written = status.successor().map(|it| it.text.as_str());
@@ -34,7 +34,7 @@ impl Succession {
                 _ => {}
             }
         }
-        // Members may already have prepared the successor that they were given.
+        // Prefer the successor that is already in the status, because members may have prepared it.
         succession.next = attempts.into_iter().min_by_key(|(_, next)| match next {
             Ok(next) if written == Some(&next.to_text()) => 0,
             Ok(_) => 1,
@@ -44,7 +44,7 @@ impl Succession {
     }
 }
 
-/// All differences, the most urgent first.
+/// The differences between the spec and the current configuration, the most urgent first.
 fn intents(situation: &Situation<'_>) -> Vec<Intent> {
     if situation.pinned.membership.is_none() {
         return Vec::new();
@@ -177,7 +177,8 @@ impl<'a> Draft<'a> {
     }
 
     fn replace(mut self, ordinal: u32) -> Result<Change, Blocker> {
-        // Keys that it has enrolled on a volume that is gone would hold up every other change.
+        // Do not admit keys before the replica has moved to its new claims. Keys that it enrolled
+        // on a volume that is now gone would hold up every other change.
         let own = self.situation.incarnations().get(ordinal);
         if own.is_some_and(|it| it.waits) {
             return Err(Blocker::Keys(vec![ordinal]));

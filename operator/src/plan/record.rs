@@ -1,4 +1,4 @@
-//! The record that the ledger claims should have.
+//! Computes the record for the ledger claims, from which a deleted resource can resume.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ pub(super) fn text(situation: &Situation<'_>) -> Option<String> {
     (!is_wrong).then(|| json!(record).to_string())
 }
 
-/// A claim with the record.
+/// Adds the record to a claim, as an annotation.
 pub(super) fn annotated(mut claim: Object, record: Option<&str>) -> Object {
     let Some(record) = record else { return claim };
     claim.body["metadata"]["annotations"][RECORD_ANNOTATION] = json!(record);
@@ -85,9 +85,11 @@ fn epochs(situation: &Situation<'_>, genesis: &Membership) -> BTreeMap<u64, Stri
     later.chain([(GENESIS, genesis.to_text())]).collect()
 }
 
-/// A switch that is under way is left out: the members complete or abort it by themselves, and the
-/// operator deletes no app volume until the next one. A rotation is kept, because only its successor
-/// says which generation the new keys have.
+/// The part of the status that is recorded.
+///
+/// A switch in progress is left out: the members complete or abort it by themselves, and the
+/// operator deletes no app volume until the next switch. A key rotation in progress is kept,
+/// because only its successor says which generation the new keys have.
 fn lasting(status: &Status, architecture: Option<&str>) -> Value {
     let members = status.members.iter().map(|it| {
         compact(json!({

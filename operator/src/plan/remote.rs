@@ -1,4 +1,4 @@
-//! What changes in the plan when some replicas run elsewhere.
+//! Adapts the plan of a service with `spec.members`, some of whose replicas run in other clusters.
 
 use serde_json::json;
 
@@ -30,7 +30,8 @@ pub(super) fn adapt(situation: &Situation<'_>, objects: &mut Vec<Object>) {
     }
 }
 
-/// One local pod may be evicted, and none while a remote member is unhealthy.
+/// The disruption budget's `minAvailable`. One local pod may be evicted, and none while a remote
+/// member is unhealthy.
 fn min_available(situation: &Situation<'_>) -> u32 {
     let facts = situation.observed.facts();
     let local = count(
@@ -42,7 +43,8 @@ fn min_available(situation: &Situation<'_>) -> u32 {
     local.saturating_sub(healthy.into())
 }
 
-/// Whether this operator creates the randomness Secret. All others are given a copy.
+/// Whether this operator creates the randomness Secret, which it does if it runs replica 0.
+/// Administrators copy the Secret to the other clusters.
 pub(super) fn creates_secret(situation: &Situation<'_>) -> bool {
     !situation.is_remote(0)
 }

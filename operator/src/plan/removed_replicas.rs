@@ -1,4 +1,4 @@
-//! The objects of replicas that are no members and are not to join.
+//! Deletes the objects of replicas that are neither members nor about to join.
 
 use super::objects::delete;
 use super::remote;
@@ -8,8 +8,9 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind};
 use crate::situation::Situation;
 
-/// Deletes them. Volumes go only if a reconfiguration has retired the keys on them: a successor
-/// that was withdrawn may still be ordered, and then needs the replicas that were to join.
+/// Returns the deletions. Volumes are deleted only after a reconfiguration has removed their
+/// replica, because a withdrawn successor may still be ordered, and then needs the replicas that
+/// were to join.
 pub(super) fn actions(situation: &Situation<'_>) -> Vec<Action> {
     let (observed, pinned) = (situation.observed, &situation.pinned);
     let known = pinned.membership.is_none() || pinned.configuration.is_some();

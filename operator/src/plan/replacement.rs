@@ -1,8 +1,8 @@
-//! Which claims each replica runs on, and when it may leave them for those of a new incarnation.
+//! Replacements: decides when a replica may leave its volume claims for those of a new incarnation.
 //!
-//! A replica on new claims has no vote until the members admit it, and only a quorum can. So it
-//! leaves a volume that may still work only while the others are a quorum without it. The decision
-//! is recorded by the new ledger claim alone: deleting that claim takes it back.
+//! A replica on new claims cannot vote until a quorum admits it. So it leaves a volume that may
+//! still work only while the other replicas are a quorum without it. Only the new ledger claim
+//! records the decision, so deleting that claim reverts it.
 
 pub(super) mod old_incarnations;
 
@@ -24,26 +24,27 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind};
 use crate::situation::{Incarnation, Incarnations, is_volume_lost};
 
-/// What exists of a replica.
+/// The existing claims of a replica, and whether they have its keys.
 struct ReplicaState<'a> {
     claims: ClaimNames,
     ledger: Option<&'a Existing>,
     number: u64,
-    /// The incarnation whose keys count.
+    /// The incarnation whose keys are in the membership.
     pinned: Option<u64>,
     /// Whether a pod can still vote with its ledger claim.
     is_usable: bool,
-    /// Whether a usable claim has the keys that count.
+    /// Whether a usable claim has the keys that are in the membership.
     has_keys: bool,
 }
 
-/// Whether the members can do without one of them.
+/// Tracks whether the service can spare a member for a replacement.
 struct Budget {
     /// The members that vote, and that no rollout or replacement is about to stop.
     voters: Vec<u32>,
     needed: u32,
     can_admit: bool,
-    /// Whether a voter must stay: another replica is being replaced, or the spec has failed.
+    /// Whether voting members must stay, because another replica is being replaced or a rollout has
+    /// failed.
     is_busy: bool,
 }
 

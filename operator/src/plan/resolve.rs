@@ -1,5 +1,5 @@
-//! From the resource as it was written to the spec that the plan follows: a pod template or a
-//! Deployment is folded in, and `ConfigMap`s are replaced by their content.
+//! Resolves the spec before planning: folds in a pod template or the adopted Deployment, and
+//! replaces references to `ConfigMap`s with immutable copies.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ use crate::shared::names;
 
 const INLINE: &str = "spec.template.spec";
 
-/// An observation whose spec is complete.
+/// An observation with the resolved spec.
 pub(crate) struct Resolved<'a> {
     pub(crate) observed: Cow<'a, Observed>,
     pub(crate) copies: Copies,
@@ -92,7 +92,7 @@ fn fold(
     }
 }
 
-/// A container of the template that has the name of a reader.
+/// Rejects a container of the pod template that has the name of a reader.
 fn taken_name(parts: &Parts) -> Option<Problem> {
     let containers = parts.extras.containers.iter();
     let containers = containers.chain(&parts.extras.init_containers);
@@ -107,7 +107,8 @@ fn taken_name(parts: &Parts) -> Option<Problem> {
     ))
 }
 
-/// The API server protects `spec.app.securityContext.runAsUser`, but not the user of a template.
+/// Rejects a change of a `Directory` app's user that comes from a pod template. The API server
+/// checks only `spec.app.securityContext.runAsUser`.
 fn changed_user(observed: &Observed, spec: &Spec) -> Option<Problem> {
     let given = &observed.service.spec;
     let is_derived = given.has_pod_template() || Record::object(observed).is_some();
@@ -129,8 +130,9 @@ fn changed_user(observed: &Observed, spec: &Spec) -> Option<Problem> {
 }
 
 impl Workload<'_> {
-    /// Adds its pods' metadata to the spec, without the labels by which it and its Services select
-    /// them: a Service that matched a replica would bypass the sidecar.
+    /// Adds the labels and annotations of the Deployment's pods to the spec. Labels that the
+    /// Deployment or its Services select by are left out, because a Service that matched a replica
+    /// would bypass the sidecar.
     pub(crate) fn add_metadata(self, spec: &mut Spec, services: &BTreeMap<String, Value>) {
         let body = &self.object.body["spec"];
         let read = |value| BTreeMap::<String, String>::deserialize(value).unwrap_or_default();

@@ -1,7 +1,7 @@
-//! A resource that is created again on retained volumes continues the service that wrote them.
+//! Resumes a service when its resource is created again on retained volumes.
 //!
-//! Its status is restored from the record before any object is made, so the plan never takes it
-//! for a new service: no lost volume and no lost Secret is made anew.
+//! The status is restored from the record before any object is created. So the plan never treats
+//! the service as new, and does not replace a lost volume or Secret with a new one.
 
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
 use byzantine_resource::AppRollout;
@@ -17,7 +17,8 @@ use crate::shared::object::Kind;
 use crate::situation::Situation;
 use crate::{render, report};
 
-/// The status of a new resource whose claims have a record: the recorded one, or a refusal.
+/// The first status of a resource whose claims have a record: the recorded status, or
+/// `CannotResume`.
 pub(super) fn status(observed: &Observed) -> Option<Status> {
     let old = observed.status();
     if old.membership.is_some() {
@@ -85,8 +86,8 @@ fn objection(observed: &Observed, record: &Record) -> Option<String> {
     })
 }
 
-/// Why no pod may change: no revision has the app that serves, and the spec may have another one,
-/// which would start on its data without a switch.
+/// Returns why the service cannot resume if no revision has the serving app version, and the spec
+/// may have another one. That version would start on the serving version's data without a switch.
 pub(super) fn unknown_app(situation: &Situation<'_>) -> Option<String> {
     let (spec, pinned) = (&situation.observed.service.spec, &situation.pinned);
     let record = pinned.record.as_ref()?;
@@ -158,7 +159,8 @@ pub(super) fn actions(situation: &Situation<'_>) -> Vec<Action> {
     objects.into_iter().map(create).collect()
 }
 
-/// Sidecars that cannot reconfigure report only that they are members.
+/// Whether a report confirms the record: the sidecar is a member, and any configuration that it
+/// reports matches. Sidecars that cannot reconfigure report none.
 fn confirms(report: &Report, record: &Record) -> bool {
     let agrees = |text: &str| Configuration::parse(text).is_ok_and(|it| !record.contradicts(&it));
     let configuration = report.configuration.as_ref();

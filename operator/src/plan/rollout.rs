@@ -1,13 +1,13 @@
-//! Which replica's pod is replaced now, if any.
+//! Rollouts: pods are replaced one at a time, the primary last.
 //!
-//! One at a time: those that are down first, backups before the primary, and a replica that serves
-//! only while all others are ready and caught up. A replacement that was written to the status is
-//! never abandoned: whoever comes next goes on with the same replica, so that two operators or one
-//! that was asleep cannot have two replicas down. The exception is a pod that has become a
-//! [last copy](super::last_copies) before it was deleted.
+//! Replicas that are down go first. A replica that serves is replaced only while all others are
+//! ready and caught up. Once the status names a replica, every later plan continues with that
+//! replica, so that two operators, or an outdated one, cannot take two replicas down. The exception
+//! is a pod that becomes a [last copy](Situation::last_copies) before it is deleted.
 //!
-//! A restarted replica sits out its view, which nothing here waits for: that view may last for
-//! ever, and ends at once when too few are left in it. So the primary may change during a rollout.
+//! A restarted replica sits out its current view. The rollout does not wait for that view to end:
+//! it may last indefinitely, and ends at once if too few replicas are left in it. So the primary
+//! may change during a rollout.
 
 use byzantine_resource::OnFailure;
 
@@ -17,7 +17,7 @@ use crate::observe::facts::count;
 use crate::observe::pod::PodView;
 use crate::situation::{Course, Situation, Step, claims};
 
-/// Decides about replacements.
+/// Decides the next step of the rollout.
 pub(crate) fn course(situation: &Situation<'_>) -> Course {
     if situation.is_changing_versions() || situation.replaces_all_at_once() {
         return Course::default();
@@ -53,7 +53,8 @@ fn deletes_last_copy(situation: &Situation<'_>, course: &Course) -> bool {
     })
 }
 
-/// Replicas that do not run what they should.
+/// The replicas whose pods must be replaced: they lack the target revision, or a restart was
+/// requested.
 fn needs<'a>(situation: &'a Situation<'_>) -> impl Iterator<Item = u32> + 'a {
     (0..situation.replicas()).filter(|ordinal| {
         let Some(assigned) = situation.revisions.assigned(*ordinal) else {
@@ -67,7 +68,7 @@ fn needs<'a>(situation: &'a Situation<'_>) -> impl Iterator<Item = u32> + 'a {
     })
 }
 
-/// What the replica should run: what it has, if what it should has failed on it.
+/// The digest of the replica's desired revision, or `otherwise` if that revision has failed on it.
 fn target(situation: &Situation<'_>, ordinal: u32, otherwise: &str) -> String {
     let desired = situation.desired.digest(ordinal);
     let failed = situation.revisions.failure(ordinal, desired).is_some();
@@ -112,14 +113,14 @@ fn next(situation: &Situation<'_>) -> Course {
     }
 }
 
-/// Whether the replica was assigned a revision that has failed since, and had another before.
+/// Whether the replica's assigned revision has failed, and there is an earlier one to roll back to.
 fn can_go_back(situation: &Situation<'_>, ordinal: u32) -> bool {
     let assigned = situation.revisions.assigned(ordinal);
     let assigned = assigned.filter(|kept| kept.failed.is_some());
     assigned.is_some_and(|kept| situation.revisions.before(ordinal, &kept.digest).is_some())
 }
 
-/// A desired revision that has failed.
+/// The first replica on which the desired revision has failed, with the reason.
 fn failure(situation: &Situation<'_>) -> Option<(u32, String)> {
     (0..situation.replicas()).find_map(|ordinal| {
         let desired = situation.desired.digest(ordinal);
@@ -128,7 +129,8 @@ fn failure(situation: &Situation<'_>) -> Option<(u32, String)> {
     })
 }
 
-/// Down first, then diverged, the primary last.
+/// The sort key of a rollout: replicas that are down first, then diverged ones, and the primary
+/// last.
 fn rank(situation: &Situation<'_>, ordinal: u32) -> (bool, bool, bool, u32) {
     let facts = situation.observed.facts();
     let is_primary = facts.view().is_some_and(|(_, primary)| primary == ordinal);
@@ -144,20 +146,21 @@ fn is_down(situation: &Situation<'_>, ordinal: u32) -> bool {
         || situation.runs_on_other_claims(ordinal)
 }
 
-/// Whether the replica can be taken without spending the fault budget.
+/// Whether the replica's pod can be replaced without endangering the quorum.
 fn is_free(situation: &Situation<'_>, ordinal: u32) -> bool {
     let facts = situation.observed.facts();
     let others = || (0..situation.sizes.replicas).filter(|other| *other != ordinal);
     if is_down(situation, ordinal) {
-        // It still votes, perhaps: its vote is taken only if the others are a quorum without it,
-        // or are none even with it.
+        // A pod that is not ready may still vote. If it does, replace it only if the others are a
+        // quorum without it, or are no quorum even with it.
         let voting = count(others().filter(|other| facts.participates(*other)));
         let quorum = situation.sizes.quorum();
         return !facts.participates(ordinal) || voting >= quorum || voting + 1 < quorum;
     }
     let pinned = situation.pinned.membership.is_some();
     let well = |other: u32| !is_down(situation, other) && (facts.is_caught_up(other) || !pinned);
-    // Only newer sidecars can replace a lost replica, so their upgrade is worth a short stop.
+    // Only sidecars that can reconfigure can replace a lost replica, so their upgrade is worth a
+    // short outage.
     let upgrades = is_upgrade(situation, ordinal);
     // The same holds for a restart without which a remote member stays unreachable.
     let excused = |other: u32| {
@@ -176,7 +179,7 @@ fn is_upgrade(situation: &Situation<'_>, ordinal: u32) -> bool {
         })
 }
 
-/// The replacement of a replica, with the pod that has to go for it.
+/// Begins the rollout step for a replica, and lists the pod to delete.
 fn begin(situation: &Situation<'_>, ordinal: u32) -> Option<Replacement> {
     let assigned = situation.revisions.assigned(ordinal)?;
     let previous = situation
@@ -196,7 +199,7 @@ fn begin(situation: &Situation<'_>, ordinal: u32) -> Option<Replacement> {
     Some(turn)
 }
 
-/// Adds the pod that there is, if it is not the one wanted.
+/// Adds the replica's pod to the pods to delete, if it has another revision or must restart.
 fn mark_for_deletion(situation: &Situation<'_>, turn: &mut Replacement) {
     let pod = situation.pods.get(&turn.ordinal);
     let restarts = restart::is_requested(situation.observed, turn.ordinal);
@@ -216,7 +219,8 @@ fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
         turn.started = situation.observed.now;
     }
     let pod = situation.pods.get(&ordinal);
-    // The replica still has to start after its repair. Each new start is a write of the status.
+    // Restart the timeout during a repair, so that the replica has at least half of it left to
+    // start. Doing so more often would only cause more status writes.
     if pod.is_some_and(|it| situation.awaits_repair(turn.ordinal, it))
         && age(situation, &turn) >= situation.timeout() / 2
     {
@@ -240,8 +244,9 @@ fn age(situation: &Situation<'_>, turn: &Replacement) -> i64 {
     situation.observed.now.saturating_sub(turn.started)
 }
 
-/// Goes back to the revision before, unless the replica was down already: then nothing says that
-/// the new one is to blame.
+/// Handles a step that exceeded `rollout.timeout`. With `onFailure: Rollback`, marks the new
+/// revision as failed and returns to the previous one. A replica that was already down is not
+/// rolled back, because the new revision may not be the cause.
 fn overdue(situation: &Situation<'_>, turn: &mut Replacement, course: &mut Course) {
     let ordinal = turn.ordinal;
     course.step = Step::Overdue(ordinal);
@@ -253,7 +258,8 @@ fn overdue(situation: &Situation<'_>, turn: &mut Replacement, course: &mut Cours
     let Some(previous) = situation.revisions.before(ordinal, &turn.revision) else {
         return;
     };
-    // Marked already, if the operator ended between the mark and the status.
+    // The revision is already marked if the operator stopped between marking it and writing the
+    // status.
     let marked = situation.revisions.failure(ordinal, &turn.revision);
     let reason = marked.map_or_else(|| cause(situation.pods.get(&ordinal)), str::to_owned);
     course.failed = Some((ordinal, turn.revision.clone(), reason.clone()));
@@ -272,7 +278,7 @@ fn cause(pod: Option<&PodView>) -> String {
     }
 }
 
-/// Whether a pod other than those that had to go runs the revision and takes part.
+/// Whether a rollout step is complete: a new pod runs the target revision, and is healthy.
 fn is_done(situation: &Situation<'_>, turn: &Replacement) -> bool {
     let Some(pod) = situation.pods.get(&turn.ordinal) else {
         return false;
@@ -282,7 +288,8 @@ fn is_done(situation: &Situation<'_>, turn: &Replacement) -> bool {
     right && wanted && is_well(situation, turn.ordinal, pod)
 }
 
-/// Ready and caught up; where the others are no quorum and could not tell, as much as it can be.
+/// Whether a new pod is ready and caught up. A running pod suffices while the replica is not a
+/// member, or too few replicas take part to form a quorum.
 fn is_well(situation: &Situation<'_>, ordinal: u32, pod: &PodView) -> bool {
     if situation.pinned.membership.is_none() {
         return pod.running;

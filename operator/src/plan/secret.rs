@@ -17,7 +17,8 @@ use crate::render;
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object};
 
-/// Creates the `ConfigMap` of a new service. The Secret needs its UID, so nothing else is done yet.
+/// Creates the owner `ConfigMap` of a new service. The Secret needs its UID, so the plan does
+/// nothing else until it exists.
 pub(super) fn preparation(observed: &Observed) -> Option<Action> {
     let name = names::secret_owner(&observed.service.name_any());
     let mut others = observed.objects.iter();
@@ -36,8 +37,8 @@ pub(super) fn creation(observed: &Observed) -> Action {
     owned(observed, render::secret(observed.subject()))
 }
 
-/// Creates the Secret of a rotation, unless it exists. With the resource as its only owner, it would
-/// not follow a later change to `Retain`; it then gets none.
+/// Creates the Secret of a rotation, unless it exists. If there is no owner `ConfigMap`, the Secret
+/// gets no owner at all, because it could not follow a later change to `Retain`.
 pub(super) fn later_creation(observed: &Observed, name: SecretName) -> Action {
     let mut secret = render::later_secret(observed.subject(), name);
     if owner(observed).is_none() {
@@ -83,7 +84,8 @@ pub(super) fn retention(observed: &Observed) -> Option<Action> {
     })
 }
 
-/// Only the ledger claims of members are sure to lose their owner.
+/// Whether the claim is a member's current ledger claim. Only these are sure to lose their owner
+/// under `Retain`.
 fn is_in_use(observed: &Observed, claim: &Existing) -> bool {
     let mut members = 0..observed.status().replicas;
     members.any(|it| newest_ledger(observed, it).is_some_and(|it| it.name() == claim.name()))

@@ -14,7 +14,7 @@ use crate::shared::object::Kind;
 use crate::situation::{Desired, Situation};
 
 impl<'a> Situation<'a> {
-    /// Reads what was observed.
+    /// Derives the situation from an observation.
     pub fn new(observed: &'a Observed) -> Self {
         let (revisions, pinned) = (Revisions::of(observed), Pinned::of(observed));
         let sizes = pinned.sizes(observed);
@@ -22,7 +22,8 @@ impl<'a> Situation<'a> {
         let wanted = observed.service.spec.replica_count();
         let allowed = match legacy::old_sidecar(observed) {
             _ if pinned.configuration.is_none() || !leaving.is_empty() => 0,
-            // A hold starts no further replica, and removes none that is joining.
+            // While a sidecar cannot reconfigure, start no further replica, and keep those that are
+            // already joining.
             Some(_) => wanted.min(started(&revisions)),
             None => wanted,
         };

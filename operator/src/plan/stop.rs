@@ -1,4 +1,5 @@
-//! A service whose pods the user has stopped, so that its volumes can be copied.
+//! Stops all pods of a service that has the annotation `byzantine.dev/stopped`, as for a cold
+//! backup.
 
 use super::objects::delete;
 use crate::action::Action;
@@ -6,8 +7,9 @@ use crate::observe::observed::Observed;
 use crate::shared::object::Kind;
 use crate::situation::Claims;
 
-/// All that is done while the service is stopped: its `StatefulSet`s go, and the record on its
-/// claims stays current. The revisions remain, so the same pods return.
+/// The only actions of a stopped service, or `None` if it is not stopped. Its `StatefulSet`s are
+/// deleted, and its claims and their record stay up to date. The revisions remain, so the same pods
+/// return.
 pub(super) fn actions(observed: &Observed, claims: &Claims) -> Option<Vec<Action>> {
     if !observed.is_stopped() {
         return None;

@@ -1,4 +1,5 @@
-//! Describes the cluster to the [`Planner`] of an app switch, and records what it decides.
+//! Switches of the app: describes the replicas to the [`Planner`], and records what it decides in
+//! the status.
 
 mod exec_and_purge;
 mod label;
@@ -26,7 +27,7 @@ use crate::situation::{Blocker, Course, Hold, Obstacle, Situation, Step, Success
 const RELEASE_PAUSE: Duration = Duration::from_hours(365 * 24);
 
 impl Switching {
-    /// Decides.
+    /// Advances the current attempt, or begins one if the spec asks for it.
     pub(crate) fn new(situation: &Situation<'_>, course: &Course, succession: &Succession) -> Self {
         let last = situation.observed.status().app.switch;
         let current = situation.pinned.configuration.as_ref();
@@ -196,7 +197,8 @@ fn advance(
 ) -> SwitchStatus {
     let observed = situation.observed;
     let replicas = replicas(situation, Some(&status.version));
-    // An edit of the field ends a trial, so it still says whether that is a dry run.
+    // Any edit of `spec.exec` ends its trial, so the field still says whether this trial is a dry
+    // run.
     let is_dry_run = request.is_some_and(|it| it.is_dry_run);
     let terms = situation.desired.settings.terms.dry_run(is_dry_run);
     let planner = Planner::new(terms, current, &replicas, time(observed.now));
@@ -232,7 +234,7 @@ fn abort(
     abort.filter(|_| !attempt.is_release())
 }
 
-/// Why the operator cannot go on with an attempt.
+/// Why the operator must give up an attempt, if it must.
 fn objection(
     situation: &Situation<'_>,
     attempt: &SwitchStatus,
@@ -241,8 +243,8 @@ fn objection(
     let unchanged = attempt.wanted == wanted(situation, request)
         && (situation.desired.held_back.app || request.is_some())
         && !converts_on_writable_root(situation);
-    // Once it is approved, the pause may be ordered whatever the spec says.
-    // Where it waits for other operators, the owner must still be able to withdraw.
+    // Once the pause is approved, the members may order it whatever the spec says. With remote
+    // members it may wait for other operators, so the user must still be able to withdraw it.
     let may_wait = situation.observed.service.spec.is_distributed();
     if !unchanged && (attempt.stage != Stage::Pausing || may_wait) {
         return Some("the spec changed during the trial".to_owned());
@@ -256,7 +258,7 @@ fn objection(
     Some(format!("the sidecar of r{ordinal} cannot reconfigure"))
 }
 
-/// The members. `new` is the label of the version that is being tried.
+/// Describes the members for the planner. `new` is the label of the version that is being tried.
 fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
     let (observed, facts) = (situation.observed, situation.observed.facts());
     let primary = facts.view().map(|(_, primary)| primary);
@@ -334,7 +336,7 @@ fn time(seconds: i64) -> Duration {
     Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 
-/// Names the versions that the spec asks all members to run, and its operation.
+/// A digest of the app versions and the operation that the spec asks for.
 fn wanted(situation: &Situation<'_>, request: Option<&Request>) -> String {
     if let Some(request) = request {
         return digest::short(&json!([wanted(situation, None), request.digest()]));

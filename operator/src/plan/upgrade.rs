@@ -1,6 +1,8 @@
-//! Whether a rollout is caused by a new operator release alone, and so has to wait for its turn.
+//! Decides whether a rollout is caused only by a new operator release, and so must wait for its
+//! turn.
 //!
-//! The service joins the queue here, and leaves it here. `fleet` decides whose turn it is.
+//! A service joins and leaves the upgrade queue here. `runtime::upgrade_queue` decides whose turn
+//! it is.
 
 use serde_json::json;
 
@@ -56,7 +58,8 @@ pub(super) fn status(
     }
 }
 
-/// Under one release, this changes only when the user edits the spec or something that it refers to.
+/// A digest of the user's inputs. Under one operator release, it changes only when the user edits
+/// the spec or an object that the spec refers to.
 fn inputs(observed: &Observed, desired: &Desired, replicas: u32) -> String {
     let service = &observed.service;
     let revisions: Vec<_> = (0..replicas).map(|it| desired.digest(it)).collect();

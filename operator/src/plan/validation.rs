@@ -5,7 +5,7 @@ use kube::ResourceExt as _;
 
 use crate::crd::ByzantineService;
 
-/// Rules that the spec breaks; the API server refuses nearly all of them.
+/// Returns the rules that the spec breaks. The API server already rejects nearly all such specs.
 pub fn problems(service: &ByzantineService) -> Vec<Problem> {
     let mut manifest = Manifest::new(service.name_any(), service.spec.app.clone());
     manifest.metadata.namespace = service.namespace();

@@ -1,8 +1,9 @@
 //! The state type, the restart rule, the readers' paths and the secret of each app version.
 //!
-//! A version keeps those that it was first rendered with, whatever the spec says later. Its label
-//! names its secret, and its revisions have the rest. Other fields of `spec.app.state`, such as
-//! `snapshotPath`, are rolled out before an attempt begins, and so apply to both versions.
+//! A version keeps the settings that it was first rendered with, whatever the spec says later. Its
+//! label names its secret, and the other settings are read back from its revisions. Other fields of
+//! `spec.app.state`, such as `snapshotPath`, are rolled out before a switch begins, and so apply to
+//! both versions.
 
 use std::borrow::Cow;
 
@@ -27,7 +28,7 @@ use crate::shared::containers::{self, APP};
 use crate::situation::{SettingsChange, Situation};
 
 impl SettingsChange {
-    /// `label` is that of the serving version.
+    /// Compares the spec's settings with those of the serving version, which has this `label`.
     pub(super) fn of(
         observed: &Observed,
         revisions: &Revisions,
@@ -60,7 +61,8 @@ pub(crate) fn as_version<'a>(
     let seal = Seal::of_label(label);
     let kept = (0..MAX_REPLICAS).flat_map(|ordinal| revisions.history(ordinal));
     let kept = kept.map(|it| &it.revision).filter(|it| it.label() == label);
-    // A resource that was created again may have rendered a label with settings that it contradicts.
+    // Skip revisions whose settings contradict the label's seal. A resource that was created again
+    // may have rendered such revisions.
     let fits = |it: &Rendered| {
         let seal = seal.as_ref();
         seal.is_none_or(|seal| seal.has_settings_of(&it.settings.seal("")))
@@ -77,7 +79,7 @@ pub(crate) fn as_version<'a>(
     service
 }
 
-/// What a revision was rendered from.
+/// The settings that a revision was rendered from.
 struct Rendered {
     settings: Settings,
     has_launcher: bool,
@@ -112,7 +114,8 @@ impl Rendered {
         service.set_additions(&additions);
     }
 
-    /// The API server compares these only with the previous spec, which may have another state type.
+    /// Restores the version's launcher, state path and user. The API server compares these fields
+    /// only with the previous spec, which may have had another state type.
     fn restore_fixed(&self, service: &mut Cow<'_, ByzantineService>) {
         let state = &self.settings.state;
         if state.kind == StateType::Memory && service.spec.app.launcher != self.has_launcher {
@@ -176,7 +179,7 @@ fn rendered(revision: &Revision) -> Option<Rendered> {
     })
 }
 
-/// The additions that give this section `directory` of a sidecar's configuration.
+/// Reconstructs the spec's additions from the `directory` section of a sidecar's configuration.
 fn directory_additions(directory: &Value) -> Additions {
     let duration = |field: &str| directory[field].as_str().map(DurationText::new);
     let mut additions = Additions::default();

@@ -7,13 +7,14 @@ use crate::crd::adoption::AdoptionStage;
 use crate::crd::status::Phase;
 use crate::observe::observed::Observed;
 
-/// What is happening, or why nothing is.
+/// What an adoption or a release is doing, or why it is stalled.
 pub(crate) enum Activity {
     Working(String),
     Stalled(Reason, String),
 }
 
-/// The status of a service that does not serve, because its data is on its way or has returned.
+/// The status of a service that does not serve because its Deployment is being adopted, or is being
+/// or has been released.
 pub(crate) fn in_transit(
     observed: &Observed,
     mut status: Status,
@@ -40,7 +41,7 @@ pub(crate) fn in_transit(
         conditions.set(kind, &Verdict::yes(verdict.reason, &verdict.message));
     }
     status.conditions = conditions.done();
-    // The others describe replicas that serve.
+    // Drop the other conditions, which describe replicas that serve.
     let current = [Some("Ready"), Some("Progressing"), kind];
     status
         .conditions

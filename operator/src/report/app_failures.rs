@@ -1,4 +1,5 @@
-//! Apps that execute no requests: what sidecars say about their own.
+//! Explains why apps do not execute requests, from the causes that each sidecar reports about its
+//! own app.
 
 use byzantine_status::Cause;
 
@@ -13,11 +14,12 @@ const BLOCKED: &str = "are blocked by a call that has exceeded spec.app.timeout.
 const ONLY_HTTP2: &str = "speak only HTTP/2. Next: enable HTTP/1.1 in the app, or put a \
     translating proxy in front of it";
 
-/// What follows the finding that a replica has no ready reader.
+/// The next step for a replica that has no ready reader.
 pub(super) const READER_STEP: &str = "Next: read the log of the container reader-0; if the app \
     cannot start as a reader, turn the readers off";
 
-/// Whether a replica says that none of its readers starts. As with its readiness, its word suffices.
+/// Whether a replica reports that none of its readers starts. As for its readiness, its own report
+/// suffices.
 pub(super) fn has_no_reader(observed: &Observed, ordinal: u32) -> bool {
     observed.causes(ordinal).contains(&Cause::NoReader)
 }
@@ -50,8 +52,8 @@ pub(super) fn outage(inputs: &Inputs<'_>) -> Option<String> {
     })
 }
 
-/// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped, unless a
-/// remedy keeps that write.
+/// If f+1 replays have stopped at the same write, replaces the message of a `ReplayMismatch` with
+/// one that names this write. The message stays if a remedy can keep the write.
 pub(super) fn naming_stopped_write(inputs: &Inputs<'_>, verdict: Verdict) -> Verdict {
     let observed = inputs.situation.observed;
     let claim = observed.facts().claimed(|report| {

@@ -1,4 +1,5 @@
-//! Standard conditions: what they were, and since when they are what they are.
+//! The status conditions. Each submodule computes the condition that it is named after, and
+//! [`Conditions`] assembles them and keeps their transition times.
 
 pub(super) mod degraded;
 pub(super) mod directories_agree;
@@ -33,7 +34,7 @@ const MAX_MESSAGE: usize = 4096;
 /// Present while the operator is bringing the service to its spec.
 pub(super) const RECONCILING: &str = "Reconciling";
 
-/// Present while it cannot.
+/// Present while the operator cannot bring the service to its spec.
 pub(super) const STALLED: &str = "Stalled";
 
 /// Present while running apps have the last copies of the state.
@@ -45,7 +46,7 @@ pub(super) const REPLAYS_ISOLATED: &str = "ReplaysIsolated";
 /// Present while a service has an early behavior version that its spec does not name.
 pub(super) const BEHAVIOR_CURRENT: &str = "BehaviorCurrent";
 
-/// The conditions as they are being made.
+/// Builds the conditions of a new status from those of the previous one.
 pub(super) struct Conditions<'a> {
     old: &'a [Condition],
     new: Vec<Condition>,
@@ -88,7 +89,8 @@ impl<'a> Conditions<'a> {
         hold_back_ready(&mut self.new, self.old);
     }
 
-    /// The conditions that were set, and the ones that others left as they were.
+    /// Returns the conditions that were set, followed by the previous ones that were not.
+    /// Conditions that are present only while they apply are not carried over.
     pub(super) fn done(mut self) -> Vec<Condition> {
         for old in self.old {
             let is_transient = [
@@ -118,7 +120,7 @@ pub(super) fn amend(statement: &mut Statement, kind: &str, verdict: &Verdict<imp
     );
     conditions.set(kind, verdict);
     let new = conditions.done().swap_remove(0);
-    // It keeps its place, so that an unchanged status is not written again.
+    // Keep the condition's position, so that an unchanged status is not written again.
     match status.conditions.iter_mut().find(|it| it.type_ == kind) {
         Some(old) => *old = new,
         None => status.conditions.push(new),

@@ -11,7 +11,8 @@ use crate::situation::Situation;
 /// The convicted members by ordinal, each with the grounds.
 pub(super) type Convictions = BTreeMap<u32, String>;
 
-/// Only the current membership is trusted, so a conviction does not pass to a replacement.
+/// Finds the convicted members. Evidence is verified against the current membership only, so a
+/// conviction does not pass to a replica's replacement.
 pub(super) fn convictions(situation: &Situation<'_>) -> Convictions {
     let (observed, mut found) = (situation.observed, Convictions::new());
     let reported = observed.reports.values().any(|it| !it.evidence.is_empty());

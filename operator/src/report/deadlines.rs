@@ -1,4 +1,4 @@
-//! Tells a replica that is starting from one that has failed, and from one that is stuck.
+//! Decides whether an unready replica is still starting, or has failed or is stuck.
 //!
 //! Helm and Flux give up as soon as a resource is `Stalled`, so a problem counts only after it has
 //! outlasted its usual transient causes. `spec.rollout.timeout` is the longest of these waits.
@@ -10,10 +10,11 @@ use super::reconfiguration::is_reconnecting;
 use crate::crd::status::{Member, MemberState};
 use crate::observe::pod::{PodView, Trouble, is_on_lost_node};
 
-/// Seconds for an error that the kubelet reports: it retries twice in this time.
+/// Seconds for which an error from the kubelet is tolerated. The kubelet retries twice in this
+/// time.
 const KUBELET_ERROR: i64 = 30;
 
-/// Seconds for an app that listens on another port, or does not know its health path.
+/// Seconds for which an app may listen only on another port, or answer its health path with 404.
 const MISCONFIGURED: i64 = 60;
 
 /// Seconds for a pod to disappear or be created, and for peers to connect to a ready one.

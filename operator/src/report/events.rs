@@ -1,4 +1,4 @@
-//! Events: what changed from one status to the next.
+//! Derives Events from the changes between one status and the next.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -12,7 +12,7 @@ use crate::crd::status::{Member, MemberState};
 /// An Event holds at most 1 kB of message.
 const MAX_MESSAGE: usize = 1000;
 
-/// Nobody needs to look at these.
+/// The reasons whose Events are never warnings.
 const CALM: &[Reason] = &[
     Reason::Starting,
     Reason::ReplicaStarting,
@@ -37,10 +37,11 @@ const CALM_PRUNING: &[PruningReason] = &[
     PruningReason::PruningPending,
 ];
 
-/// An Event for each condition that changed its reason, each conviction, and each pod that has to go.
+/// Returns an Event for each notable change of a condition, each new conviction, and each new step
+/// of a rollout.
 pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
     let mut notes: Vec<Note> = Vec::new();
-    // Stalled comes last in the status, and is the better source for a cause that others repeat.
+    // Other conditions may repeat the message of `Stalled`. Publish it once, for `Stalled`.
     let stalled = new.condition(STALLED);
     let others = new.conditions.iter().filter(|it| {
         it.type_ != RECONCILING && stalled.is_none_or(|stalled| stalled.message != it.message)
@@ -71,7 +72,7 @@ pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
     notes
 }
 
-/// The condition Degraded names a new conviction, unless it has a more urgent cause to report.
+/// Adds an Event for each new conviction, unless the Event for `Degraded` already names it.
 fn add_convictions(old: &Status, new: &Status, notes: &mut Vec<Note>) {
     let is_convicted = |it: &&Member| it.state == MemberState::Convicted;
     for member in new.members.iter().filter(is_convicted) {
@@ -116,11 +117,11 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
         "Degraded" | STALLED => "False",
         _ => "True",
     };
-    // Ready knows why there is no quorum.
+    // For a missing quorum, the reason of `Ready` decides whether this is a warning.
     let ready = new.condition("Ready");
     let cause = ready.filter(|_| Reason::TooFewReplicas.is(&condition.reason));
     let cause = &cause.unwrap_or(condition).reason;
-    // The first placement of the pods is not an incident.
+    // Pods that share a node or zone cause no warning before the service is ready.
     let was_ready = old.condition("Ready").is_some_and(|it| it.status == "True");
     let is_placed = !was_ready && (Reason::SharedNode.is(cause) || Reason::SharedZone.is(cause));
     let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause));
@@ -133,7 +134,7 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
     }
 }
 
-/// As much of a text as an Event holds.
+/// Truncates a text to the length of an Event's message.
 pub fn shortened(text: &str) -> String {
     text[..text.floor_char_boundary(MAX_MESSAGE)].to_owned()
 }

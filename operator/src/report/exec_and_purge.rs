@@ -19,7 +19,7 @@ pub(super) fn outcome(attempt: &SwitchStatus) -> &'static str {
     }
 }
 
-/// What the message about an attempt under way begins with.
+/// The prefix of the `Progressing` message during an attempt.
 pub(super) fn subject(attempt: &SwitchStatus) -> &'static str {
     match Operation::of_label(&attempt.version) {
         Some(Operation::Exec) => "running spec.exec: ",
@@ -43,7 +43,7 @@ pub(super) fn refused(inputs: &Inputs<'_>) -> Option<Verdict> {
         );
         return Some(Verdict::no(Reason::SwitchRefused, message));
     }
-    // The owner has asked for this halt.
+    // The user asked for a dry run, so the service is not stalled.
     let reason = if inputs.situation.desired.held_back.app {
         Reason::Paused
     } else {
@@ -110,7 +110,8 @@ fn request(inputs: &Inputs<'_>) -> Option<Request> {
     Request::of(&inputs.situation.observed.service)
 }
 
-/// Removing only the field would start the version that it was meant to accompany.
+/// How to withdraw the operation. If the spec also has a new app version, removing only the field
+/// would start that version without the operation.
 fn removal(inputs: &Inputs<'_>) -> &'static str {
     if inputs.situation.desired.held_back.app {
         "remove the field and revert the app in one edit"

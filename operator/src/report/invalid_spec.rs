@@ -10,7 +10,8 @@ use crate::crd::Status;
 use crate::crd::status::Phase;
 use crate::observe::observed::Observed;
 
-/// The status of a service whose spec cannot be followed: nothing of it is touched.
+/// Returns the status that lists the spec's first problems. The operator changes none of the
+/// service's objects meanwhile.
 pub fn refused(observed: &Observed, problems: &[Problem]) -> Status {
     let mut status = observed.status();
     let listed: Vec<String> = problems.iter().take(3).map(one_line).collect();

@@ -1,4 +1,4 @@
-//! What the status says about lost nodes, lost volumes and a lost quorum.
+//! The status messages about lost nodes, lost volumes and a lost quorum.
 
 use super::wording::listed;
 use super::{Reason, Verdict};
@@ -13,7 +13,7 @@ const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const SURVIVOR: &str = "its volume is intact, but too few replicas remain to order requests. Next: \
     keep its claims, and see the Ready condition";
 
-/// So many members have lost their keys that no quorum can form again.
+/// Reports `QuorumLost` if so many members have lost their keys that no quorum can form again.
 pub(super) fn quorum(situation: &Situation<'_>) -> Option<Verdict> {
     let (lost, sizes) = (situation.incarnations().beyond_quorum(), situation.sizes);
     lost.first()?;
@@ -40,7 +40,8 @@ pub(super) fn quorum(situation: &Situation<'_>) -> Option<Verdict> {
     Some(Verdict::no(Reason::QuorumLost, message))
 }
 
-/// For a service without a quorum: the replica that was being replaced can still return.
+/// For a service without a quorum, explains how a replica that was being replaced can return to its
+/// old volumes.
 pub(super) fn recovery_hint(situation: &Situation<'_>) -> Option<String> {
     situation.local().find_map(|ordinal| {
         let current = situation.claim_names(ordinal);
@@ -56,7 +57,8 @@ pub(super) fn recovery_hint(situation: &Situation<'_>) -> Option<String> {
     })
 }
 
-/// What has happened to a replica's volume or node, if that matters more than its state.
+/// Describes a problem with a replica's volume, node or incarnation. This takes precedence over the
+/// message for its state.
 pub(super) fn message(
     situation: &Situation<'_>,
     ordinal: u32,
@@ -97,7 +99,8 @@ pub(super) fn message(
     volume.or_else(|| node(situation, ordinal))
 }
 
-/// A single provider has the only copy of its data, and nobody who could admit another.
+/// The message for a single provider. It has the only copy of its data, and no quorum could admit a
+/// replacement.
 fn single(
     situation: &Situation<'_>,
     trouble: Option<ClaimTrouble>,
@@ -173,7 +176,8 @@ fn volume(situation: &Situation<'_>, ordinal: u32, trouble: ClaimTrouble) -> Str
     }
 }
 
-/// The replica's pod is on a node that does not respond, or its volumes are.
+/// Describes a replica whose node does not respond, or whose volumes are tied to a node that cannot
+/// run its pod.
 fn node(situation: &Situation<'_>, ordinal: u32) -> Option<String> {
     let (pod, observed) = (situation.pods.get(&ordinal)?, situation.observed);
     if situation.runs_on_other_claims(ordinal) {

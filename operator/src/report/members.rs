@@ -1,4 +1,4 @@
-//! How each replica is.
+//! `status.members`: the state of each replica, with a cause and a next step if it is unhealthy.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member>
     (0..situation.replicas()).map(member).collect()
 }
 
-/// State and message, worst first.
+/// A replica's state and message. If several states apply, the worst is chosen.
 fn judged(
     situation: &Situation<'_>,
     ordinal: u32,
@@ -134,8 +134,8 @@ fn running(
     }
 }
 
-/// Whether a ready replica lacks witnesses only because the operator did not reach other ready
-/// ones. This changes what the status shows; no pod is replaced on such a presumption.
+/// Whether a ready replica is unconfirmed only because the operator could not reach other ready
+/// sidecars. This affects only the status; a rollout never relies on it.
 pub(super) fn is_presumed_well(situation: &Situation<'_>, ordinal: u32) -> bool {
     let (pods, reports) = (&situation.pods, &situation.observed.reports);
     let others = || reports.iter().filter(|(other, _)| **other != ordinal);

@@ -1,4 +1,4 @@
-//! Objects that have a name which the service needs, and another owner.
+//! Reports `NameConflict`: an object that the service needs already exists with another owner.
 
 use kube::ResourceExt as _;
 

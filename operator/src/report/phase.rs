@@ -4,7 +4,7 @@ use super::{Inputs, Reason};
 use crate::crd::Status;
 use crate::crd::status::Phase;
 
-/// Whether something is expected to change soon.
+/// Whether the service is unhealthy or changing, so that its status is likely to change soon.
 pub fn is_unsettled(status: &Status) -> bool {
     let well = status.phase == Some(Phase::Ready) || status.phase == Some(Phase::Paused);
     !well || status.ready_replicas < status.replicas || status.successor().is_some()

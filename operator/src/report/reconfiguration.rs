@@ -1,5 +1,5 @@
-//! What the status says about reconfigurations. The enrolment server passes its part
-//! `configuration` on to the sidecars.
+//! What the status says about reconfigurations. The enrolment server passes `status.configuration`
+//! on to the sidecars.
 
 use byzantine_proof::{Configuration, SuccessionError};
 use byzantine_resource::Schedule;
@@ -49,7 +49,8 @@ fn since(inputs: &Inputs<'_>, current: &Configuration) -> i64 {
     known.map_or(observed.now, |it| it.since)
 }
 
-/// Whether links may be missing only because each configuration has its own.
+/// Whether a reconfiguration has just taken effect. Replicas reconnect for each configuration, so
+/// links may be missing briefly.
 pub(super) fn is_reconnecting(inputs: &Inputs<'_>) -> bool {
     let observed = inputs.situation.observed;
     let Some(current) = &inputs.situation.pinned.configuration else {
@@ -126,7 +127,8 @@ fn surprising_schedule(inputs: &Inputs<'_>) -> Option<String> {
     Some(wording::one_line(&warning))
 }
 
-/// What the members wait for, in the words of the first one that says.
+/// Describes the wait for the members to order `next`, and quotes the first member that reports why
+/// it does not approve.
 pub(super) fn ordering(inputs: &Inputs<'_>, next: &Configuration) -> String {
     let reports = inputs.situation.observed.reports.iter();
     let mut details = reports.filter_map(|(ordinal, report)| {
@@ -145,7 +147,7 @@ pub(super) fn ordering(inputs: &Inputs<'_>, next: &Configuration) -> String {
     format!("waiting for the members to order configuration {number}{detail}")
 }
 
-/// Why a change waits.
+/// The condition `Progressing` for a change that `blocker` holds up.
 pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
     let waits = |why: &str| Verdict::yes(Reason::Reconfiguring, format!("{what}: {why}"));
     let stalled = |why: &str| Verdict::no(Reason::Stalled, format!("{what} is held back: {why}"));

@@ -1,4 +1,5 @@
-//! What writes that the API server refuses change in a planned status.
+//! Adds the writes that the API server refused to a planned status, as `Stalled` with the reason
+//! `WriteRefused`.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,7 @@ use crate::action::{Action, Statement};
 use crate::apply::refusals::{Refusal, Refusals};
 use crate::crd::Status;
 
-/// The status after the actions of a plan, of which these were refused.
+/// Returns the status to write after a plan has been applied with these `refusals`.
 pub fn after(statement: &Statement, refusals: &Refusals) -> Status {
     let mut status = statement.status.clone();
     let was_refused = status.condition(STALLED);
@@ -29,13 +30,15 @@ pub fn after(statement: &Statement, refusals: &Refusals) -> Status {
         conditions.set(STALLED, &verdict);
     }
     status.conditions = conditions.done();
-    // The planned order, so that an unchanged status is not written again.
+    // Restore the planned order of the conditions, so that an unchanged status is not written
+    // again.
     status.conditions.rotate_left(1);
     hold_back_ready(&mut status.conditions, before);
     status
 }
 
-/// Quotes one refusal of each kind of object: what befalls one mostly befalls all.
+/// Quotes one refusal for each kind of object, because objects of one kind are usually refused for
+/// the same cause.
 fn message(refusals: &[Refusal]) -> String {
     let mut kinds = BTreeSet::new();
     let one_of_each = refusals

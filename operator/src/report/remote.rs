@@ -1,5 +1,5 @@
-//! What the status says about replicas that run elsewhere: their state, the condition
-//! `MembersAgree`, and the entries that their administrators need from here.
+//! What the status says about remote members: their state, the approvals that they must give, and
+//! `status.localMembers`, which their administrators need.
 
 use std::collections::BTreeMap;
 

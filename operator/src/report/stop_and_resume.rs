@@ -1,5 +1,5 @@
-//! The status of a service that has no pods on purpose: it is stopped, it is about to resume on
-//! retained volumes, or it cannot.
+//! The status of a service that has no pods on purpose: it is stopped, is about to resume on
+//! retained volumes, or cannot resume.
 
 use super::conditions::{Conditions, RECONCILING, STALLED};
 use super::{Reason, Verdict, name_conflicts};
@@ -13,7 +13,7 @@ use crate::shared::object::{Existing, Kind};
 /// The value of the annotation on the claims that `byz restore` is filling.
 const RESTORING: &str = "restoring";
 
-/// While the annotation stops it.
+/// The status while the annotation `byzantine.dev/stopped` stops the service.
 pub(crate) fn stopped(observed: &Observed) -> Status {
     let annotation = names::STOPPED_ANNOTATION;
     if let Some(conflict) = unstoppable(observed) {
@@ -67,14 +67,14 @@ fn unstoppable(observed: &Observed) -> Option<Verdict> {
     (!foreign.is_empty()).then(|| name_conflicts::verdict(&foreign))
 }
 
-/// Before the first pod starts on retained volumes.
+/// The status before the first pod starts on retained volumes.
 pub(crate) fn resuming(observed: &Observed) -> Status {
     let message = "the service resumes on the volumes of an earlier resource of this name";
     let ready = Verdict::no(Reason::Starting, message);
     unavailable(observed, &ready, &Verdict::yes(Reason::Starting, message))
 }
 
-/// The resource does not fit the retained volumes, and nothing is created.
+/// The status of a resource that does not match its retained volumes.
 pub(crate) fn cannot_resume(observed: &Observed, why: String) -> Status {
     let verdict = Verdict::no(Reason::CannotResume, why);
     unavailable(observed, &verdict, &verdict)
@@ -88,7 +88,8 @@ fn unavailable(observed: &Observed, ready: &Verdict, progressing: &Verdict) -> S
     let cause = Verdict::yes(ready.reason, ready.message.clone());
     match ready.reason {
         Reason::CannotResume | Reason::NameConflict => conditions.set(STALLED, &cause),
-        // The time that it is stopped must not count towards the deadline of its next start.
+        // No `Reconciling`: the time for which a service is stopped must not count towards the
+        // deadline of its next start.
         Reason::Stopped => {}
         _ => conditions.set(RECONCILING, &cause),
     }

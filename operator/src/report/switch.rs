@@ -176,7 +176,8 @@ fn unsealed(inputs: &Inputs<'_>, why: Unsealed) -> Verdict {
     }
 }
 
-/// What the owner has yet to do about a conversion, if f+1 replicas say so.
+/// Asks the user to confirm a conversion to `Directory`, if f+1 replicas report that it is
+/// unconfirmed.
 pub(super) fn unconfirmed(inputs: &Inputs<'_>) -> Option<Verdict> {
     let situation = inputs.situation;
     let label = situation.pinned.configuration.as_ref()?.app();

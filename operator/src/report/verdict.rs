@@ -1,8 +1,8 @@
-//! What a condition says.
+//! The value of a condition, without its type and timestamps.
 
 use super::Reason;
 
-/// Whether something is so, in one word why, and in a sentence or two what to do.
+/// A condition's status, reason and message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Verdict<R = Reason> {
     pub(super) status: &'static str,

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use byzantine_resource::Problem;
 
-/// Such as `0, 2`.
+/// Joins items with commas, as in `0, 2`.
 pub(super) fn listed(items: impl IntoIterator<Item = impl Display>) -> String {
     let each: Vec<String> = items.into_iter().map(|it| it.to_string()).collect();
     each.join(", ")

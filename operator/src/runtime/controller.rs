@@ -1,4 +1,5 @@
-//! Reconciles a service whenever something of it changed, and from time to time.
+//! Watches the services and their objects, and reconciles a service on every change and
+//! periodically.
 
 mod readiness;
 mod reconcile;
@@ -38,25 +39,25 @@ pub use reconcile::carry_out;
 /// The module path of earlier releases, so that log output stays the same.
 const LOG_TARGET: &str = "byzantine_operator::controller";
 
-/// Changes that come in quick succession are one reconcile.
+/// Changes within this time cause one reconcile.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
 /// The most services that are reconciled at the same time.
 const CONCURRENCY: u16 = 16;
 
-/// How soon it is reconciled again after an object changed concurrently; retrying.
+/// The delay before a service is reconciled again after a write conflict.
 const AFTER_CONFLICT: Duration = Duration::from_millis(500);
 
-/// The most services of which something is remembered.
+/// The most services that have a [`Memory`].
 const MAX_MEMORIES: usize = 10_000;
 
-/// A service as it is watched: one that cannot be read hides no other.
+/// A watched resource. The guard keeps one that cannot be parsed from failing the whole watch.
 type Watched = DeserializeGuard<ByzantineService>;
 
-/// An object of a service as it is watched: that it has changed is all that matters.
+/// A watched object of a service. Only its metadata is needed to notice a change.
 type Metadata = PartialObjectMeta<DynamicObject>;
 
-/// What is remembered of a service from one reconcile to the next.
+/// The refusals and failures of a service, which are kept between reconciles for backoff.
 #[derive(Default, PartialEq)]
 pub struct Memory {
     refusals: Refusals,
@@ -64,7 +65,7 @@ pub struct Memory {
     failures: u32,
 }
 
-/// What is remembered of all services.
+/// The [`Memory`] of each service that has one.
 pub type Memories = HashMap<ObjectRef<Watched>, Memory>;
 
 /// What every reconcile needs.
@@ -75,13 +76,13 @@ pub struct Context {
     pub recorder: Recorder,
     /// Writes the Events of reconciles.
     pub events: Events,
-    /// The operator's own numbers.
+    /// The operator's metrics.
     pub metrics: Metrics,
-    /// Vouches for the enrolment server.
+    /// The certificate authority of the enrolment server.
     pub authority: Authority,
-    /// What the operator's deployment tells it.
+    /// The operator's environment variables.
     pub environment: Environment,
-    /// What went wrong with services lately.
+    /// The recent refusals and failures of each service.
     pub memories: Mutex<Memories>,
 }
 
@@ -97,7 +98,7 @@ impl Context {
         }
     }
 
-    /// Takes what is remembered of a service.
+    /// Removes and returns a service's [`Memory`].
     fn memory_of(&self, service: &Watched) -> Memory {
         let memory = lock(&self.memories).remove(&ObjectRef::from_obj(service));
         memory.unwrap_or_default()
@@ -118,8 +119,8 @@ impl Context {
     }
 }
 
-/// Looks after the services of a namespace, or of all, until told to stop; what was begun is
-/// finished first.
+/// Reconciles the services of one namespace, or of all, until `stop` completes. Running reconciles
+/// finish first.
 pub async fn run(
     client: &Client,
     namespace: Option<&str>,
@@ -156,7 +157,8 @@ pub async fn run(
     errors.for_each(handle).await;
 }
 
-/// The service whose label a changed object bears, whoever owns it.
+/// Maps a changed object to the service that its label names, whoever owns it, and discards that
+/// service's cached listing.
 fn changed(object: &Metadata, context: &Context) -> Option<ObjectRef<Watched>> {
     let (namespace, service) = (
         object.namespace()?,
@@ -213,7 +215,7 @@ async fn reconcile(service: Arc<Watched>, context: Arc<Context>) -> Result<Again
     outcome
 }
 
-/// What came of a reconcile, as the metric calls it.
+/// The `result` label of a reconcile in the metrics.
 fn result<T>(outcome: &Result<T, OperatorError>, memory: &Memory) -> &'static str {
     match outcome {
         Ok(_) if memory.refusals.is_empty() => "ok",
@@ -223,7 +225,7 @@ fn result<T>(outcome: &Result<T, OperatorError>, memory: &Memory) -> &'static st
     }
 }
 
-/// Users cannot read the operator's log: what stops it stands with their service, too.
+/// The Event for a failed reconcile. Users may not have access to the operator's log.
 fn failure(error: &OperatorError) -> Note {
     Note {
         warning: true,

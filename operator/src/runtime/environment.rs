@@ -1,27 +1,27 @@
-//! What the operator's deployment tells it, by environment variables.
+//! The environment variables that configure the operator.
 
 use super::upgrade_policy::UpgradePolicy;
 use crate::error::OperatorError;
 
-/// What the chart calls the operator unless told otherwise.
+/// The operator's default name in the Helm chart.
 const DEFAULT_NAME: &str = "byzantine-operator";
 
-/// What the operator's deployment tells it.
+/// The operator's configuration, from its environment variables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Environment {
-    /// `POD_NAMESPACE`: where it runs.
+    /// `POD_NAMESPACE`: the namespace in which the operator runs.
     pub namespace: String,
-    /// `OPERATOR_NAME`: what its Service is called, and its Secret begins with.
+    /// `OPERATOR_NAME`: the name of the operator's Service, and the prefix of its Secret's name.
     pub name: String,
-    /// `WATCH_NAMESPACES`: whose services it looks after, separated by commas; none means all.
+    /// `WATCH_NAMESPACES`: the namespaces to watch, separated by commas. Empty means all.
     pub watch_namespaces: Vec<String>,
     /// `SIDECAR_IMAGE`: the image of services that name none.
     pub sidecar_image: String,
     /// `SIDECAR_PULL_SECRETS`: pull secrets for every replica's pod, separated by commas.
     pub sidecar_pull_secrets: Vec<String>,
-    /// `CLUSTER_DOMAIN`: the end of names in the cluster's DNS.
+    /// `CLUSTER_DOMAIN`: the cluster's DNS suffix.
     pub cluster_domain: String,
-    /// `LOG_LEVEL`: what is logged.
+    /// `LOG_LEVEL`: the most verbose level that is logged.
     pub log_level: String,
     /// `LOG_FORMAT`: whether a log line is a JSON object.
     pub log_json: bool,

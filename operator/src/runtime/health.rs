@@ -20,16 +20,16 @@ use super::metrics::Metrics;
 /// The most connections at a time.
 const MAX_CONNECTIONS: usize = 64;
 
-/// How long a head may take to arrive.
+/// How long a request's headers may take to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection may stay.
+/// How long a connection may stay open.
 const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What is told.
+/// The state that the health port serves.
 #[derive(Clone)]
 pub struct Health {
-    /// The operator's own numbers.
+    /// The operator's metrics.
     pub metrics: Metrics,
     /// Whether sidecars can enrol and services can be listed.
     pub ready: Arc<AtomicBool>,
@@ -56,7 +56,7 @@ pub async fn serve(health: Health, listener: TcpListener) {
                 .timer(TokioTimer::new())
                 .header_read_timeout(HEAD_TIMEOUT);
             let exchange = server.serve_connection(TokioIo::new(stream), service);
-            // A scraper that hangs up early is no concern of ours.
+            // A client that disconnects early or times out needs no handling.
             let _ = tokio::time::timeout(CONNECTION_TIMEOUT, exchange).await;
             drop(place);
         });

@@ -1,4 +1,4 @@
-//! The operator's own numbers.
+//! The operator's Prometheus metrics.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::observe::facts::count;
 use crate::observe::observed::Observed;
 use crate::report;
 
-/// Prometheus gives the label `namespace` to the operator's own namespace.
+/// The labels of a service's gauges. They have a prefix because Prometheus sets `namespace` to the
+/// operator's own.
 const SERVICE_LABELS: [&str; 2] = ["service_namespace", "service_name"];
 
 /// The gauges of each service, in the order of [`ServiceFigures::of`].
@@ -48,14 +49,15 @@ const SERVICE_GAUGES: [(&str, &str); 7] = [
     ),
 ];
 
-/// What the gauges say about one service.
+/// The values of one service's gauges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServiceFigures {
     values: [i64; SERVICE_GAUGES.len()],
 }
 
 impl ServiceFigures {
-    /// From the pods, because the status of an invalid spec is not updated.
+    /// Computes the values. Ready replicas are counted from the pods, because the status is not
+    /// updated while the spec is invalid.
     pub fn of(observed: &Observed) -> Self {
         let (spec, status) = (&observed.service.spec, observed.status());
         if status.adoption == Some(AdoptionStage::Released) {
@@ -78,7 +80,7 @@ impl ServiceFigures {
 /// Upper bounds in seconds: a reconcile takes a few round trips to the API server.
 const BUCKETS: [f64; 10] = [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// The operator's own numbers.
+/// The operator's metrics.
 #[derive(Clone)]
 pub struct Metrics {
     registry: Registry,
@@ -86,15 +88,15 @@ pub struct Metrics {
     durations: HistogramVec,
     watch_errors: IntCounter,
     services: Vec<IntGaugeVec>,
-    /// What became of enrolments.
+    /// Counts enrolment requests by result.
     pub enrolments: IntCounterVec,
 }
 
 impl Metrics {
-    /// Registers all of them.
+    /// Creates and registers the metrics.
     ///
     /// # Errors
-    /// What the library says of names that are not valid or taken twice.
+    /// Fails if a metric's name is invalid or already registered.
     pub fn new() -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
         let reconciles = register_int_counter_vec_with_registry!(
@@ -129,7 +131,7 @@ impl Metrics {
             registry.register(Box::new(gauge.clone()))?;
             services.push(gauge);
         }
-        // Series that are there from the start can be alerted on.
+        // Create the series at zero, so that alerts see their first increase.
         for result in ["ok", "refused", "conflict", "error"] {
             reconciles.with_label_values(&[result]);
             durations.with_label_values(&[result]);
@@ -172,7 +174,7 @@ impl Metrics {
         }
     }
 
-    /// All of them in the text format of Prometheus.
+    /// Encodes all metrics in the Prometheus text format.
     pub fn text(&self) -> Vec<u8> {
         let mut text = Vec::new();
         let encoded = TextEncoder::new().encode(&self.registry.gather(), &mut text);

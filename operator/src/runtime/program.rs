@@ -1,4 +1,5 @@
-//! What the process does from its start to its end.
+//! Starts the health port, the enrolment server, the upgrade queue and the controllers, and stops
+//! on a signal.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -27,13 +28,13 @@ const LOG_TARGET: &str = "byzantine_operator::program";
 /// The port for metrics and health.
 const HEALTH_PORT: u16 = 8080;
 
-/// How often it is tried to begin.
+/// The interval between attempts to load the certificate authority.
 const BEGIN_PERIOD: Duration = Duration::from_secs(2);
 
-/// Runs the operator until it is told to stop.
+/// Runs the operator until SIGTERM or SIGINT.
 ///
 /// # Errors
-/// [`OperatorError`] when it cannot begin.
+/// [`OperatorError`] if the operator cannot start.
 pub async fn run(environment: Environment) -> Result<(), OperatorError> {
     let (metrics, ready) = (Metrics::new()?, Arc::new(AtomicBool::new(false)));
     let health = Health {
@@ -87,7 +88,8 @@ fn enrol(client: &Client, context: &Context) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// Waits for an API server that does not answer yet: ending would only begin again.
+/// Loads or creates the certificate authority. Retries on errors from the API server, because
+/// exiting would only restart the pod.
 async fn authority(client: &Client, environment: &Environment) -> Result<Authority, OperatorError> {
     let (name, namespace) = (&environment.name, &environment.namespace);
     let names = Authority::service_names(name, namespace, &environment.cluster_domain);
@@ -104,7 +106,7 @@ async fn authority(client: &Client, environment: &Environment) -> Result<Authori
     }
 }
 
-/// Ends at SIGTERM or SIGINT.
+/// Returns a future that completes on SIGTERM or SIGINT.
 fn shutdown_signal() -> Result<impl Future<Output = ()> + Send, OperatorError> {
     let failed = |source| OperatorError::Signals { source };
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;

@@ -1,4 +1,5 @@
-//! The chart's `upgrades` values.
+//! The Helm chart's `upgrades` values, which the operator gets as `UPGRADE_*` environment
+//! variables.
 
 use std::num::NonZeroU16;
 

@@ -25,10 +25,10 @@ pub use turns::turns;
 /// The module path of earlier releases, so that log output stays the same.
 const LOG_TARGET: &str = "byzantine_operator::fleet";
 
-/// Between two reviews of the queue while a service is not upgraded.
+/// The interval between reviews of the queue while a service is not upgraded.
 const BUSY: Duration = Duration::from_secs(3);
 
-/// Between two reviews otherwise. Only the start of a new release fills the queue.
+/// The interval once all services are upgraded. Only the start of a new release fills the queue.
 const IDLE: Duration = Duration::from_mins(5);
 
 /// Services in one response of the API server.
@@ -69,7 +69,7 @@ async fn review(client: &Client, context: &Context) -> Result<bool, OperatorErro
     }))
 }
 
-/// The services that this version can read.
+/// Lists the services, and skips any that this release cannot parse.
 async fn list(
     client: &Client,
     namespaces: &[String],

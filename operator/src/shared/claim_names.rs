@@ -1,5 +1,7 @@
-//! The names of a replica's claims. Each incarnation has its own, so that a new one is not tied to
-//! the node of the old, and the old one stays intact until the new one votes.
+//! The names of a replica's volume claims.
+//!
+//! Each incarnation has its own claims. A new incarnation is therefore not tied to the old one's
+//! node, and the old volumes stay intact until the new incarnation votes.
 
 use serde_json::Value;
 
@@ -22,7 +24,8 @@ impl ClaimNames {
         }
     }
 
-    /// The set of names to which the claim belongs, if it is one of the replica's claims.
+    /// The names of the incarnation that `claim` belongs to, or `None` if it is not this replica's
+    /// claim.
     pub(crate) fn containing(service: &str, ordinal: u32, claim: &str) -> Option<Self> {
         let ledger = claim.strip_prefix(&names::ledger_claim(service, ordinal));
         let app = claim.strip_prefix(&names::app_claim(service, ordinal));
@@ -35,7 +38,8 @@ impl ClaimNames {
         (ledger.is_none() || names.ledger() == claim).then_some(names)
     }
 
-    /// The incarnation in the names. Earlier releases gave the names of the first to all.
+    /// The incarnation that the names state. Earlier releases used the names of incarnation 1 for
+    /// all.
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
@@ -44,7 +48,7 @@ impl ClaimNames {
         names::ledger_claim(&self.service, self.ordinal) + &self.suffix()
     }
 
-    /// The claim of the app version with that label.
+    /// The name of the app claim for the app version with this label.
     pub(crate) fn app(&self, version: &str) -> String {
         let claim = names::app_claim(&self.service, self.ordinal) + &self.suffix();
         names::with_version(claim, version)

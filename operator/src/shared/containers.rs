@@ -1,4 +1,5 @@
-//! The containers of a pod, by name. An admission webhook may put its own in any position.
+//! Finds the containers of a pod by name, because an admission webhook may insert its own at any
+//! position.
 
 use serde_json::Value;
 
@@ -18,7 +19,7 @@ pub(crate) fn all(spec: &Value) -> impl Iterator<Item = &Value> {
     IN_SPEC.into_iter().flat_map(|list| items(&spec[list]))
 }
 
-/// The statuses of those containers in a pod's status.
+/// The statuses of a pod's containers, including its init containers.
 pub(crate) fn statuses(status: &Value) -> impl Iterator<Item = &Value> {
     IN_STATUS.into_iter().flat_map(|list| items(&status[list]))
 }

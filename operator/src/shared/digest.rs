@@ -1,4 +1,4 @@
-//! Short digests of JSON, the same whatever the order of its keys: `serde_json` keeps them sorted.
+//! Short digests of JSON values. They do not depend on the order of keys, which `serde_json` sorts.
 
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// Who applied a field: everything that the operator writes carries this.
+/// The field manager of all the operator's writes.
 pub const FIELD_MANAGER: &str = "byzantine-operator";
 
 /// Which service an object belongs to.
@@ -17,7 +17,7 @@ pub const MONITORING_LABEL: &str = "byzantine.dev/monitoring";
 /// The template revision that a pod was made from.
 pub const REVISION_ANNOTATION: &str = "byzantine.dev/revision";
 
-/// Why a revision must not be tried again.
+/// On a `ControllerRevision`: why the revision failed. A failed revision is not tried again.
 pub const FAILED_ANNOTATION: &str = "byzantine.dev/failed";
 
 /// The incarnation for which a ledger volume was made.
@@ -82,7 +82,8 @@ pub(crate) fn secret_owner(service: &str) -> String {
     format!("{service}-randomness-owner")
 }
 
-/// The `ConfigMap` that says that the Secret would be deleted with the resource despite `Retain`.
+/// The `ConfigMap` whose presence warns that the Secret would be deleted with the resource, despite
+/// `Retain`.
 pub(crate) fn secret_warning(service: &str) -> String {
     format!("{service}-randomness-warning")
 }
@@ -133,8 +134,8 @@ pub fn versioned_claim(service: &str, ordinal: u32, version: &str) -> String {
     with_version(app_claim(service, ordinal), version)
 }
 
-/// The name of an app claim for one version. Labels have no dash, so the name of the replica still
-/// ends at the last one.
+/// The name of an app claim for one app version. Version labels contain no dash, so the replica's
+/// name still ends at the last dash.
 pub(crate) fn with_version(claim: String, version: &str) -> String {
     match version {
         byzantine_proof::INITIAL_VERSION => claim,
@@ -142,11 +143,11 @@ pub(crate) fn with_version(claim: String, version: &str) -> String {
     }
 }
 
-/// By this label Argo CD takes objects without an owner for its own, and removes what is not in
-/// Git.
+/// Argo CD treats an object that has this label and no owner as its own, and prunes it if it is not
+/// in Git.
 const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
-/// The labels of everything that belongs to the service and goes with it.
+/// The labels of the objects that are deleted with the resource.
 pub fn labels(service: &str) -> BTreeMap<String, String> {
     [
         ("app.kubernetes.io/name", "byzantine"),
@@ -158,14 +159,14 @@ pub fn labels(service: &str) -> BTreeMap<String, String> {
     .into()
 }
 
-/// The labels of what belongs to one replica.
+/// The labels of one replica's objects.
 pub fn replica_labels(service: &str, ordinal: u32) -> BTreeMap<String, String> {
     let mut labels = labels(service);
     labels.insert(REPLICA_LABEL.to_owned(), ordinal.to_string());
     labels
 }
 
-/// The labels of what may outlive the service.
+/// The labels of the objects that may outlive the resource.
 pub fn lasting_labels(service: &str) -> BTreeMap<String, String> {
     let mut labels = labels(service);
     labels.remove(INSTANCE_LABEL);

@@ -1,4 +1,4 @@
-//! Objects as the operator writes and reads them: a kind, a name, and JSON.
+//! Kubernetes objects as JSON: a desired [`Object`], an [`Existing`] one, and their comparison.
 
 use k8s_openapi::api::apps::v1::{ControllerRevision, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::digest;
 
-/// The digest of what was last applied, so that fields taken away are noticed.
+/// Holds the digest of the last applied object, so that the removal of a field counts as a change.
 pub const APPLIED_ANNOTATION: &str = "byzantine.dev/applied";
 
 /// The kinds of objects that belong to a service.
@@ -18,11 +18,11 @@ pub const APPLIED_ANNOTATION: &str = "byzantine.dev/applied";
 pub enum Kind {
     /// Configuration and public keys.
     ConfigMap,
-    /// What the replicas share and nobody else knows.
+    /// The randomness secret, which only the replicas know.
     Secret,
-    /// Templates that replicas were assigned.
+    /// The revisions that replicas were assigned.
     ControllerRevision,
-    /// Names and ports.
+    /// The addresses of gateways and peers.
     Service,
     /// Volumes.
     PersistentVolumeClaim,
@@ -30,7 +30,7 @@ pub enum Kind {
     StatefulSet,
     /// Limits evictions.
     PodDisruptionBudget,
-    /// Who may talk to whom.
+    /// Restricts the traffic to the replicas.
     NetworkPolicy,
     /// A replica's processes.
     Pod,
@@ -50,7 +50,7 @@ impl Kind {
         Self::NetworkPolicy,
     ];
 
-    /// Where the API serves it.
+    /// The kind's group, version and plural name in the Kubernetes API.
     pub fn resource(self) -> ApiResource {
         match self {
             Self::ConfigMap => ApiResource::erase::<ConfigMap>(&()),
@@ -90,14 +90,14 @@ typed!(
     Service
 );
 
-/// An object as it should be.
+/// A desired object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Object {
     /// Its kind.
     pub kind: Kind,
     /// Its name.
     pub name: String,
-    /// All of it, as it is sent to the API server.
+    /// The whole object, as it is sent to the API server.
     pub body: Value,
 }
 
@@ -118,13 +118,14 @@ impl Object {
         Self::new(T::KIND, name, json!(object))
     }
 
-    /// Whether the API server already has exactly this, besides what others added to it.
+    /// Whether `existing` already has every field of this object. Fields that others added are
+    /// ignored.
     pub fn is_in(&self, existing: &Value) -> bool {
         contains(existing, &self.body)
     }
 }
 
-/// Maps that mean something else when others add to them.
+/// Maps that must be equal, because an added entry changes their meaning.
 const WHOLE: [&str; 3] = ["matchLabels", "nodeSelector", "selector"];
 
 /// Fields of a pod that the API server does not store when they are false.
@@ -135,7 +136,7 @@ fn contains(whole: &Value, part: &Value) -> bool {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {
             let found = |(key, part): (&String, &Value)| match whole.get(key) {
-                // A precondition of the write, which changes it.
+                // The version is only a precondition, and every write changes it.
                 Some(_) if key == "resourceVersion" => true,
                 Some(whole) if WHOLE.contains(&key.as_str()) => whole == part,
                 Some(whole) if key == "limits" || key == "requests" => has_amounts(whole, part),
@@ -154,14 +155,15 @@ fn contains(whole: &Value, part: &Value) -> bool {
     }
 }
 
-/// The API server stores a quantity in canonical form, such as `500m` for 0.5.
+/// Compares resource quantities by value, because the API server stores a canonical form, such as
+/// `500m` for 0.5.
 fn has_amounts(whole: &Value, part: &Value) -> bool {
     let Some(wanted) = part.as_object() else {
         return contains(whole, part);
     };
     wanted.iter().all(|(name, wanted)| {
         let amounts = amount(&whole[name]).zip(amount(wanted));
-        // It also rounds up to thousandths.
+        // The API server also rounds quantities up to thousandths.
         whole[name] == *wanted
             || amounts.is_some_and(|(has, wants)| (has - wants).abs() < 0.000_999)
     })
@@ -191,7 +193,7 @@ fn amount(quantity: &Value) -> Option<f64> {
     Some(digits.parse::<f64>().ok()? * base.powi(power))
 }
 
-/// What the API server leaves out.
+/// Whether a value is null, an empty map or an empty list, which the API server does not store.
 pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -209,7 +211,7 @@ pub(crate) fn items(list: &Value) -> &[Value] {
 /// An object as the API server has it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Existing {
-    /// All of it.
+    /// The whole object.
     pub body: Value,
 }
 
@@ -219,7 +221,7 @@ impl Existing {
         self.body["metadata"]["name"].as_str().unwrap_or_default()
     }
 
-    /// The UID that tells it from others of its name.
+    /// Its UID, which distinguishes it from earlier objects of the same name.
     pub fn uid(&self) -> &str {
         self.body["metadata"]["uid"].as_str().unwrap_or_default()
     }
@@ -240,7 +242,7 @@ impl Existing {
         owners.iter().find(|it| it["controller"] == true)?["uid"].as_str()
     }
 
-    /// Whether it is on its way out.
+    /// Whether the object is being deleted.
     pub fn is_going(&self) -> bool {
         !self.body["metadata"]["deletionTimestamp"].is_null()
     }

@@ -1,8 +1,8 @@
-//! What the operator's own deployment decides.
+//! The settings of the operator's installation that affect the objects of every service.
 
 use super::{digest, names};
 
-/// What the operator's own deployment decides; equal for all services.
+/// The settings of the operator's installation, which are the same for all services.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// The sidecar image of services that name none.
@@ -13,12 +13,13 @@ pub struct Settings {
     pub operator: String,
     /// The namespace in which the operator runs.
     pub namespace: String,
-    /// The certificates, PEM, of the authority that vouches for the enrolment server.
+    /// The CA certificates of the enrolment server, in PEM format.
     pub authority: String,
 }
 
 impl Settings {
-    /// A digest of what the operator itself contributes to every pod.
+    /// Identifies the operator's release: a digest of its version and of the settings that it puts
+    /// into every pod.
     pub fn release(&self) -> String {
         let version = env!("CARGO_PKG_VERSION");
         let parts = [version, &self.sidecar_image, &self.enrolment_url()];

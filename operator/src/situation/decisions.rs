@@ -1,6 +1,5 @@
-//! The decisions that the plan stage makes and the report stage explains.
-//!
-//! Each type is computed in `plan`, by the module that its comment names.
+//! The decisions that the plan stage makes and the report stage explains: about the rollout, the
+//! volume claims, the next reconfiguration and the switch.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +12,18 @@ use crate::crd::switch::SwitchStatus;
 use crate::observe::sizes::Sizes;
 use crate::render::Volume;
 
-/// What is decided about replacements.
+/// The next step of the rollout, from `plan::rollout`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Course {
-    /// The replacement as it is to be written to the status.
+    /// The new value of `status.replacing`.
     pub replacing: Option<Replacement>,
-    /// How it goes.
+    /// The progress of the rollout.
     pub step: Step,
-    /// A revision to be marked as failed, with the reason: ordinal, name, reason.
+    /// A revision to mark as failed: the replica's ordinal, the revision's digest and the reason.
     pub failed: Option<(u32, String, String)>,
 }
 
-/// How the replacement of pods goes.
+/// The progress of a rollout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Step {
     /// Every replica runs what it should.
@@ -32,11 +31,11 @@ pub enum Step {
     UpToDate,
     /// This replica's pod is being replaced.
     Replacing(u32),
-    /// This one is next, when the others are ready and caught up.
+    /// This replica is next, once the others are ready and caught up.
     Waiting(u32),
-    /// Changes to pods are stopped by the user.
+    /// `spec.paused` suspends the rollout.
     Paused,
-    /// A revision failed on this replica; nothing goes on until the spec changes.
+    /// A revision failed on this replica. The rollout stops until the spec changes.
     Failed {
         /// The replica.
         ordinal: u32,
@@ -47,12 +46,12 @@ pub enum Step {
     Overdue(u32),
 }
 
-/// What is to be done about the volumes, and what cannot be done.
+/// The actions and the problems of the replicas' volume claims, from `plan::claims`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Claims {
     /// Claims to be made or grown.
     pub actions: Vec<Action>,
-    /// What is wrong, by ordinal.
+    /// The problem with each replica's claims, by ordinal.
     pub troubles: BTreeMap<u32, ClaimTrouble>,
     /// The incarnation for which each ledger volume was or is made.
     pub incarnations: BTreeMap<u32, u64>,
@@ -65,7 +64,7 @@ pub struct Claims {
 pub enum ClaimTrouble {
     /// The claim of a pinned replica's ledger is gone, and its keys with it.
     LedgerLost,
-    /// It is being deleted, and goes as soon as no pod uses it.
+    /// The ledger claim is being deleted, and disappears as soon as no pod uses it.
     LedgerGoing,
     /// The volume behind the claim is gone.
     VolumeLost,
@@ -73,7 +72,7 @@ pub enum ClaimTrouble {
     Foreign,
 }
 
-/// The reconfiguration that is under way.
+/// The next reconfiguration, from `plan::reconfiguration`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Succession {
     /// What is being changed, and its successor. Absent if nothing differs.
@@ -120,7 +119,7 @@ pub(crate) enum Blocker {
     Invalid(SuccessionError),
 }
 
-/// What is decided about switches.
+/// The state of the app's switch, from `plan::switch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Switching {
     /// The latest attempt, as it is to be written to the status.
@@ -136,15 +135,15 @@ pub(crate) struct Switching {
 /// Why a new version is not tried yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Hold {
-    /// It could get its state only by a replay, which the spec does not allow.
+    /// The new version could get its state only by a replay, which the spec does not allow.
     Replay,
-    /// Its settings cannot follow those of the serving version.
+    /// The new version's settings cannot follow those of the serving version.
     Settings(byzantine_switch::Hold),
-    /// Its state type would change the user of the sidecar, who owns the ledger.
+    /// The new state type would change the sidecar's user, who owns the ledger.
     User,
     /// A conversion would not notice state that the app keeps in its container's own files.
     WritableRoot,
-    /// Its label cannot be made yet.
+    /// The new version's label cannot be computed yet.
     Unsealed(Unsealed),
     /// Some replicas run elsewhere, and operators coordinate no switch but a rotation.
     Distributed,
@@ -154,7 +153,7 @@ pub(crate) enum Hold {
     Busy,
     /// The operation in the spec cannot begin, and nothing begins without it.
     Operation(Obstacle),
-    /// It was refused, and the spec has not changed since.
+    /// The last attempt was refused, and the spec has not changed since.
     Refused,
 }
 
@@ -167,25 +166,25 @@ pub(crate) enum Unsealed {
     Removal,
     /// Not all replicas report the same next secret.
     NextSecret(SecretName),
-    /// They do not report the same current one.
+    /// The replicas do not report the same current secret.
     Secret,
 }
 
-/// Why an operation does not begin, however long one waits.
+/// Why `spec.exec` or `spec.purge` cannot begin. Waiting does not remove these obstacles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
-    /// Its ticket is not the current one. No version starts without the operation beside it.
+    /// The ticket is not the current one. A new app version in the same spec is held back too.
     Ticket,
     /// The service's settings rule it out.
     Terms(byzantine_switch::Hold),
     /// Some replicas run elsewhere.
     Distributed,
-    /// This replica's sidecar would hand its files over as in any switch.
+    /// This replica's sidecar does not know operations, and would perform an ordinary switch.
     OldSidecar(u32),
-    /// It is a purge, and the spec has another version.
+    /// The operation is a purge, and the spec also has a new app version.
     Accompanied,
-    /// It is a purge, and this replica gives this reason against one.
+    /// The operation is a purge, and this replica reports this reason against it.
     Replica(u32, String),
-    /// Its label would be too long.
+    /// The label of the resulting version would be too long.
     LongLabel,
 }

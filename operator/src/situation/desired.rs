@@ -12,13 +12,13 @@ use crate::render::{Revision, Subject};
 /// What each replica should run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Desired {
-    /// By ordinal, with its name.
+    /// Each replica's revision and its digest, by ordinal.
     pub(crate) revisions: BTreeMap<u32, (String, Revision)>,
     pub(crate) incarnations: Incarnations,
-    /// What of the spec is held back.
+    /// The parts of the spec that a rollout does not apply.
     pub held_back: HeldBack,
     pub(crate) settings: SettingsChange,
-    /// Whether more of the app's version is held back than those settings.
+    /// Whether the held-back version differs in more than `settings`.
     pub(crate) has_other_app: bool,
 }
 
@@ -27,12 +27,12 @@ pub struct Desired {
 pub struct HeldBack {
     /// The version of the app.
     pub app: bool,
-    /// The treatment of HTTP.
+    /// The HTTP settings.
     pub http: bool,
 }
 
 impl Desired {
-    /// The name of what the replica should run.
+    /// The digest of the revision that the replica should run.
     pub fn digest(&self, ordinal: u32) -> &str {
         self.revisions
             .get(&ordinal)
@@ -45,15 +45,15 @@ impl Desired {
             .map_or(INITIAL_VERSION, |(_, it)| it.label())
     }
 
-    /// What the replica should run, with its name.
+    /// The revision that the replica should run, and its digest.
     pub fn revision(&self, ordinal: u32) -> Option<(&str, &Revision)> {
         let (digest, revision) = self.revisions.get(&ordinal)?;
         Some((digest, revision))
     }
 }
 
-/// Whether a request may have been executed. Before, no version of the app has answered anything
-/// that another could contradict, and a mistyped image may simply be corrected.
+/// Whether a request may have been executed. Until then the app can change without a switch, so a
+/// mistyped image can simply be corrected.
 pub(crate) fn has_served(subject: Subject<'_>) -> bool {
     let status = subject.service.status.as_ref();
     status.is_some_and(|status| !status.app.revision.is_empty())

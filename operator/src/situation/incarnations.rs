@@ -15,7 +15,7 @@ pub(crate) struct Incarnation {
     pub(crate) is_lost: bool,
     /// Whether the spec has a later incarnation, which cannot begin yet.
     pub(crate) waits: bool,
-    /// Whether that incarnation has enrolled keys, and its claim was deleted.
+    /// Whether the later incarnation has enrolled keys, and its ledger claim was then deleted.
     pub(crate) is_withdrawn: bool,
 }
 

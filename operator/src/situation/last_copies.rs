@@ -1,7 +1,9 @@
-//! The running `Memory` apps are the last copies of the state while a replica's replay differs: the
-//! replay after their restart would probably differ too.
+//! Finds the pods that must not restart because they have the last copies of a `Memory` app's
+//! state.
 //!
-//! One report is enough. A faulty replica can hold up a rollout anyway, by not becoming ready.
+//! That is so while any replica's replay differs, because the replay after their own restart would
+//! probably differ too. One report is enough: a faulty replica can hold up a rollout anyway, by not
+//! becoming ready.
 
 use byzantine_resource::StateType;
 

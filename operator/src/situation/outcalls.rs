@@ -5,7 +5,7 @@ use byzantine_proof::Outcalls;
 use super::Situation;
 
 impl Situation<'_> {
-    /// What the spec asks the configuration to say. Only a valid spec comes here.
+    /// The outcall settings that the spec asks for. The spec must be valid.
     pub(crate) fn wanted_outcalls(&self) -> Option<Outcalls> {
         let outbound = self.observed.service.view().outbound;
         outbound.agreed(outbound.relay.as_ref()?.key()?).ok()?

@@ -18,9 +18,9 @@ impl Situation<'_> {
             && unready.is_none_or(|it| it < self.timeout().saturating_add(REPAIR))
     }
 
-    /// A diverged replica that runs the version of the app that others are still to get. One more like
-    /// it could leave responses without a quorum. A page that differs on all replicas makes none
-    /// diverged, and so holds up no rollout.
+    /// Finds a diverged replica that already runs the app version being rolled out. One more such
+    /// replica could leave responses without a quorum. A response that differs on all replicas
+    /// makes none diverged, and so stops no rollout.
     pub(crate) fn outvoted(&self) -> Option<u32> {
         let has_wanted_app = |ordinal: u32| {
             let (_, desired) = self.desired.revision(ordinal)?;

@@ -5,7 +5,7 @@ use crate::crd::upgrade::{UpgradeStage, UpgradeStatus};
 use crate::observe::observed::Observed;
 
 impl Situation<'_> {
-    /// The service's place in the queue, given how its rollout goes.
+    /// The service's place in the upgrade queue, given the progress of its rollout.
     pub(crate) fn upgrade(&self, course: &Course) -> UpgradeStatus {
         let mut upgrade = self.upgrade.clone();
         if !matches!(upgrade.stage, UpgradeStage::Running | UpgradeStage::Failed) {

@@ -12,7 +12,7 @@ use crate::shared::object::{Existing, Kind, items};
 /// On a Deployment, the service that keeps it scaled to zero.
 pub(crate) const ADOPTED_ANNOTATION: &str = "byzantine.dev/adopted-by";
 
-/// A Deployment.
+/// The Deployment that a service adopts.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload<'a> {
     pub(crate) observed: &'a Observed,
@@ -39,7 +39,7 @@ impl<'a> Workload<'a> {
         Ok(Some(Self { observed, object }))
     }
 
-    /// Where users find its pod spec, for messages.
+    /// The location of the Deployment's pod spec, for error messages.
     pub(crate) fn place(self) -> String {
         format!("Deployment {}: spec.template.spec", self.object.name())
     }
@@ -60,7 +60,8 @@ impl<'a> Workload<'a> {
         self.object.body["spec"]["replicas"].as_u64().unwrap_or(1)
     }
 
-    /// Its pod spec without the state volume, and without rules that spread pods by its own labels.
+    /// Returns the Deployment's pod spec for use by replicas, and its state volume. The spec lacks
+    /// that volume, and the spread and anti-affinity rules, which refer to the Deployment's labels.
     pub(crate) fn pod_for_replicas(self, spec: &Spec) -> Result<(Value, Option<Volume>), Problem> {
         let (mut pod, state) = (self.pod().clone(), self.state(spec)?);
         pod["topologySpreadConstraints"] = Value::Null;
@@ -83,7 +84,8 @@ impl<'a> Workload<'a> {
         Ok((pod, Some(volume)))
     }
 
-    /// The name and the claim of the volume with its state, which must match `spec.app.state`.
+    /// The name and the claim of the Deployment's state volume. Fails if they do not match
+    /// `spec.app.state`.
     fn state(self, spec: &Spec) -> Result<Option<(&'a Value, Volume)>, Problem> {
         let state = &spec.app.state;
         let mismatch = |why: String, wanted: &str| {
@@ -150,7 +152,7 @@ impl<'a> Workload<'a> {
         }
     }
 
-    /// Whether one of its `ReplicaSet`s made the pod.
+    /// Whether one of the Deployment's `ReplicaSet`s created the pod.
     pub(crate) fn made(self, pod: &Existing) -> bool {
         let hash = pod.label("pod-template-hash").unwrap_or_default();
         let set = format!("{}-{hash}", self.object.name());
@@ -176,7 +178,7 @@ impl<'a> Workload<'a> {
         })
     }
 
-    /// What may still write to the claim, apart from the pod `own`.
+    /// Names a pod other than `own`, or the Deployment, that may still write to the claim.
     pub(crate) fn writer(self, claim: &str, own: &str) -> Option<String> {
         let pod = self.users_of(claim).find(|it| it.name() != own);
         let pod = pod.map(|it| format!("pod {}", it.name()));
@@ -185,12 +187,13 @@ impl<'a> Workload<'a> {
         pod.or((!is_stopped).then(|| format!("Deployment {}", self.object.name())))
     }
 
-    /// Whether the service has scaled it to zero.
+    /// Whether this service has scaled the Deployment to zero.
     pub(crate) fn is_held(self) -> bool {
         self.is_marked() && self.replicas() == 0
     }
 
-    /// Whether it has its own number of pods back, and one of them is ready if there are any.
+    /// Whether the Deployment has been released, and has an available pod unless it is scaled to
+    /// zero.
     pub(crate) fn is_serving(self) -> bool {
         let available = self.object.body["status"]["availableReplicas"].as_u64() > Some(0);
         !self.is_marked() && self.is_observed() && (available || self.replicas() == 0)

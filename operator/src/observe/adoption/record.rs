@@ -17,7 +17,7 @@ use crate::shared::object::{Existing, Kind};
 
 pub(crate) const KEY: &str = "adoption";
 
-/// What is needed to continue, and to put everything back.
+/// The progress of an adoption, and the original values that a release restores.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Record {
@@ -25,9 +25,9 @@ pub(crate) struct Record {
     /// When the stage began, in seconds since 1970.
     pub(crate) since: i64,
     pub(crate) deployment: String,
-    /// The Deployment's own number of pods.
+    /// The Deployment's number of pods before the adoption.
     pub(crate) replicas: u64,
-    /// The app's port, to which the Services led.
+    /// The app's port, which the Services targeted before the adoption.
     pub(crate) port: Option<u32>,
     /// The original selector and ports of each Service.
     pub(crate) services: BTreeMap<String, Value>,
@@ -49,9 +49,9 @@ pub(crate) struct Volume {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Snapshot {
     pub(crate) digest: String,
-    /// The app version that took it.
+    /// The label of the app version that took the snapshot.
     pub(crate) label: String,
-    /// The replicas that have it.
+    /// The replicas that have the snapshot.
     pub(crate) sources: Vec<u32>,
     /// How many of them must offer the same files.
     pub(crate) agree: u32,

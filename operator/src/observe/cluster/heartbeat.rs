@@ -1,6 +1,6 @@
-//! `status.checkedAt`: when the operator last found the status to be true.
+//! When to renew `status.checkedAt`, the time at which the operator last confirmed the status.
 //!
-//! An operator that has stopped cannot say so. Readers tell a stale status by this time instead.
+//! An operator that has stopped cannot report that, so clients detect a stale status by this time.
 
 use jiff::Timestamp;
 use kube::api::DynamicObject;
@@ -10,7 +10,7 @@ use crate::crd::schema::CHECKED_AT;
 /// Seconds after which the time is renewed.
 const PERIOD: i64 = 60;
 
-/// Whether a resource's time is missing, old, or from another clock.
+/// Whether `status.checkedAt` is missing, or at least one period before or after `now`.
 pub(super) fn is_due(service: &DynamicObject, now: i64) -> bool {
     let checked = service.data["status"][CHECKED_AT].as_str();
     let checked = checked.and_then(|it| it.parse::<Timestamp>().ok());

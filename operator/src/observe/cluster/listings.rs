@@ -1,7 +1,8 @@
-//! The objects of each service as they were last listed, until a watch reports a change.
+//! Caches the listed objects of each service until a watch reports a change.
 //!
-//! A steady service is reconciled periodically for its sidecars' reports. With its listing it needs
-//! no LIST request. A listing only confirms that nothing has to be written: writes rest on new reads.
+//! A healthy service is reconciled periodically to poll its sidecars, and the cache saves those
+//! reconciles all LIST requests. A cached listing is used only to confirm that nothing has to be
+//! written: before any write, the objects are listed again.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -35,7 +36,8 @@ type ServiceKey = (String, String);
 
 struct Listing {
     began: Instant,
-    /// As JSON, which is several times smaller than parsed values. Absent until the lists return.
+    /// The objects as JSON text, which is several times smaller than parsed values. `None` while
+    /// the LIST requests are running.
     objects: Option<Vec<(Kind, String, Vec<u8>)>>,
 }
 
@@ -47,7 +49,7 @@ impl Listings {
         listing.is_some_and(|it| it.objects.is_some())
     }
 
-    /// Discards a service's listing, also one that is being made.
+    /// Discards a service's listing, including one whose requests are still running.
     pub fn forget(&self, namespace: &str, name: &str) {
         let mut entries = lock(&self.0);
         if let Some(listing) = entries.by_service.remove(&key(namespace, name)) {
@@ -88,7 +90,7 @@ impl Entries {
         }
     }
 
-    /// The entry is gone if something changed while the lists were under way.
+    /// Stores the listed objects, unless a change has discarded the entry since `begin`.
     fn finish(&mut self, key: &ServiceKey, objects: &Objects) {
         let Some(listing) = self.by_service.get_mut(key) else {
             return;

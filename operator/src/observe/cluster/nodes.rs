@@ -41,7 +41,7 @@ struct Search {
     found: Option<(String, String)>,
 }
 
-/// Remembers what it has read.
+/// Reads the labels of nodes, and caches them.
 #[derive(Default)]
 pub(super) struct Nodes {
     /// By the UID of a pod, because a later node may have the name of an earlier one.
@@ -83,7 +83,8 @@ impl Nodes {
         }
     }
 
-    /// A node in another zone, and that zone. It shows that the replicas need not share theirs.
+    /// Finds a node outside `zone`, and returns its name and zone. If one exists, the replicas
+    /// could be spread over zones.
     async fn outside(&self, client: &Client, zone: &str, now: i64) -> Option<(String, String)> {
         let last = lock(&self.searches).get(zone).cloned();
         let is_recent = |it: &Search| now.saturating_sub(it.time) < SEARCH_INTERVAL;
@@ -131,7 +132,7 @@ impl Nodes {
     }
 }
 
-/// The architecture that has more of the nodes which a selector admits.
+/// Returns `amd64` or `arm64`, whichever more of the nodes that match `selector` have.
 async fn commonest(client: &Client, selector: &BTreeMap<String, String>) -> Option<String> {
     let count = async |architecture| {
         let own = selector.iter();

@@ -16,7 +16,8 @@ use crate::render::{self, seed};
 use crate::shared::object::Kind;
 
 impl Cluster {
-    /// Adds them to an observation. A Deployment names further objects, hence the rounds.
+    /// Adds the referenced objects to an observation. It reads in rounds, because a Deployment
+    /// refers to further objects.
     pub(super) async fn add_references(
         &self,
         observed: &mut Observed,
@@ -76,7 +77,7 @@ pub(crate) fn referenced(observed: &Observed) -> BTreeSet<(Kind, String)> {
     names
 }
 
-/// The kinds of which the next step must see every object in the namespace.
+/// The kinds for which the next step of an adoption needs every object in the namespace.
 pub(crate) fn neighbours(observed: &Observed) -> &'static [Kind] {
     use AdoptionStage::{Copying, Reading, Stopping};
     match Record::of(observed).ok().flatten().map(|it| it.stage) {

@@ -1,4 +1,4 @@
-//! What a sidecar's report adds to its pod's status: why the app keeps it from being ready.
+//! Finds out from a sidecar's report why the app keeps its pod from being ready.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,8 @@ impl PodView {
                 None if is_acknowledged => "; that write was acknowledged",
                 _ => "",
             };
-            // The sidecar's next step is written for `byz run`, and its word is no reason to void.
+            // Drop the sidecar's advice: it is written for `byz run`, and one replica's report does
+            // not justify voiding a request.
             let detail = quoted(without_advice(&report.app.detail)) + remark;
             return Some(Trouble::ReplayMismatch { detail });
         }
@@ -54,7 +55,8 @@ impl PodView {
         }
     }
 
-    /// Where the app listens instead. With further containers, a socket may be anyone's.
+    /// The addresses on which the app listens instead of `wanted`. Empty if the pod has other
+    /// containers, because a socket could belong to any of them.
     fn other_addresses(&self, report: &Report, wanted: SocketAddr) -> Vec<SocketAddr> {
         let own = [names::HTTP_PORT, names::PEER_PORT, names::ADMIN_PORT];
         let all = report.app.listening.iter().filter_map(|it| it.parse().ok());

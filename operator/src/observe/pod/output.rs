@@ -1,4 +1,4 @@
-//! The line of a crashed container's output that most likely says why.
+//! Picks the line of a crashed container's output that most likely explains the crash.
 
 use crate::observe::sidecar_status::quoted;
 
@@ -21,7 +21,8 @@ const REFUSED_ACCESS: [&str; 5] = [
     "erofs",
 ];
 
-/// The last line that reads like an error, else the last line. Stack frames are indented.
+/// The last line that looks like an error, or else the last line. Indented lines are stack frames,
+/// and do not count as errors.
 pub(super) fn last_error(output: &str) -> Option<String> {
     let mut lines = output.lines().filter(|it| !it.trim().is_empty());
     let is_error = |line: &&str| !line.starts_with([' ', '\t']) && has_any(line, &ERROR_WORDS);
@@ -32,7 +33,7 @@ pub(super) fn last_error(output: &str) -> Option<String> {
     Some(quoted(line.trim()))
 }
 
-/// Whether the text says that the app lacks a right that it would have in an ordinary pod.
+/// Whether the text reports denied access or a read-only file system.
 pub(super) fn mentions_refused_access(text: &str) -> bool {
     has_any(text, &REFUSED_ACCESS)
 }

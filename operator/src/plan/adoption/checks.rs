@@ -1,4 +1,4 @@
-//! What must hold before a Deployment is touched.
+//! The checks that must pass before an adoption changes the Deployment.
 
 use byzantine_resource::{Problem, Quantity, Spec};
 use kube::ResourceExt as _;
@@ -11,7 +11,8 @@ use crate::render::{self, seed};
 use crate::shared::names;
 use crate::shared::object::Kind;
 
-/// The first record of an adoption. `spec` has the Deployment's template folded in.
+/// Checks that the Deployment can be adopted, and returns the first record. `spec` includes the
+/// Deployment's pod template.
 pub(super) fn admit(
     observed: &Observed,
     workload: Workload<'_>,
@@ -51,7 +52,8 @@ pub(super) fn admit(
     })
 }
 
-/// Replicas can start from the Deployment's data only on new volumes, and need their names.
+/// Checks that no existing object has a name that the replicas need. In particular, the
+/// Deployment's data can be copied only to new volumes.
 fn check_names(observed: &Observed, is_adopted: impl Fn(&str) -> bool) -> Result<(), Problem> {
     let name = observed.service.name_any();
     let mut needed = Observed::names(&observed.service);

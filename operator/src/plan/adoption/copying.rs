@@ -14,13 +14,13 @@ use crate::render::seed_pods::{self, COPIER, EXPORTER};
 use crate::shared::containers;
 use crate::shared::object::{Existing, Kind, Object};
 
-/// How far the copier in the pod on the Deployment's volume is.
+/// The progress of the container that reads or replaces the files on the Deployment's volume.
 pub(super) enum Outcome {
-    /// With what keeps the pod from running, as the end of a sentence.
+    /// The container has not finished. The text says why, as a suffix for a status message.
     Pending(String),
-    /// With its last words.
+    /// The container has failed, with this last line of output.
     Failed(String),
-    /// With its termination message.
+    /// The container has succeeded, with this termination message.
     Done(String),
 }
 
@@ -88,7 +88,7 @@ pub(super) fn failure_in(observed: &Observed, set: &str) -> Option<String> {
     failure(container).filter(|_| container["ready"] != true)
 }
 
-/// The last line of a container that has failed. A retry does not hide it.
+/// The last line of output of a failed container, even if the container has restarted since.
 fn failure(container: &Value) -> Option<String> {
     let ends = ["state", "lastState"].map(|key| &container[key]["terminated"]);
     let ended = ends

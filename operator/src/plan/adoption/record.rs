@@ -12,7 +12,7 @@ use crate::shared::names;
 use crate::shared::object::Object;
 
 impl Record {
-    /// Writes it, unless the stored one has changed since it was observed.
+    /// Writes the record. The write conflicts if the `ConfigMap` has changed since it was observed.
     pub(super) fn write(&self, observed: &Observed) -> Action {
         let labels = names::lasting_labels(&observed.service.name_any());
         let map = ConfigMap {

@@ -1,7 +1,8 @@
-//! Returns the data and the Services to the Deployment.
+//! Releases a Deployment: copies the data back to its claim, and restores its Services.
 //!
-//! The replicas order a pause, as for a switch of the app. No request runs after it, and each shuts
-//! its app down and syncs a snapshot. Their pods are then replaced by ones that serve that snapshot.
+//! The replicas order a pause, as for a switch. No request runs after the pause, and each replica
+//! stops its app and takes a snapshot. Their pods are then replaced by pods that only serve that
+//! snapshot.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ use crate::report::{self, Activity, Reason};
 use crate::shared::names;
 use crate::shared::object::Kind;
 
-/// Seconds for which the snapshots of more replicas than necessary are awaited.
+/// Seconds to wait for a quorum of equal snapshots, before f+1 suffice.
 const PATIENCE: i64 = 30;
 
 /// Removes the replicas. Their volumes stay until the resource is deleted.
@@ -80,7 +81,8 @@ impl Adoption<'_> {
         plan
     }
 
-    /// The snapshot that f+1 replicas have, so that one of them is correct, or that of the chosen one.
+    /// Chooses the snapshot to copy back: one that f+1 replicas have, so that a correct replica is
+    /// among them, or that of the replica in `releaseFrom`.
     fn final_snapshot(
         &self,
         status: &Status,
@@ -177,8 +179,9 @@ impl Adoption<'_> {
         if let Some(activity) = self.writer() {
             return self.report(actions, activity);
         }
-        // It is created without a pod. A plan that is carried out after the release can then only
-        // update a StatefulSet that is gone, and cannot overwrite the Deployment's newer data.
+        // The StatefulSet is created with no pod, and scaled up by the next plan. An outdated plan
+        // that is applied after the release then fails to update the deleted StatefulSet, and
+        // cannot overwrite the Deployment's newer data.
         let name = observed.service.name_any();
         let exists = observed
             .object(Kind::StatefulSet, &seed::name(&name))
@@ -205,7 +208,8 @@ impl Adoption<'_> {
         self.report(actions, activity)
     }
 
-    /// The Deployment starts only when no other pod has its volume.
+    /// Plans the stage `Returning`. The Deployment is scaled up only once the copying pod has left
+    /// its volume.
     pub(super) fn give_back(&self) -> Plan {
         let (observed, record) = (self.observed, self.record);
         let (removal, pod) = (copying::removal(observed), copying::pod_name(observed));
@@ -249,7 +253,7 @@ fn request_pause(status: &mut Status, current: &Configuration, now: i64) {
             version: format!("{RELEASE_PREFIX}{}", current.number()),
             from: current.app().to_owned(),
             configuration: current.number(),
-            // No replica has this ordinal, so none tries the version.
+            // No replica has this ordinal, so no trial runs.
             trial: MAX_REPLICAS,
             ..SwitchStatus::default()
         });

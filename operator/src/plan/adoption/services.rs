@@ -1,4 +1,5 @@
-//! The Services in front of a Deployment. Only their selectors and target ports ever change.
+//! Finds the Services that select a Deployment's pods, and redirects them. Only their selectors and
+//! target ports change.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::shared::object::{Existing, Kind, items};
 /// Where the adopted Services lead.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Route {
-    /// To no pod, while the data is on its way.
+    /// To no pod, while the data is being copied.
     Nowhere,
     Replicas,
     Deployment,
@@ -31,7 +32,7 @@ pub(super) struct SelectingServices {
     pub(super) port: Option<u32>,
 }
 
-/// Changes the adopted Services that lead elsewhere.
+/// Updates each adopted Service that does not point at `to` yet.
 pub(super) fn route(observed: &Observed, record: &Record, to: Route) -> Vec<Action> {
     let name = observed.service.name_any();
     let change = |(service, original): (&String, &Value)| {

@@ -1,4 +1,4 @@
-//! The containers of a pod template.
+//! Folds the app's container of a pod template into the spec, and restricts the other containers.
 
 use byzantine_resource::{Application, EnvironmentVariable};
 use serde_json::{Value, json};
@@ -40,7 +40,7 @@ impl Folding<'_> {
         self.parts.extras.app = container;
     }
 
-    /// The containers besides the app.
+    /// Checks and restricts the containers other than the app's, and adds them to the pod.
     pub(super) fn helpers(&mut self, mut containers: Vec<Value>, mut init_containers: Vec<Value>) {
         for (list, all) in [
             ("containers", &mut containers),

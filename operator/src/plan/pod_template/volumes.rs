@@ -1,4 +1,5 @@
-//! The volumes of a pod template. They are renamed, so that none can be taken for the sidecar's.
+//! Checks the volumes of a pod template, and renames them so that none has the name of a sidecar's
+//! volume.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -79,7 +80,8 @@ impl Folding<'_> {
         }
     }
 
-    /// Renames a mount's volume; false if a replica has that mount already.
+    /// Checks a mount, and gives it the new name of its volume. Returns false if the mount must be
+    /// dropped, because its volume is unknown or a replica has it already.
     fn mount(
         &mut self,
         mount: &mut Value,

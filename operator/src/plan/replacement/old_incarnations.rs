@@ -1,4 +1,4 @@
-//! The pods and claims of incarnations that their replica has left.
+//! Deletes the pods and claims of a replica's earlier incarnations.
 
 use crate::action::Action;
 use crate::observe::pod::is_on_lost_node;
@@ -7,8 +7,9 @@ use crate::shared::claim_names::ClaimNames;
 use crate::shared::object::Kind;
 use crate::situation::Situation;
 
-/// Deletes pods that mount other claims than their replica's. A pod that its node cannot end is
-/// deleted again, by force: its successor shares neither a volume nor a key with it.
+/// Deletes the pods that mount other claims than their replica should use. A terminating pod on a
+/// lost node is deleted again, by force. That is safe because its successor shares neither a volume
+/// nor a key with it.
 pub(crate) fn pods(situation: &Situation<'_>) -> Vec<Action> {
     let moved = situation
         .local()
@@ -35,8 +36,8 @@ pub(crate) fn claims(situation: &Situation<'_>) -> Vec<Action> {
     actions
 }
 
-/// Whether the members have admitted the replica's current claims, and it has everything that was
-/// ordered while the old ones counted.
+/// Whether the members have admitted the replica's current incarnation, and it has executed
+/// everything that was ordered before that.
 fn votes(situation: &Situation<'_>, ordinal: u32) -> bool {
     let (observed, current) = (situation.observed, situation.claim_names(ordinal));
     let number = situation

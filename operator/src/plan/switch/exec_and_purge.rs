@@ -1,4 +1,4 @@
-//! Whether the operation in the spec may begin.
+//! Checks whether the operation in `spec.exec` or `spec.purge` may begin.
 
 use byzantine_config::Operation;
 use byzantine_switch::Terms;

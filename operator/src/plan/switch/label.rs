@@ -1,7 +1,9 @@
-//! The label of a new app version, which may have to state its settings and its secret.
+//! Computes the label of a new app version, with a seal if it must state its settings and its
+//! secret.
 //!
-//! The operator cannot read Secrets. The pods mount the next one first, and their sidecars report
-//! its fingerprint. That also shows that it exists, so no pod lacks it during the pause.
+//! The operator cannot read Secrets. So the pods mount the next Secret first, and their sidecars
+//! report its fingerprint. This also proves that the Secret exists, so no pod lacks it during the
+//! pause.
 
 use byzantine_config::{Operation, Seal, SecretName};
 use byzantine_proof::Configuration;

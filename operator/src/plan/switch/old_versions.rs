@@ -1,4 +1,4 @@
-//! Pods and volumes of app versions that their replica is not to run.
+//! Deletes the pods and app volumes of app versions that a replica should no longer run.
 
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 
@@ -7,8 +7,8 @@ use crate::plan::objects::delete;
 use crate::shared::object::Kind;
 use crate::situation::Situation;
 
-/// Deletes pods of another version, and outdated ones of a service that could not start, all at
-/// once: they execute nothing.
+/// Deletes all pods that run another app version than they should, and the outdated pods of a
+/// service that has never started. None of these executes requests, so they need no rollout.
 pub(crate) fn stale_pods(situation: &Situation<'_>) -> Vec<Action> {
     let at_once = situation.replaces_all_at_once();
     let stale = situation.pods.iter().filter(|(ordinal, pod)| {

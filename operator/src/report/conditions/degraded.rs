@@ -1,4 +1,4 @@
-//! Conditions Degraded and `RepliesAgree`.
+//! The condition `Degraded`: whether any replica is unhealthy, or short of disk space.
 
 use byzantine_status::Cause;
 
@@ -8,7 +8,7 @@ use crate::observe::facts::count;
 use crate::report::{Inputs, Reason, Verdict, app_failures, replay};
 use crate::situation::ClaimTrouble;
 
-/// Whether a replica is not as it should be.
+/// Computes the condition.
 pub(in crate::report) fn degraded(inputs: &Inputs<'_>) -> Verdict {
     if !inputs.is_member() {
         let message = "the service has not started yet; see the Ready condition";
@@ -95,7 +95,8 @@ fn listed(members: &[&Member]) -> String {
     each.collect::<Vec<_>>().join("; ")
 }
 
-/// Replicas that still serve, and lose their keys as soon as their pods stop.
+/// Describes the replicas whose ledger claims are being deleted. They still serve, and lose their
+/// keys as soon as their pods stop.
 fn deleted_ledger(inputs: &Inputs<'_>) -> Option<String> {
     let is_deleted = |member: &&Member| {
         inputs.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
@@ -114,7 +115,8 @@ fn deleted_ledger(inputs: &Inputs<'_>) -> Option<String> {
     Some(risk.to_owned() + &each.join("; "))
 }
 
-/// A sidecar that says its disk is full says so about itself only.
+/// Describes a nearly full ledger volume. One report suffices, because it concerns only the
+/// reporter's own disk.
 fn full_ledger(inputs: &Inputs<'_>) -> Option<String> {
     let observed = inputs.situation.observed;
     let ordinal = observed.reporter_of(&Cause::DiskFull)?;

@@ -1,6 +1,7 @@
-//! The condition `DirectoriesAgree`, which only services with `Directory` state have.
+//! The condition `DirectoriesAgree`: whether `Directory` apps have equal files at restart points.
 //!
-//! Each sidecar compares its own snapshots with its peers', so a report counts for that replica alone.
+//! Each sidecar compares its own snapshots with its peers', so a report counts only for its own
+//! replica.
 
 use byzantine_status::inert;
 

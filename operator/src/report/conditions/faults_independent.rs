@@ -1,4 +1,5 @@
-//! Condition `FaultsIndependent`: whether one fault can take more than one replica.
+//! The condition `FaultsIndependent`: whether one failed node, zone or image tag can affect more
+//! replicas than the service tolerates.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Condition `KeysPinned`: whether the replicas have the keys that the membership lists.
+//! The condition `KeysPinned`: whether the replicas have the keys that the membership lists.
 
 use byzantine_proof::Configuration;
 
@@ -7,7 +7,7 @@ use crate::report::wording::awaiting_keys;
 use crate::report::{Inputs, Reason, Verdict};
 use crate::situation::ClaimTrouble;
 
-/// Whose keys are missing or wrong.
+/// Computes the condition, and names a replica whose keys are missing or wrong.
 pub(in crate::report) fn pinned(inputs: &Inputs<'_>) -> Verdict {
     let lost = inputs.claims.troubles.iter();
     let mut lost = lost.filter(|(_, trouble)| {
@@ -42,7 +42,7 @@ fn message_of(inputs: &Inputs<'_>, ordinal: u32) -> String {
     format!("replica {ordinal}: {message}")
 }
 
-/// What sidecars say about their own keys.
+/// Reports the first sidecar that says its own keys are lost or rejected, or its volume is foreign.
 fn reported(inputs: &Inputs<'_>) -> Option<Verdict> {
     inputs
         .situation
@@ -64,7 +64,7 @@ fn reported(inputs: &Inputs<'_>) -> Option<Verdict> {
         })
 }
 
-/// A sidecar that runs with the membership of another service of the same name.
+/// Reports a sidecar that has the membership of another service of the same name.
 fn foreign(inputs: &Inputs<'_>) -> Option<Verdict> {
     let current = inputs.situation.pinned.current()?;
     let (mut reports, text) = (inputs.situation.observed.reports.iter(), current.to_text());

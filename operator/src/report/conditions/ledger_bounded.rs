@@ -1,4 +1,4 @@
-//! Condition `LedgerBounded`: whether the ledgers prune, and when their volumes will be full.
+//! The condition `LedgerBounded`: whether the ledgers prune, and when their volumes will be full.
 //!
 //! No action and no other condition depends on it, so it is added to a finished plan.
 
@@ -14,7 +14,8 @@ use crate::report::{PruningReason, Verdict};
 
 const KIND: &str = "LedgerBounded";
 
-/// Sets the condition from what each replica says of its own ledger. Without reports it stays.
+/// Sets the condition from what each replica reports about its own ledger. Without reports, the
+/// condition stays unchanged.
 pub(crate) fn add_pruning(statement: &mut Statement, ledgers: &BTreeMap<u32, LedgerStatus>) {
     if let Some(verdict) = verdict(ledgers) {
         amend(statement, KIND, &verdict);
@@ -41,7 +42,7 @@ fn verdict(ledgers: &BTreeMap<u32, LedgerStatus>) -> Option<Verdict<PruningReaso
     Some(Verdict::no(reason(worst), message))
 }
 
-/// A replica may be faulty, so what only some report has their names.
+/// Appends the names of the replicas that report `text`, unless all do. A replica may be faulty.
 fn attributed(
     text: &str,
     ledgers: &BTreeMap<u32, LedgerStatus>,

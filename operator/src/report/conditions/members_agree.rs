@@ -26,7 +26,7 @@ pub(super) fn obstacle(inputs: &Inputs<'_>) -> Option<Verdict> {
     agree(inputs).filter(|it| !inputs.is_member() && it.reason != Reason::MembersMatch)
 }
 
-/// A difference that only an administrator can remove.
+/// The condition, if it reports a difference that only an administrator can remove.
 pub(super) fn stall(inputs: &Inputs<'_>) -> Option<Verdict> {
     agree(inputs).filter(|it| it.reason == Reason::MembersDiffer)
 }
@@ -69,7 +69,8 @@ fn described(situation: &Situation<'_>, difference: &Difference) -> String {
     )
 }
 
-/// Keys in the spec that are unusable, or are not the member's although no change asks for new ones.
+/// Describes keys in `spec.members` that are unusable, or that differ from the membership although
+/// the spec asks for no replacement or rotation.
 fn wrong_keys(situation: &Situation<'_>, ordinal: u32) -> Option<String> {
     let spec = &situation.observed.service.spec;
     spec.remote(ordinal)?.keys.as_ref()?;
@@ -94,7 +95,7 @@ fn expects_new_keys(situation: &Situation<'_>, ordinal: u32) -> bool {
     situation.is_abandoned(ordinal) || spec.key_generation > situation.key_generation()
 }
 
-/// What is still to be copied from elsewhere.
+/// Reports the keys, fingerprints or Secret that the service still waits for.
 fn awaited(situation: &Situation<'_>) -> Option<Verdict> {
     let waits = |message: String| Some(Verdict::no(Reason::WaitingForMembers, message));
     let entries = |missing: &[u32]| {
@@ -140,7 +141,8 @@ fn lacking_entries(situation: &Situation<'_>) -> Vec<u32> {
     remote.filter(is_lacking).collect()
 }
 
-/// The operator cannot read Secrets, but no container starts without this one.
+/// Whether the randomness Secret may not have been copied here yet. The operator cannot read
+/// Secrets, but no sidecar starts without this one.
 fn may_lack_secret(situation: &Situation<'_>) -> bool {
     let is_new = situation.pinned.keys.is_empty() && situation.observed.reports.is_empty();
     situation.is_remote(0) && is_new

@@ -1,4 +1,5 @@
-//! Condition Progressing: whether the replicas run what the spec asks for.
+//! The condition `Progressing`: whether a change of the spec is being applied, and what holds it
+//! back.
 
 use crate::render::Volume;
 use crate::report::{
@@ -8,7 +9,7 @@ use crate::shared::names;
 use crate::shared::object::Kind;
 use crate::situation::Step;
 
-/// Whether a change is coming in, and what keeps it.
+/// Computes the condition.
 pub(super) fn progressing(inputs: &Inputs<'_>) -> Verdict {
     if let Some(lost) = losses::quorum(inputs.situation) {
         return Verdict::no(Reason::Stalled, lost.message);
@@ -16,7 +17,8 @@ pub(super) fn progressing(inputs: &Inputs<'_>) -> Verdict {
     if let Some(verdict) = switch::under_way(inputs) {
         return verdict;
     }
-    // A rollout that waits for a replica may be waiting for its replacement.
+    // A waiting rollout may be waiting for a reconfiguration that replaces a replica, so report
+    // that first.
     if matches!(inputs.course.step, Step::UpToDate | Step::Waiting(_))
         && let Some(verdict) = reconfiguration::progressing(inputs)
     {
@@ -47,7 +49,8 @@ pub(super) fn progressing(inputs: &Inputs<'_>) -> Verdict {
     }
 }
 
-/// The retention became `Retain`, but the resource is the Secret's only owner.
+/// Warns if the retention has changed to `Retain`, but the Secret would still be deleted because
+/// the resource is its only owner.
 fn unretained_secret(inputs: &Inputs<'_>) -> Option<Verdict> {
     let (observed, name) = (inputs.situation.observed, inputs.situation.subject().name());
     let (secret, warning) = (names::secret(&name), names::secret_warning(&name));

@@ -10,7 +10,7 @@ use crate::shared::names;
 /// Seconds for which an overloaded node, or a throttled operator, may explain missing reports.
 const SILENCE: i64 = 30;
 
-/// How the message of `NoReports` begins after that time.
+/// The prefix of the `NoReports` message once reports have been missing for `SILENCE` seconds.
 const LASTING: &str = "still ";
 
 /// Whether requests can be ordered, and whether another fault would stop that.
@@ -60,7 +60,8 @@ pub(in crate::report) fn quorum(inputs: &Inputs<'_>) -> Verdict {
     )
 }
 
-/// Replicas that f+1 others reach. Around a reconfiguration, ready ones count too.
+/// The number of replicas that f+1 others are connected to. While replicas reconnect after a
+/// reconfiguration, ready ones count too.
 pub(super) fn voting(inputs: &Inputs<'_>) -> u32 {
     let facts = inputs.situation.observed.facts();
     let all = 0..inputs.situation.sizes.replicas;
@@ -73,7 +74,8 @@ pub(super) fn voting(inputs: &Inputs<'_>) -> u32 {
     count(all.filter(|ordinal| facts.participates(*ordinal) || is_excused(ordinal)))
 }
 
-/// A mesh or a network policy may keep the operator from sidecars that serve normally.
+/// Reports that pods are ready but no sidecar answers the operator. A service mesh or a network
+/// policy can cause that while the service works normally.
 pub(super) fn no_reports(inputs: &Inputs<'_>) -> Option<Verdict> {
     let situation = inputs.situation;
     let is_ready = situation.pods.values().any(|pod| pod.ready);
@@ -89,7 +91,8 @@ pub(super) fn no_reports(inputs: &Inputs<'_>) -> Option<Verdict> {
         .then(|| Verdict::unknown(Reason::NoReports, message))
 }
 
-/// Whether reports are missing, but not yet for long enough to alarm anybody.
+/// Whether the condition says that reports are missing, but not yet for long enough to warn about
+/// it.
 pub(in crate::report) fn is_brief_silence(condition: &Condition) -> bool {
     Reason::NoReports.is(&condition.reason) && !condition.message.starts_with(LASTING)
 }

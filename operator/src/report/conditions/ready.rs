@@ -1,4 +1,4 @@
-//! Conditions Ready and `QuorumAvailable`.
+//! The condition `Ready`: whether the service answers clients.
 
 use super::members_agree;
 use super::quorum_available::{no_reports, voting};
@@ -8,7 +8,7 @@ use crate::observe::pod::Trouble;
 use crate::report::wording::awaiting_keys;
 use crate::report::{Inputs, Reason, Verdict, app_failures, losses, members, name_conflicts};
 
-/// Whether clients are answered.
+/// Computes the condition.
 pub(super) fn ready(inputs: &Inputs<'_>) -> Verdict {
     if !inputs.conflicts.is_empty() {
         if name_conflicts::awaits_collection(inputs) {
@@ -71,7 +71,8 @@ pub(super) fn ready(inputs: &Inputs<'_>) -> Verdict {
     Verdict::no(Reason::QuorumLost, message)
 }
 
-/// Whether the replicas that are starting will complete a quorum, and none was lost by accident.
+/// Whether the service is starting or switching versions, as opposed to having lost its quorum, and
+/// enough replicas are active or starting to form one.
 fn is_starting(inputs: &Inputs<'_>) -> bool {
     let members = inputs.members.iter();
     let hopeful = members.filter(|it| it.state == MemberState::Active || inputs.is_starting(it));

@@ -1,6 +1,8 @@
-//! The conditions that deployment tools read: `Ready`, `Reconciling` and `Stalled`.
+//! The condition `Reconciling`, and how it combines with `Ready`, `Progressing` and `Stalled` for
+//! deployment tools.
 //!
-//! As kstatus expects, the last two are present only while they are true, and never both.
+//! As kstatus expects, `Reconciling` and `Stalled` are present only while they are true, and never
+//! both.
 
 use super::{Conditions, RECONCILING, STALLED, progressing, ready, stalled};
 use crate::crd::Status;
@@ -13,7 +15,7 @@ const AT_REST: &[Reason] = &[
     Reason::UpgradeBlocked,
 ];
 
-/// The verdicts that depend on each other.
+/// The conditions `Ready`, `Progressing`, `Reconciling` and `Stalled`, which depend on each other.
 pub(in crate::report) struct Convergence {
     pub(in crate::report) ready: Verdict,
     pub(in crate::report) progressing: Verdict,
@@ -68,7 +70,8 @@ impl Convergence {
     }
 }
 
-/// Whether writes are still refused is known only after the plan has been carried out.
+/// Carries over `Stalled` with the reason `WriteRefused`. Whether writes are still refused is known
+/// only after the plan has been applied.
 fn refused_write(inputs: &Inputs<'_>) -> Option<Verdict> {
     let generation = inputs.situation.observed.service.metadata.generation;
     let stalled = inputs.previous(STALLED)?;

@@ -3,7 +3,7 @@
 use crate::observe::sidecar_status::quoted;
 use crate::report::{Inputs, Reason, Verdict, app_failures, replay, wording};
 
-/// Whether the apps give the same answers.
+/// Computes the condition.
 pub(in crate::report) fn replies_agree(inputs: &Inputs<'_>) -> Verdict {
     let facts = inputs.situation.observed.facts();
     if let Some(request) = facts.unsettled().map(quoted) {

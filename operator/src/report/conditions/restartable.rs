@@ -1,4 +1,5 @@
-//! The condition `Restartable`, which is present only while it is false.
+//! The condition `Restartable`. It is present, and false, only while running pods have the last
+//! copies of a `Memory` app's state.
 
 use crate::report::wording::named;
 use crate::report::{Reason, Verdict};

@@ -1,4 +1,4 @@
-//! Condition `SelfContained`: whether the app connects to other services.
+//! The condition `SelfContained`: whether the app connects to other services.
 //!
 //! No action and no other condition depends on it, so it is added to a finished plan.
 
@@ -17,8 +17,8 @@ const KIND: &str = "SelfContained";
 /// The most destinations in the message.
 const MAX_NAMED: usize = 10;
 
-/// Sets the condition from the replicas that answered. One that cannot see its app's connections has
-/// `None`. Without answers the condition stays.
+/// Sets the condition from the replicas that answered. A replica that cannot see its app's
+/// connections has `None`. Without answers, the condition stays unchanged.
 pub(crate) fn add_outbound(
     statement: &mut Statement,
     answers: &BTreeMap<u32, Option<OutboundStatus>>,
@@ -33,7 +33,8 @@ pub(crate) fn add_outbound(
     }
 }
 
-/// The message has no counts, so that the status is not written for every connection.
+/// Computes the condition. Its message has no counts, so that the status is not written for every
+/// connection.
 fn verdict(reports: &[(u32, &OutboundStatus)]) -> Verdict<OutboundReason> {
     let mut seen = BTreeMap::<&str, Vec<u32>>::new();
     for (ordinal, report) in reports {
@@ -65,7 +66,8 @@ fn verdict(reports: &[(u32, &OutboundStatus)]) -> Verdict<OutboundReason> {
     Verdict::no(OutboundReason::OutboundCallsRepeat, message)
 }
 
-/// A replica may be faulty, so what most report comes first, and what only some do has their names.
+/// Lists the destinations, the most often reported first. A replica may be faulty, so a destination
+/// that only some report is followed by their names.
 fn listed(seen: BTreeMap<&str, Vec<u32>>, replicas: usize) -> String {
     let mut seen = Vec::from_iter(seen);
     seen.sort_by_key(|(_, ordinals)| std::cmp::Reverse(ordinals.len()));

@@ -1,4 +1,4 @@
-//! Why a service cannot reach its spec without help: the causes of the condition `Stalled`.
+//! The condition `Stalled`: why a service cannot reach its spec without the user's help.
 
 use super::{keys_pinned, members_agree, quorum_available};
 use crate::observe::pod::Trouble;
@@ -37,7 +37,7 @@ fn name_conflict(inputs: &Inputs<'_>) -> Option<Verdict> {
     lasting.then(|| name_conflicts::verdict(inputs.conflicts))
 }
 
-/// A replica has lost its keys, and the spec does not replace it.
+/// Reports a replica that has lost its keys, unless the spec already replaces it.
 fn lost_keys(inputs: &Inputs<'_>) -> Option<Verdict> {
     let pinned = keys_pinned::pinned(inputs);
     let is_lost = matches!(pinned.reason, Reason::KeyChanged | Reason::ForeignVolume);
@@ -50,7 +50,8 @@ fn lost_keys(inputs: &Inputs<'_>) -> Option<Verdict> {
     (is_lost && (is_left || !is_replacing)).then_some(pinned)
 }
 
-/// Only pods with the desired revision count: the others say nothing about the current spec.
+/// Reports pods that are stuck. Only pods with the desired revision count, because the others say
+/// nothing about the current spec.
 fn stuck_pods(inputs: &Inputs<'_>) -> Option<Verdict> {
     let situation = inputs.situation;
     let stuck = situation.pods.iter().filter(|(ordinal, pod)| {
@@ -67,7 +68,8 @@ fn stuck_pods(inputs: &Inputs<'_>) -> Option<Verdict> {
     Some(app_failures::naming_stopped_write(inputs, cause))
 }
 
-/// A quota or an admission policy keeps the `StatefulSet`s from creating a quorum of pods.
+/// Reports a pod that its `StatefulSet` has not created in time, as when a quota or an admission
+/// policy refuses it.
 fn missing_pods(inputs: &Inputs<'_>) -> Option<Verdict> {
     let is_known = inputs.previous("Stalled").is_some_and(|it| {
         let generation = inputs.situation.observed.service.metadata.generation;
@@ -80,7 +82,8 @@ fn missing_pods(inputs: &Inputs<'_>) -> Option<Verdict> {
         let is_due = situation.awaited_placement(it.ordinal).is_none();
         inputs.is_local(it.ordinal) && it.pod.is_none() && !inputs.had_pod(it) && is_due
     })?;
-    // The first pod of a new service was admitted, and may have waited long for its node.
+    // If a new service already has its first pod, then the cluster admits its pods, and the wait
+    // may have been for that pod's node.
     let follows_first = situation.pinned.membership.is_none() && !situation.pods.is_empty();
     let set = names::replica(&situation.subject().name(), missing.ordinal);
     let app = &situation.observed.service.spec.app;
@@ -96,14 +99,16 @@ fn missing_pods(inputs: &Inputs<'_>) -> Option<Verdict> {
     (is_known || waited >= limit).then(|| Verdict::yes(Reason::PodNotStarted, message))
 }
 
-/// A rollout continues only when the sidecars report that all replicas have caught up.
+/// Reports a rollout that waits because no sidecar answers. It continues only when the sidecars
+/// report that all replicas have caught up.
 fn no_reports(inputs: &Inputs<'_>) -> Option<Verdict> {
     let waits = matches!(inputs.course.step, Step::Waiting(_));
     let lasting = inputs.duration_of("QuorumAvailable", "Unknown") >= TURNOVER;
     quorum_available::no_reports(inputs).filter(|_| waits && lasting)
 }
 
-/// `Progressing` is false although the replicas do not run the spec.
+/// Reports a change that has failed or is held back: `Progressing` is false although the replicas
+/// do not run the spec.
 fn refused_change(inputs: &Inputs<'_>, ready: &Verdict, progressing: &Verdict) -> Option<Verdict> {
     let is_replaying = |ordinal| {
         let pod = inputs.situation.pods.get(ordinal);
@@ -114,7 +119,8 @@ fn refused_change(inputs: &Inputs<'_>, ready: &Verdict, progressing: &Verdict) -
         (Reason::Stalled, Step::Overdue(ordinal)) if is_replaying(ordinal) => return None,
         (Reason::Stalled, Step::Overdue(_) | Step::Failed { .. }) => Reason::RolloutFailed,
         (Reason::Stalled, Step::UpToDate) if ready.is_true() => Reason::ChangeHeldBack,
-        // A pause is wanted, and a blocker may end when the replicas have started or are replaced.
+        // The user asked for a pause, and other blockers may end once the replicas have started or
+        // been replaced.
         (Reason::Paused | Reason::Stalled, _) => return None,
         (reason, _) => reason,
     };

@@ -1,4 +1,5 @@
-//! The operator is ready only while it can list services: not without the CRD or its permissions.
+//! The operator's readiness. It is ready only while it can list services, which needs the CRD and
+//! its RBAC permissions.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,10 +12,10 @@ use crate::crd::ByzantineService;
 /// The module path of earlier releases, so that log output stays the same.
 const LOG_TARGET: &str = "byzantine_operator::controller::readiness";
 
-/// Between two checks while the operator is not ready.
+/// The interval between checks while the operator is not ready.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Between two checks while it is.
+/// The interval between checks while the operator is ready.
 const PERIOD: Duration = Duration::from_secs(30);
 
 /// Keeps `ready` up to date, and never returns. `None` stands for all namespaces.
@@ -43,7 +44,8 @@ pub async fn track_readiness(client: &Client, namespaces: &[Option<&str>], ready
     }
 }
 
-/// One namespace suffices: a deleted one must not stop enrolment in the others.
+/// Succeeds if services can be listed in any of the namespaces, so that a deleted namespace does
+/// not stop enrolment in the others.
 async fn check(client: &Client, namespaces: &[Option<&str>]) -> Result<(), kube::Error> {
     let mut result = Ok(());
     for namespace in namespaces {

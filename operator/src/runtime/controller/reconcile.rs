@@ -14,12 +14,12 @@ use crate::plan::plan;
 use crate::report;
 use crate::runtime::metrics::ServiceFigures;
 
-/// Does what is planned, in order, and says on the resource what was refused; returns what is worth
-/// an Event. `refusals` are those of the reconciles before, and become those of this one.
+/// Applies a plan, and writes its status with any refused writes added. Returns the Events to
+/// publish. `refusals` holds those of the previous reconcile, and is replaced by those of this one.
 ///
 /// # Errors
-/// When others wrote meanwhile or the API server does not answer: that ends it at once, for the
-/// next plan is made from what is by then. When the status itself is refused.
+/// Stops at the first conflict or failed request, so that the next plan starts from a new
+/// observation. Also fails if the API server refuses the status.
 pub async fn carry_out(
     target: &impl Target,
     plan: &Plan,

@@ -1,4 +1,4 @@
-//! Whose turn it is. A pure function of the services' statuses.
+//! Decides which services are upgraded next. This is a pure function of their statuses.
 
 use kube::ResourceExt as _;
 
@@ -55,7 +55,7 @@ fn is_healthy(service: &ByzantineService) -> bool {
     status.is_some_and(|it| it.phase == Some(Phase::Ready))
 }
 
-/// By its spec, or stopped by the annotation.
+/// Whether the service has `spec.paused`, or is stopped by the annotation.
 fn is_paused(service: &ByzantineService) -> bool {
     let status = service.status.as_ref();
     service.spec.paused || status.is_some_and(|it| it.phase == Some(Phase::Paused))
