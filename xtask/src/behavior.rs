@@ -8,7 +8,7 @@ use crate::command::{files, read, unless_any};
 
 const SOURCES: &str = "cli/src/*.rs crates/*/src/*.rs operator/src/*.rs sidecar/src/*.rs \
     crates/*.c crates/*.h :!crates/behavior :!crates/*/tests/* \
-    :!crates/determinism/library/behavior.h";
+    :!crates/determinism/library/common/behavior.h";
 
 const OPERATORS: [&str; 6] = ["<", "<=", ">", ">=", "==", "!="];
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "../library/system.h"
+#include "../library/common/system.h"
 
 /// A system call with up to six arguments. An error is a small negative number.
 #define SYSTEM(name, ...) SYSTEM_PADDED(SYS_##name, ##__VA_ARGS__, 0, 0, 0, 0, 0, 0, 0)

@@ -1,6 +1,6 @@
 // What the launcher must know about a Go program's package `time`, from behavior V6 on.
 #pragma once
-#include "../library/executable.h"
+#include "../library/common/executable.h"
 #include "processor.h"
 
 /// Addresses are those in the file, before a position-independent program is moved.

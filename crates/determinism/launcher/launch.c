@@ -1,7 +1,7 @@
 // Executes a command, with the agreed time and randomness even if it cannot use the library.
 #include <fcntl.h>
 
-#include "../library/timing.h"
+#include "../library/common/idle.h"
 #include "launcher.h"
 
 static const char DEFAULT_PATH[] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

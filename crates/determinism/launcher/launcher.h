@@ -1,7 +1,7 @@
 // The parts of byz-launch.
 #pragma once
-#include "../library/executable.h"
-#include "../library/page.h"
+#include "../library/common/executable.h"
+#include "../library/common/page.h"
 #include "base.h"
 
 /// What happens if a program cannot be given the agreed time and randomness.

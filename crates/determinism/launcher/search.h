@@ -2,7 +2,7 @@
 #pragma once
 #include <string.h>
 
-#include "../library/executable.h"
+#include "../library/common/executable.h"
 
 /// The bytes from the first occurrence of `wanted` on, or nothing.
 static inline struct bytes find_bytes(struct bytes within, const void *wanted, size_t length) {

@@ -1,4 +1,4 @@
-// Strings and memory. The compiler and library/owner.c call the standard names.
+// Strings and memory. The compiler and library/common/owner.c call the standard names.
 #include "base.h"
 
 #undef strchr

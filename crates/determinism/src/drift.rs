@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// In the order of `enum drift` in `library/page.h`, which has the most likely cause first.
+/// In the order of `enum drift` in `library/common/page.h`, which has the most likely cause first.
 const CAUSES: &[&str] = &[
     "the request ran for more than half of its timeout, so the monotonic clock began to follow \
      the machine; make the handler faster, or raise the timeout",

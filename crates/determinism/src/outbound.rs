@@ -1,5 +1,5 @@
 //! The table in which the library counts an app's connections to other services, and learns when to
-//! block them. `library/outbound.h` has its layout.
+//! block them. `library/common/outbound.h` has its layout.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};

@@ -1,4 +1,4 @@
-//! The file by which an unmodified program learns time and randomness. `library/page.h` has its
+//! The file by which an unmodified program learns time and randomness. `library/common/page.h` has its
 //! layout, and says what the program writes there itself.
 
 use std::fs::{File, OpenOptions, Permissions};
@@ -26,7 +26,7 @@ const RUNNING: u64 = REQUESTS[1] + MOMENT as u64;
 const STARTING: u64 = RUNNING + 8;
 const LENGTH: usize = 320;
 
-/// A page of behavior V2 continues with the version and the state of `library/identity.c`. That of
+/// A page of behavior V2 continues with the version and the state of `library/files/inodes.c`. That of
 /// V1 keeps its length, the only one that a sidecar without versions accepts.
 const BEHAVIOR: u64 = LENGTH as u64;
 const LENGTH_V2: u64 = 3408;
@@ -35,8 +35,8 @@ const LENGTH_V2: u64 = 3408;
 const COUNTERS: usize = 512;
 const LENGTH_V3: u64 = LENGTH_V2 + 3 * COUNTERS as u64;
 
-/// A page of behavior V6 or later continues with these fields, and the state of `library/monotonic.c`
-/// and `library/temporary.c`.
+/// A page of behavior V6 or later continues with these fields, and the state of `library/time/monotonic.c`
+/// and `library/files/temporary.c`.
 const ANSWERED: u64 = LENGTH_V3;
 const DRIFT: u64 = ANSWERED + 8;
 const LENGTH_V6: u64 = DRIFT + 24 + 512;
@@ -275,7 +275,7 @@ pub fn warning_record(page: &Path) -> PathBuf {
     page.with_added_extension("warning")
 }
 
-/// Where `library/owner.c` records which process is the app.
+/// Where `library/common/owner.c` records which process is the app.
 fn owner_record(page: &Path) -> PathBuf {
     page.with_added_extension("owner")
 }

@@ -1,5 +1,5 @@
 //! The record through which the library keeps a reader from the main process's sockets and named
-//! pipes. `library/reader.h` has its layout.
+//! pipes. `library/common/reader.h` has its layout.
 
 use std::fs::{File, Permissions};
 use std::io;

@@ -11,7 +11,7 @@ use nix::fcntl::OFlag;
 
 use crate::library::replace;
 
-/// The shape of `table` in `library/threaded_start.c`.
+/// The shape of `table` in `library/runtimes/threaded_start.c`.
 const SLOTS: usize = 256;
 const SLOT_BYTES: usize = 256;
 

@@ -1,4 +1,4 @@
-//! Agreed timing, with which an app does not see how fast its replica is. `library/timing.h` has the
+//! Agreed timing, with which an app does not see how fast its replica is. `library/common/idle.h` has the
 //! app's side.
 
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! The file that tells the library where the upstreams' ports are, and when the app waits for an
-//! outcall. `library/upstreams.h` has its layout.
+//! outcall. `library/common/upstreams.h` has its layout.
 
 use std::fs::{File, Permissions};
 use std::io;

@@ -17,7 +17,7 @@ pub const PROBLEM: &str = "the app has several worker processes. Replicas give t
 pub const ADVICE: &str = "run one worker, since the app gets one request at a time anyway. To \
     serve reads in parallel, add readers with --readers or spec.app.readers";
 
-/// The size of `struct record` in `library/workers.c`.
+/// The size of `struct record` in `library/process/workers.c`.
 const RECORD_BYTES: usize = 16;
 
 /// Whether the app that uses `page` has shown several workers since its start was announced.

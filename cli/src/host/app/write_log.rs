@@ -1,6 +1,6 @@
 //! The table in which the preloaded library records the files that an app opens for writing.
 //!
-//! `crates/determinism/library/write_log.c` writes each path, followed by a zero byte, to the slot that
+//! `crates/determinism/library/files/write_log.c` writes each path, followed by a zero byte, to the slot that
 //! its hash selects. A newer path replaces an older one, so the table never grows.
 
 use std::ffi::OsStr;

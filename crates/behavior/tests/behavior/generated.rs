@@ -51,7 +51,7 @@ fn the_header_has_the_features_of_the_library() {
             writeln!(header, "#define {} {since} //{text}", c_name(*feature)).unwrap();
         }
     }
-    compare("crates/determinism/library/behavior.h", &header);
+    compare("crates/determinism/library/common/behavior.h", &header);
 }
 
 #[test]

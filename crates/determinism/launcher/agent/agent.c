@@ -5,9 +5,9 @@
 #include <sys/utsname.h>
 #include <sys/wait.h>
 
-#include "../../library/identity.h"
-#include "../../library/outbound.h"
-#include "../../library/reader.h"
+#include "../../library/common/outbound.h"
+#include "../../library/common/reader.h"
+#include "../../library/files/inodes.h"
 
 struct agent agent;
 

@@ -3,8 +3,8 @@
 // The tracer copies the launcher's whole image into the app, with the values that its variables have
 // then. The copy is at another address, so the agent must not use a pointer that was stored earlier.
 #pragma once
-#include "../../library/machine.h"
-#include "../../library/page.h"
+#include "../../library/common/machine.h"
+#include "../../library/common/page.h"
 #include "../base.h"
 #include "../go.h"
 #include "entries.h"

@@ -5,11 +5,11 @@
 #include <sys/stat.h>
 #include <sys/utsname.h>
 
-#include "../../library/chacha.h"
-#include "../../library/marker.h"
-#include "../../library/outbound.h"
-#include "../../library/reader.h"
-#include "../../library/upstreams.h"
+#include "../../library/common/chacha.h"
+#include "../../library/common/outbound.h"
+#include "../../library/common/reader.h"
+#include "../../library/common/request_marker.h"
+#include "../../library/common/upstreams.h"
 #include "agent.h"
 
 static _Atomic uintptr_t handler, main_goroutine;
@@ -122,7 +122,7 @@ static void look_for_request(const struct goroutine *self, unsigned file, const 
     cut_connections();
 }
 
-/// The calls that library/machine.c replaces.
+/// The calls that library/network/machine.c replaces.
 __attribute__((noinline)) static long call_on_machine(const long call[7]) {
     long number = call[0], length = call[3];
     void *address = (void *)call[2];

@@ -1,13 +1,13 @@
 // Behavior V6: advances the clock of a goroutine that waits for it, so that the wait ends.
 //
-// The rule is that of library/polling.c. Each goroutine has its own advance, which starts at 0 with each
+// The rule is that of library/time/polling.c. Each goroutine has its own advance, which starts at 0 with each
 // request, and grows in steps, by the number of its readings and the lengths that it asked to wait.
 //
 // `go_wait` runs on a goroutine's stack, with the limits that agent_go.c describes.
 #include <sys/mman.h>
 
-#include "../../library/clock.h"
-#include "../../library/upstreams.h"
+#include "../../library/common/upstreams.h"
+#include "../../library/time/clock.h"
 #include "agent.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 
-#include "../../library/chacha.h"
+#include "../../library/common/chacha.h"
 #include "tracer.h"
 
 // The interface of <linux/seccomp.h> and <linux/filter.h>, which a toolchain may lack or have too old.

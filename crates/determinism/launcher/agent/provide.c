@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "../../library/chacha.h"
+#include "../../library/common/chacha.h"
 #include "../launcher.h"
 #include "tracer.h"
 

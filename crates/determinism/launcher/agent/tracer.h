@@ -1,6 +1,6 @@
 // The tracer: a child of the launcher that installs the agent when the launcher executes the app.
 #pragma once
-#include "../../library/executable.h"
+#include "../../library/common/executable.h"
 #include "agent.h"
 
 /// inject.c: waits for the traced process to execute `program`, installs the agent, restores the

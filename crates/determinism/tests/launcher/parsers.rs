@@ -50,9 +50,9 @@ fn the_agent_fits_on_a_goroutine_stack() {
     for source in [
         "launcher/agent/agent_go.c",
         "launcher/agent/agent_waits.c",
-        "library/outbound.c",
-        "library/reader.c",
-        "library/upstreams.c",
+        "library/common/outbound.c",
+        "library/common/reader.c",
+        "library/common/upstreams.c",
     ] {
         let mut compiler = compiler("cc", PROCESSORS[usize::from(IS_ARM64)]);
         compiler.args(["-c", "-O2", "-fPIC", "-D_GNU_SOURCE", "-ffreestanding"]);

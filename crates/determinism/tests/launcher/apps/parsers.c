@@ -10,7 +10,7 @@
 
 #include "../../../launcher/go.c"
 #include "../../../launcher/go_time.c"
-#include "../../../library/elf.c"
+#include "../../../library/common/elf.c"
 #include "code.c"
 
 // PROLOGUE has a stack check, whose branch goes GROW bytes past the start, and opens a frame. SHIFT adds

@@ -1,5 +1,5 @@
 // Property tests of the class file rewriter. Usage: classes SEED ROUNDS. With FUZZ, a libFuzzer target.
-#include "../../../library/class_file.c"
+#include "../../../library/runtimes/class_file.c"
 #include "app.h"
 
 static const struct class_change change = {"next", "()J", "old", "replaced"};

@@ -1,5 +1,5 @@
 // A property test and a fuzz target for OpenSSL's configuration. Usage: configurations SEED ROUNDS
-#include "../../../library/openssl_config.c"
+#include "../../../library/runtimes/openssl_config.c"
 #include "app.h"
 
 /// The result, or NULL. It must fit the library's buffer, and have the whole text after its first line.

@@ -1,7 +1,7 @@
 // Property tests of the library's parsers. Usage: parsers SEED ROUNDS
 //
 // The sources are included, so that their static functions can read generated /proc files.
-#include "../../../library/system.h"
+#include "../../../library/common/system.h"
 #include "app.h"
 
 static char content[4096];
@@ -20,8 +20,8 @@ static long generated(long number, long a, long b, long c, long d, long e, long 
 }
 
 #define kernel generated
-#include "../../../library/owner.c"
-#include "../../../library/paths.c"
+#include "../../../library/common/owner.c"
+#include "../../../library/process/paths.c"
 
 static uint64_t state;
 

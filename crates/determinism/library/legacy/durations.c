@@ -1,0 +1,91 @@
+// With agreed timing before behavior V6, the monotonic clock stands still during a request, and
+// moves for one thread by the timeout of each of its waits that expires.
+//
+// A clock for all threads would also move with the timers of the others, which differ between replicas.
+#include "../common/idle.h"
+#include "../common/system.h"
+#include "../time/clock.h"
+
+/// The clock then shows the real time, so that a wait which the library does not see ends too.
+static const int64_t STANDS = 3 * (int64_t)NS_PER_S;
+
+/// So does that of a thread which reads it this often without a wait.
+enum { MAX_READINGS = 100000 };
+
+enum { TAG_BITS = 24 };
+
+static int is_enabled;
+
+/// The time of the first reading in a request, in ms, above the low bits of that request's number.
+static _Atomic uint64_t first_reading;
+
+static __thread __attribute__((tls_model("initial-exec"))) struct {
+    uint64_t request;
+    int64_t began, waited; // its clock shows the sum
+    int64_t shown;         // the latest reading
+    int64_t remaining;     // by its clock, until the deadline of the current wait
+    int readings;
+} thread;
+
+void agree_on_durations(void) { is_enabled = 1; }
+
+/// Rounded up, so that no earlier reading is later.
+static int64_t beginning(uint64_t request, int64_t real) {
+    const uint64_t mask = (1 << TAG_BITS) - 1;
+    uint64_t seen = first_reading, ours = (uint64_t)(real / NS_PER_MS + 1) << TAG_BITS | (request & mask);
+    while ((seen ^ ours) & mask)
+        if (__atomic_compare_exchange_n((uint64_t *)&first_reading, &seen, ours, 0, __ATOMIC_RELAXED,
+                                        __ATOMIC_RELAXED))
+            seen = ours;
+    return (int64_t)(seen >> TAG_BITS) * NS_PER_MS;
+}
+
+static int stands(int64_t real) {
+    struct page *page = shared();
+    if (page->starting) return 0;
+    uint64_t request = request_of(page);
+    if (thread.request != request) {
+        thread.request = request;
+        thread.began = beginning(request, real);
+        thread.waited = thread.readings = 0;
+    }
+    return real < thread.began + STANDS && thread.readings < MAX_READINGS;
+}
+
+static int64_t shown(int64_t real) {
+    int64_t now = stands(real) ? thread.began + thread.waited : real;
+    return thread.shown = now > thread.shown ? now : thread.shown;
+}
+
+void show_monotonic(struct timespec *reading) {
+    if (!is_enabled) return;
+    // The coarse clock lags, and must not decide where the precise one stands.
+    *reading = to_timespec(shown(real_ns(CLOCK_MONOTONIC)));
+    if (thread.readings < MAX_READINGS) thread.readings++;
+}
+
+struct timespec after_duration(const struct timespec *deadline) {
+    if (!is_enabled) return *deadline;
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    int64_t remaining = to_ns(deadline->tv_sec, deadline->tv_nsec) - shown(real);
+    thread.remaining = remaining > 0 ? remaining : 0;
+    return to_timespec(real + thread.remaining);
+}
+
+/// Its expiry arrives as an event. A loop that sets it again until the clock has moved would go on for
+/// as long as the clock stands.
+void release_durations(void) {
+    if (is_enabled && stands(real_ns(CLOCK_MONOTONIC))) thread.readings = MAX_READINGS;
+}
+
+void count_wait(int64_t ns, int expired) {
+    if (!is_enabled) return;
+    if (thread.remaining) ns = thread.remaining;
+    thread.remaining = 0;
+    int64_t real = expired && ns > 0 ? real_ns(CLOCK_MONOTONIC) : 0;
+    if (!real || !stands(real)) return;
+    // A wait that began before the request must not move the clock ahead of the real one.
+    int64_t most = real - thread.began + NS_PER_MS;
+    thread.waited = ns < most - thread.waited ? thread.waited + ns : most;
+    thread.readings = 0;
+}

@@ -1,0 +1,120 @@
+// All that a program takes for random: one stream of ChaCha20 for each request.
+#include <string.h>
+#include <sys/random.h>
+#include <sys/types.h>
+
+#include "../common/chacha.h"
+#include "../common/page.h"
+#include "../common/system.h"
+#include "../runtimes/runtimes.h"
+#include "hash_seeds.h"
+#include "timer_threads.h"
+
+static int is_node, is_go, is_python;
+static __thread __attribute__((tls_model("initial-exec"))) int is_main;
+
+__attribute__((constructor)) static void detect_runtime(void) {
+    is_node = find_anywhere("node_module_register") != NULL;
+    is_python = find_anywhere("Py_IsInitialized") != NULL;
+    is_go = find_anywhere("_cgo_topofstack") != NULL;
+}
+
+void become_main_thread(void) { is_main = 1; }
+
+static int is_secondary(void) {
+    return !is_main && kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
+}
+
+/// Behavior V2: secondary threads share a second stream, so that what the main thread draws does not
+/// depend on their timing. During a request this holds for Node.js only: in other runtimes the main
+/// thread may be one of several that take turns to handle requests.
+/// In Go it never holds, because a goroutine moves between threads.
+/// Behavior V3: during a request, threads that run on a timer use it too.
+int uses_side_stream(struct page *page) {
+    if (!HAS(page->behavior, SECONDARY_THREADS) || is_go) return 0;
+    if (page->starting || is_node) return is_secondary();
+    return HAS(page->behavior, TIMER_THREADS) && runs_on_timer(page);
+}
+
+uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
+    uint32_t key[16], words[16];
+    block(present(page)->key, DERIVED | count, key);
+    block((uint8_t *)key, subject, words);
+    return (uint64_t)words[0] << 32 | words[1];
+}
+
+/// Behavior V3: a library may draw a seed or an ID once in each thread, and so only on the replicas
+/// whose pool has picked a new one. With a stream for each length, that leaves other draws alone.
+static void take_from(struct page *page, uint64_t stream, void *buffer, size_t length) {
+    int is_starting = page->starting, place = page->running & 1;
+    struct moment *now = is_starting ? &page->start : &page->requests[place];
+    struct lengths *taken = is_starting ? &page->start_lengths : &page->request_lengths[place];
+    uint64_t blocks = (length + 63) / 64;
+    uint64_t counter = __atomic_fetch_add(&taken->blocks[stream], blocks, __ATOMIC_RELAXED);
+    copy_blocks(now, BY_LENGTH | stream << 48 | counter, buffer, length);
+}
+
+/// Node.js and CPython have no generator for each thread, and Go has the launcher's streams.
+void draw(struct page *page, void *buffer, size_t length) {
+    int is_side = uses_side_stream(page);
+    if (is_side || !HAS(page->behavior, RANDOM_PER_LENGTH) || is_node || is_python || is_go)
+        take_bytes(present(page), is_side, buffer, length);
+    else
+        take_from(page, length < LENGTH_STREAMS ? length : 0, buffer, length);
+}
+
+/// These are the streams of the lengths from 49 to 63 bytes, which apps rarely draw.
+void draw_apart(struct page *page, void *buffer, size_t length) {
+    enum { FIRST_STREAM = 49 };
+    if (uses_side_stream(page)) take_bytes(present(page), 1, buffer, length);
+    else take_from(page, FIRST_STREAM + length % (LENGTH_STREAMS - FIRST_STREAM), buffer, length);
+}
+
+// ---- The C library's functions ----
+
+PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
+    enum { INSECURE = 4 };
+    struct page *page = shared();
+    if (page && buffer) {
+        // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
+        int is_hash_seed = flags & INSECURE && HAS(page->behavior, RUNTIME_GENERATORS) && is_secondary();
+        if (is_hash_seed) take_bytes(present(page), 1, buffer, length);
+        else draw(page, buffer, length);
+        if (is_hash_seed) note_hash_seed(page, buffer, length, __builtin_return_address(0));
+        return length;
+    }
+    return with_errno(kernel(SYS_getrandom, (long)buffer, length, flags, 0, 0, 0));
+}
+
+PUBLIC int getentropy(void *buffer, size_t length) {
+    if (length <= 256) return getrandom(buffer, length, 0) < 0 ? -1 : 0;
+    errno = EIO;
+    return -1;
+}
+
+PUBLIC void arc4random_buf(void *buffer, size_t length) { getrandom(buffer, length, 0); }
+
+PUBLIC uint32_t arc4random(void) {
+    uint32_t number;
+    getrandom(&number, sizeof number, 0);
+    return number;
+}
+
+PUBLIC uint32_t arc4random_uniform(uint32_t bound) { return (uint64_t)arc4random() * bound >> 32; }
+
+// ---- OpenSSL's ----
+
+PUBLIC int RAND_bytes(unsigned char *buffer, int length) {
+    return length >= 0 && getrandom(buffer, length, 0) == length;
+}
+PUBLIC int RAND_priv_bytes(unsigned char *buffer, int length) { return RAND_bytes(buffer, length); }
+
+// ---- Other runtimes' ----
+
+/// Behavior V3: `std::random_device` of libstdc++, which would ask the processor.
+WRAP(unsigned, _ZNSt13random_device9_M_getvalEv, void *device) {
+    return shared_with(RUNTIME_GENERATORS) ? arc4random() : ORIGINAL(_ZNSt13random_device9_M_getvalEv)(device);
+}
+
+/// From this Java makes the order of `Map.of` and `Set.of`; from the clock if it is 0.
+PUBLIC int64_t JVM_GetRandomSeedForDumping(void) { return shared() ? 1 : 0; }

@@ -1,0 +1,52 @@
+// A timer fires at other moments on each replica, so what its thread draws must not shift what the
+// request draws. Taking a handler for a timer would be worse, so only this counts as one: a thread
+// that has blocked in nothing but expired waits since before the request. The kernel's count of
+// context switches shows that, however a runtime parks its threads.
+#include "timer_threads.h"
+
+#include <sys/resource.h>
+
+#include "../common/system.h"
+
+/// The timeout of a pool's worker can expire just as it gets work. So a thread that has lately drawn
+/// more often for requests than for timers, by this much, is no timer.
+enum { WORKER = 2, MAX_HABIT = 8 };
+
+static __thread __attribute__((tls_model("initial-exec"))) struct {
+    int has_read_request, has_expired, has_ticked, habit;
+    long switches;     // at the end of the last expired wait
+    uint64_t woken_in; // the last request in which it was found to have blocked otherwise
+    uint64_t served;   // the last request for which it has drawn
+} thread;
+
+static long voluntary_switches(void) {
+    struct rusage usage = {0};
+    kernel(SYS_getrusage, RUSAGE_THREAD, (long)&usage, 0, 0, 0, 0);
+    return usage.ru_nvcsw;
+}
+
+void note_reader(void) { thread.has_read_request = 1; }
+
+void note_wakeup(int expired) {
+    struct page *page = expired && !thread.has_read_request ? shared_with(TIMER_THREADS) : NULL;
+    if (page) {
+        long switches = voluntary_switches();
+        if (!thread.has_expired || switches - thread.switches > 1) thread.woken_in = request_of(page);
+        thread.switches = switches;
+        thread.has_ticked = 1;
+    }
+    thread.has_expired = page != NULL;
+}
+
+int runs_on_timer(struct page *page) {
+    if (thread.has_read_request) return 0;
+    uint64_t request = request_of(page);
+    int is_timed = thread.has_expired && thread.woken_in != request &&
+                   voluntary_switches() == thread.switches;
+    // Each expiry and each request counts once, however many draws it has.
+    if (is_timed && thread.has_ticked && thread.habit > -MAX_HABIT) thread.habit--;
+    if (!is_timed && thread.served != request && thread.habit < MAX_HABIT) thread.habit++;
+    if (!is_timed) thread.served = request;
+    thread.has_ticked = 0;
+    return is_timed && thread.habit < WORKER;
+}

@@ -1,0 +1,12 @@
+// Behavior V3: tells the threads that run on a timer from those that work for the request.
+#pragma once
+#include "../common/page.h"
+
+/// Records that this thread has read a request.
+void note_reader(void);
+
+/// Records the end of a wait with a timeout.
+void note_wakeup(int expired);
+
+/// Whether this thread runs only because its timer has expired. Call it for each draw.
+int runs_on_timer(struct page *page);

@@ -1,0 +1,220 @@
+// Behavior V6 with agreed timing: the monotonic clocks and the processor time do not show the machine.
+//
+// When the sidecar announces a request, the monotonic clock is set to that request's time. It then
+// moves for one thread at a time, by what that thread has waited for, until the request is long over.
+// The sidecar announces a request before it connects, so no timeout of that connection spans the step.
+#include "monotonic.h"
+
+#include "../common/system.h"
+#include "clock.h"
+
+/// The clock counts from this time, in ms, so that it cannot be taken for the wall clock.
+static const int64_t ORIGIN = 1500000000000;
+
+/// After a response the clock stands for this long, for work that follows it. Then it runs, so that
+/// the timers of an idle app expire.
+static const int64_t AFTER_RESPONSE = 3 * (int64_t)NS_PER_S;
+/// It also runs if no request has come this long after the app's start.
+static const int64_t LONGEST_START = 30 * (int64_t)NS_PER_S;
+/// A supervisor works for less than this when its timeout has expired.
+static const int64_t SUPERVISING = 100 * (int64_t)NS_PER_MS;
+
+/// Python's event loop needs a clock that is past a deadline, and reads it until then. Other waits end
+/// exactly, so that their sum does not show how often a background timer has divided one.
+enum { LATE_READINGS = 1000, LATENESS = NS_PER_US };
+
+/// Each reading after so many without a wait moves the clock, so that a loop on it ends.
+enum { FREE_READINGS = 100000, SPIN_STEP = NS_PER_US };
+
+enum { ANNOUNCED, ANSWERED, TAG_BITS = 24 };
+
+static struct page *page;
+static int has_read_request, is_node;
+
+/// Node.js aborts if a thread's clock shows less than when that thread began.
+static __thread __attribute__((tls_model("initial-exec"))) struct {
+    int64_t lowest;
+    uint64_t running_in; // the period of its first reading, if the clock ran then
+} first;
+
+static __thread __attribute__((tls_model("initial-exec"))) struct thread {
+    uint64_t period;
+    int64_t base, moved, spun; // its clock shows the sum; `moved` is negative while it lags
+    int64_t readings;          // since its last wait
+    int is_reader, is_early, is_at_deadline;
+    int64_t wait_began, timed_out;      // its last wait, by the kernel's clock; 0 if that did not expire
+    int64_t interrupted, interruptions; // a timeout, and for how long events have cut it short
+    int64_t timer_due, timer_end;       // of its latest timer, by the kernel's clock and by its own
+} thread;
+
+static int is_start(uint64_t period) { return period & 1; }
+
+/// Identifies the start, or the last request that was announced. Never 0, which a new thread has.
+static uint64_t current_period(void) {
+    uint64_t sent = page->sent;
+    return sent * 2 + 2 + (page->starting && page->running == sent);
+}
+
+/// When any process of the app first noticed an event of this period, by the kernel's clock. Returns
+/// 0 if none has, unless `real` gives the time to record.
+static int64_t noticed(int event, uint64_t period, int64_t real) {
+    const uint64_t mask = (1 << TAG_BITS) - 1;
+    uint64_t seen = page->noticed[event], ours = (uint64_t)(real / NS_PER_MS) << TAG_BITS | (period & mask);
+    while ((seen ^ ours) & mask) {
+        if (!real) return 0;
+        // A thread that was held up must not replace the record of a later period.
+        if (period != current_period()) return real;
+        if (__atomic_compare_exchange_n((uint64_t *)&page->noticed[event], &seen, ours, 0, __ATOMIC_RELAXED,
+                                        __ATOMIC_RELAXED))
+            seen = ours;
+    }
+    return (int64_t)(seen >> TAG_BITS) * NS_PER_MS;
+}
+
+static const struct moment *moment_of(uint64_t period) {
+    return is_start(period) ? &page->start : &page->requests[(period / 2 - 1) & 1];
+}
+
+/// Sets this thread's clock if a new period has begun, and returns whether one has.
+static int enter_period(int64_t real) {
+    uint64_t period = current_period();
+    if (thread.period == period) return 0;
+    int64_t began = noticed(ANNOUNCED, period, real), ms = moment_of(period)->time;
+    // An app that starts with the real time.
+    if (!ms) ms = (real_ns(CLOCK_REALTIME) - (real - began)) / NS_PER_MS;
+    int64_t base = (ms > ORIGIN ? ms - ORIGIN : 1) * NS_PER_MS;
+    int64_t own = thread.base + thread.moved + thread.spun;
+    int is_early = base < first.lowest;
+    if (is_early) base = first.lowest;
+    thread = (struct thread){.period = period, .base = base, .is_early = is_early, .timed_out = thread.timed_out};
+    // A supervisor that wakes just after a step, as gunicorn's does, would kill its workers for their
+    // silence. So it lags until an event wakes it.
+    int supervises = !has_read_request && thread.timed_out && real - thread.timed_out < SUPERVISING;
+    if (supervises && own < base) thread.moved = own - base;
+    return 1;
+}
+
+/// For how long the period has lasted if the clock runs, else 0.
+static int64_t running_for(int64_t real) {
+    uint64_t period = thread.period;
+    int is_answered = !is_start(period) && page->answered == period / 2 - 1;
+    int64_t answered = noticed(ANSWERED, period, is_answered ? real : 0);
+    int64_t elapsed = real - noticed(ANNOUNCED, period, real);
+    if (answered && real - answered >= AFTER_RESPONSE) return elapsed;
+    // A wait that the library does not see must end too, and before the request's timeout.
+    if (elapsed < (is_start(period) ? LONGEST_START : moment_of(period)->stands / 2 * NS_PER_MS)) return 0;
+    note_drift(page, DRIFT_OVERTIME);
+    return elapsed;
+}
+
+static int64_t shown(int64_t real) {
+    enter_period(real);
+    if (thread.timer_due && real >= thread.timer_due) {
+        if (thread.timer_end > thread.moved) thread.moved = thread.timer_end;
+        thread.timer_due = 0;
+        thread.is_at_deadline = 1;
+        note_drift(page, DRIFT_TIMER);
+    }
+    if (thread.is_early) note_drift(page, DRIFT_EARLY);
+    int64_t running = running_for(real);
+    if (running && running > thread.moved + thread.spun) thread.moved = running - thread.spun;
+    int64_t now = thread.base + thread.moved + thread.spun;
+    if (!first.lowest && running && is_node) first.running_in = thread.period;
+    if (first.running_in == thread.period) first.lowest = now;
+    else if (!first.lowest) first.lowest = thread.base;
+    return now;
+}
+
+/// A thread whose clock would run ahead of the real one is delayed.
+static void count_reading(int64_t real) {
+    enter_period(real);
+    if (++thread.readings > LATE_READINGS && thread.is_at_deadline) thread.moved += LATENESS, thread.is_at_deadline = 0;
+    if (thread.readings <= FREE_READINGS) return;
+    thread.spun += SPIN_STEP;
+    if (thread.spun % NS_PER_MS) return;
+    note_drift(page, DRIFT_POLLING);
+    struct timespec due = to_timespec(noticed(ANNOUNCED, thread.period, real) + thread.moved + thread.spun);
+    kernel(SYS_clock_nanosleep, CLOCK_MONOTONIC, TIMER_ABSTIME, (long)&due, 0, 0, 0);
+}
+
+// ---- Readings ----
+
+void agree_on_monotonic(struct page *shared) {
+    page = shared;
+    is_node = find_anywhere("node_module_register") != NULL;
+    enter_period(real_ns(CLOCK_MONOTONIC));
+}
+
+int is_monotonic_agreed(void) { return page != NULL; }
+
+int64_t read_monotonic(void) {
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    count_reading(real);
+    return shown(real);
+}
+
+/// Not 0, by which a program may divide.
+int64_t read_processor_time(int64_t used) {
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    count_reading(real);
+    return NS_PER_S + thread.spun + (running_for(real) ? used : 0);
+}
+
+void uncount_reading(void) {
+    if (page && thread.readings && thread.readings-- > FREE_READINGS) thread.spun -= SPIN_STEP;
+}
+
+void monotonic_request_read(void) {
+    if (!page) return;
+    has_read_request = 1;
+    thread.period = 0;
+    enter_period(real_ns(CLOCK_MONOTONIC));
+    thread.is_reader = 1;
+}
+
+// ---- Waits ----
+
+int is_monotonic_deadline(const struct timespec *deadline) {
+    int64_t now = shown(real_ns(CLOCK_MONOTONIC)) / NS_PER_S;
+    return deadline->tv_sec < now + ORIGIN / 1000 / 2;
+}
+
+int64_t until_monotonic(const struct timespec *deadline) {
+    int64_t real = real_ns(CLOCK_MONOTONIC), now = shown(real), at = to_ns(deadline->tv_sec, deadline->tv_nsec);
+    // A program that asks the kernel directly has deadlines far below the agreed clock.
+    if (real < now / 2 && at < now / 2) now = real;
+    return at > now ? at - now : 0;
+}
+
+void monotonic_wait_begins(void) {
+    if (!page) return;
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    enter_period(real);
+    thread.wait_began = real;
+}
+
+/// While the clock stands, an event loop asks for the whole timeout again after each event, such as a
+/// health check. Returns whether that has gone on for so long that the timeout counts as expired.
+static int is_overdue(int64_t ns, int64_t real) {
+    if (thread.interrupted != ns) thread.interrupted = ns, thread.interruptions = 0;
+    thread.interruptions += real - thread.wait_began;
+    return thread.interruptions >= ns && thread.interruptions >= AFTER_RESPONSE;
+}
+
+void monotonic_wait_ends(enum wait_kind kind, int64_t ns, int expired) {
+    if (!page || !ns) return;
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    thread.timed_out = expired ? real : 0;
+    thread.readings = 0;
+    if (!expired && thread.moved < 0) thread.moved = 0;
+    int counts = ns > 0 && (expired || (kind == WAIT_EVENTS && is_overdue(ns, real)));
+    if (counts) thread.moved += ns, thread.interrupted = 0, thread.is_at_deadline = 1;
+    if (!enter_period(real) && counts && kind == WAIT_EVENTS && thread.is_reader) note_drift(page, DRIFT_TIMER);
+}
+
+void monotonic_timer_set(int64_t ns) {
+    int64_t real = real_ns(CLOCK_MONOTONIC);
+    shown(real);
+    thread.timer_due = ns ? real + ns : 0;
+    thread.timer_end = thread.moved + ns;
+}
