@@ -54,12 +54,19 @@ const SOURCES: &[&str] = &[
     "process/workers.c",
     "files/write_log.c",
     "files/write.c",
+    "common/ip_address.c",
+    "network/accept.c",
+    "process/real_clock.c",
+    "process/shared_page.c",
+    "random/getrandom.c",
+    "time/python_lock.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
     "../library/common/elf.c",
     "../library/common/executable.c",
     "../library/common/idle.c",
+    "../library/common/ip_address.c",
     "../library/common/outbound.c",
     "../library/common/owner.c",
     "../library/common/page.c",

@@ -7,7 +7,6 @@
 
 #include "../../library/common/outbound.h"
 #include "../../library/common/reader.h"
-#include "../../library/files/inodes.h"
 
 struct agent agent;
 

@@ -4,7 +4,7 @@
 #include <sys/time.h>
 #include <time.h>
 
-#include "../../library/time/clock.h"
+#include "../../library/common/nanoseconds.h"
 #include "agent.h"
 
 /// A program that reads the clock this often in one request is waiting for it to move.

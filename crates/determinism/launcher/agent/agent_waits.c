@@ -6,8 +6,8 @@
 // `go_wait` runs on a goroutine's stack, with the limits that agent_go.c describes.
 #include <sys/mman.h>
 
+#include "../../library/common/nanoseconds.h"
 #include "../../library/common/upstreams.h"
-#include "../../library/time/clock.h"
 #include "agent.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.

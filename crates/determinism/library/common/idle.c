@@ -2,16 +2,19 @@
 //
 // In a pod the sidecar cannot see the app's processes. It connects to the socket `PAGE.idle`, and gets
 // one byte once no thread of that process or its descendants has run for a while.
+#include "idle.h"
+
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 
-#include "idle.h"
 #include "system.h"
 
 /// Longer than the shortest timers, by which event loops defer work. Shorter than the periods of

@@ -5,6 +5,7 @@
 #pragma once
 #include <stdint.h>
 
+#include "ip_address.h"
 #include "page.h"
 
 /// Keeps a function's variables out of its callers' frames, for the small stack of a goroutine.
@@ -14,11 +15,6 @@ enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, N
 
 /// The bits of `policy`.
 enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4, UNCOUNTED = 8 };
-
-/// An IPv6 address, or an IPv4 address mapped to one.
-struct host {
-    uint32_t words[4];
-};
 
 struct destination {
     _Atomic uint32_t state; // 0: free; 1: being written; 2: complete
@@ -45,14 +41,6 @@ _Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbo
 /// Maps the table of the page at `path`, and the file of upstreams.h. Without a table, the functions
 /// below do nothing.
 void watch_outbound(struct page *page, const char *path);
-
-/// Stores the host of a socket address, and returns its port; 0 unless it is IPv4 or IPv6.
-uint16_t host_of(const void *address, uint32_t length, struct host *host);
-
-static inline int is_same_host(const struct host *one, const struct host *other) {
-    return one->words[0] == other->words[0] && one->words[1] == other->words[1] &&
-           one->words[2] == other->words[2] && one->words[3] == other->words[3];
-}
 
 /// After `listen`: connections to this socket stay within the app.
 void note_listener(int file);

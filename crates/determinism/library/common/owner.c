@@ -2,13 +2,15 @@
 //
 // The app is identified by its root: the topmost ancestor whose environment names the page. The root's
 // process id and start time survive `exec` and closed descriptors, and no child keeps them alive.
+#include "owner.h"
+
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/file.h>
 
-#include "page.h"
 #include "system.h"
 
 enum { MAX_ANCESTORS = 256 };

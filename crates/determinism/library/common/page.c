@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "../files/inodes.h"
+#include "owner.h"
 #include "system.h"
 
 /// Ends the program: it would go on with a clock and randomness of its own, and differ.

@@ -92,23 +92,12 @@ void *map_beside(const char *path, const char *suffix, size_t size);
 /// Whether this process belongs to the app. `role` is the value of BYZANTINE_START, or NULL.
 int joins_app(struct page *page, const char *path, char *role);
 
-/// The page, or NULL for a program that has none. Takes it into use at the first call.
-struct page *shared(void);
-
 /// What is in force now.
 struct moment *present(struct page *page);
 
-/// Fills a buffer from the stream that is in force.
-void draw(struct page *page, void *buffer, size_t length);
-
-/// A secret function of the key in force and the arguments. It takes nothing from the streams.
-uint64_t derive(struct page *page, uint64_t subject, uint32_t count);
-
-/// The page if the service has a feature of `behavior.h`, else NULL.
-static inline struct page *shared_with(uint64_t feature) {
-    struct page *page = shared();
-    return page && HAS(page->behavior, feature) ? page : NULL;
-}
+/// Resets the numbering when the app starts, and when it reads a request.
+void start_numbering(struct page *page);
+void continue_numbering(struct page *page);
 
 /// Tells the sidecar a likely cause, in case the response to the running request differs.
 static inline void note_drift(struct page *page, enum drift cause) {
@@ -130,7 +119,3 @@ static inline uint64_t count_from(_Atomic uint64_t *counter, uint64_t tag, int b
                                         __ATOMIC_RELAXED, __ATOMIC_RELAXED));
     return count;
 }
-
-/// Whether this process, which has BYZANTINE_START=1, starts the app of the page at `path`. If not,
-/// it was started beside a running app, as by `kubectl exec`.
-int starts_app(const char *path);

@@ -5,56 +5,6 @@
 #include <errno.h>
 #include <sys/syscall.h>
 
-#define PUBLIC __attribute__((visibility("default")))
-
-/// Defines a function that replaces the C library's. The C name differs from the symbol, so that the
-/// declarations and macros of the headers, which vary between C libraries, do not apply to it.
-#define WRAP(type, name, ...)                              \
-    PUBLIC type wrap_##name(__VA_ARGS__) __asm__(#name); \
-    type wrap_##name(__VA_ARGS__)
-
-/// A function that a program would get without this library.
-struct original {
-    const char *name;
-    void *address;
-};
-
-/// Fills in the address and returns it; NULL if no library loaded after this one has the function.
-void *resolve(struct original *original);
-
-/// Resolves every use of ORIGINAL, so that no signal handler or forked child needs the loader's lock.
-void resolve_all(void);
-
-/// The first definition of a function in the process, or NULL.
-void *find_anywhere(const char *name);
-
-/// The same for a variable, with its size.
-void *find_variable(const char *name, unsigned long *size);
-
-/// Whether one loaded object defines a function.
-struct dl_phdr_info;
-int defines(struct dl_phdr_info *object, const char *name);
-
-/// Whether the constants of the program or library with the code at `caller` contain a text.
-int object_has_text(void *caller, const char *text);
-
-/// Whether that program or library exports a function.
-int object_exports(void *caller, const char *name);
-
-/// This thread's thread-local variables in that program or library, with their size, or NULL.
-void *thread_storage(void *caller, unsigned long *size);
-
-/// The path by which this library was loaded.
-const char *own_path(void);
-
-/// The function that WRAP replaced.
-#define ORIGINAL(name) LOOK_UP(#name, wrap_##name)
-#define LOOK_UP(symbol, like)                                                                   \
-    ({                                                                                          \
-        static struct original entry __attribute__((section("originals"), used)) = {symbol, 0}; \
-        (__typeof__(&like))(entry.address ? entry.address : resolve(&entry));                   \
-    })
-
 /// A system call as the kernel sees it: an error is a small negative number.
 static inline long kernel(long number, long a, long b, long c, long d, long e, long f) {
 #if defined(__x86_64__)

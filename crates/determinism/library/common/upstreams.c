@@ -1,7 +1,7 @@
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "upstreams.h"
 
-#include "outbound.h"
+#include "ip_address.h"
 
 const struct upstreams *upstreams;
 

@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "../common/executable.h"
-#include "../common/page.h"
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "spawn.h"
 
 /// The arguments are copied on the stack. A longer command is executed directly.

@@ -3,13 +3,15 @@
 #include <sys/uio.h>
 
 #include "../common/outbound.h"
-#include "../common/page.h"
 #include "../common/request_marker.h"
-#include "../common/system.h"
 #include "../files/files.h"
+#include "../process/descriptors.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "../process/workers.h"
 #include "../random/devices.h"
 #include "../random/hash_seeds.h"
+#include "../random/streams.h"
 #include "../random/timer_threads.h"
 #include "../time/monotonic.h"
 

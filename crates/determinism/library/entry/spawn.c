@@ -7,8 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 
 /// Found at the start, since that takes the loader's lock.
 static const char *library;

@@ -2,10 +2,14 @@
 #include <fcntl.h>
 #include <sys/random.h>
 
-#include "../common/idle.h"
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
 #include "../files/files.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "../time/clock.h"
+#include "../time/polling.h"
 
 PUBLIC long wrap_syscall(long, long, long, long, long, long, long) __asm__("syscall");
 PUBLIC int wrap_renameat2(int, const char *, int, const char *, unsigned) __asm__("renameat2");

@@ -2,9 +2,10 @@
 // name keeps its inode number.
 #include <fcntl.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
 #include "../process/paths.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "files.h"
 
 static int changed(int result, int directory, const char *path) {

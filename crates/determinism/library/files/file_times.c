@@ -5,8 +5,11 @@
 // An entry may be stale, since not every close is seen either; each use checks the inode first.
 #include <fcntl.h>
 
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
+#include "../process/descriptors.h"
 #include "../process/paths.h"
+#include "../process/shared_page.h"
 #include "../time/clock.h"
 #include "files.h"
 

@@ -7,9 +7,6 @@
 
 #include "inodes.h"
 
-/// Descriptors from here on are not followed.
-enum { MAX_DESCRIPTORS = 65536 };
-
 /// The agreed time as a time for files. Returns 0 where files keep the real time.
 int file_time(struct timespec *out);
 

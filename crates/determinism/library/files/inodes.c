@@ -10,12 +10,15 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statfs.h>
 
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
 #include "../process/paths.h"
-#include "../time/clock.h"
-#include "files.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
+#include "../random/streams.h"
 
 /// Numbers run from 1 to 2^52, so JavaScript represents them exactly.
 enum { NS_BITS = 29, SECOND_BITS = 23 };

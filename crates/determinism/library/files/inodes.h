@@ -15,12 +15,6 @@ struct place {
     int flags;
 };
 
-struct page;
-
-/// Resets the numbering when the app starts, and when it reads a request.
-void start_numbering(struct page *page);
-void continue_numbering(struct page *page);
-
 /// The agreed number of a file with that access time on disk, or 0 if it keeps the kernel's.
 uint64_t agreed_inode(struct place place, struct timespec accessed);
 

@@ -3,10 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../common/page.h"
 #include "../common/reader.h"
 #include "../common/system.h"
 #include "../process/paths.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "../random/devices.h"
 #include "../runtimes/openssl.h"
 #include "files.h"

@@ -2,8 +2,9 @@
 #include <dirent.h>
 #include <fcntl.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "files.h"
 
 static void adjust_entry(int directory, struct dirent *entry) {

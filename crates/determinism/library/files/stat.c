@@ -3,8 +3,9 @@
 #include <fcntl.h>
 #include <sys/sysmacros.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "files.h"
 
 /// `struct statx`, which not every C library declares.

@@ -3,8 +3,8 @@
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 
-#include "../common/page.h"
-#include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "files.h"
 
 enum { BLOCK = 4096, BLOCKS = 1 << 28, FILES = 1 << 26 };

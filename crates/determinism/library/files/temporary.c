@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
 #include "../process/paths.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "../random/streams.h"
 #include "files.h"
 
 enum { LETTERS = 6, ATTEMPTS = 1 << 18 };

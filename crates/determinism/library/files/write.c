@@ -4,8 +4,9 @@
 #include <sys/time.h>
 #include <utime.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "files.h"
 
 #define WRITES(type, name, arguments, ...)             \

@@ -2,9 +2,11 @@
 // moves for one thread by the timeout of each of its waits that expires.
 //
 // A clock for all threads would also move with the timers of the others, which differ between replicas.
-#include "../common/idle.h"
-#include "../common/system.h"
-#include "../time/clock.h"
+#include "durations.h"
+
+#include "../common/nanoseconds.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
 
 /// The clock then shows the real time, so that a wait which the library does not see ends too.
 static const int64_t STANDS = 3 * (int64_t)NS_PER_S;

@@ -1,16 +1,16 @@
 // Shows the app the ports and the host name of common/machine.h and common/upstreams.h, and passes its connections to
 // common/outbound.h and common/reader.h.
-#include "../common/machine.h"
-
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "../common/machine.h"
 #include "../common/outbound.h"
-#include "../common/page.h"
 #include "../common/reader.h"
 #include "../common/system.h"
 #include "../common/upstreams.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "resolved_names.h"
 
 extern char **environ;

@@ -3,8 +3,9 @@
 
 #include <netdb.h>
 
+#include "../common/ip_address.h"
 #include "../common/outbound.h"
-#include "../common/system.h"
+#include "../process/symbols.h"
 
 enum { NAMES = 64 };
 

@@ -1,9 +1,11 @@
 // Examines the program or library that a call has come from.
+#include "callers.h"
+
 #include <link.h>
 #include <stdint.h>
 #include <string.h>
 
-#include "../common/system.h"
+#include "symbols.h"
 
 struct search {
     uintptr_t address;

@@ -3,12 +3,13 @@
 // `dlsym` cannot do this everywhere. Before glibc 2.34 it is in libdl.so.2, which a program need not
 // load and which minimal images omit. Before 2.36, `dlsym(RTLD_NEXT)` returns the oldest version of
 // a symbol, such as a `pthread_cond_timedwait` for another layout of `pthread_cond_t`.
+#include "symbols.h"
+
+#include <errno.h>
 #include <link.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/auxv.h>
-
-#include "../common/system.h"
 
 /// The dynamic symbols of one loaded object.
 struct table {

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 
 #include "../common/system.h"
-#include "../runtimes/threaded_start.h"
 
 /// The content of the file `PAGE.workers`; `src/workers.rs` reads the first field.
 static struct record {
@@ -28,9 +27,7 @@ void note_turn(struct page *page) {
 
 /// Finds workers that share a socket, also behind a proxy. Each leaves a lock on it, which no child
 /// inherits and which ends with its process. No app locks that byte, should the descriptor be a file's.
-static void note_acceptor(int listener) {
-    end_threaded_start();
-    struct page *page = shared();
+void note_acceptor(struct page *page, int listener) {
     if (!page || !record || record->are_several) return;
     struct flock lock = {.l_type = F_RDLCK, .l_start = INT64_MAX - 1, .l_len = 1};
     kernel(SYS_fcntl, listener, F_SETLK, (long)&lock, 0, 0, 0);
@@ -38,12 +35,4 @@ static void note_acceptor(int listener) {
     if (kernel(SYS_fcntl, listener, F_GETLK, (long)&lock, 0, 0, 0) || lock.l_type == F_UNLCK) return;
     record->are_several = 1;
     note_drift(page, DRIFT_WORKERS);
-}
-
-WRAP(int, accept, int listener, void *address, uint32_t *length) {
-    return note_acceptor(listener), ORIGINAL(accept)(listener, address, length);
-}
-
-WRAP(int, accept4, int listener, void *address, uint32_t *length, int flags) {
-    return note_acceptor(listener), ORIGINAL(accept4)(listener, address, length, flags);
 }

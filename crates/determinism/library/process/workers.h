@@ -7,3 +7,6 @@ void watch_workers(const char *path);
 
 /// This process is the first to have read the running request.
 void note_turn(struct page *page);
+
+/// Records that this process is about to call `accept`. `page` may be NULL.
+void note_acceptor(struct page *page, int listener);

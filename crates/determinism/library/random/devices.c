@@ -3,10 +3,13 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
-#include "../files/files.h"
+#include "../process/descriptors.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "streams.h"
 
 /// Before behavior V6, only descriptors below LOW_DESCRIPTORS are recognized.
 enum { LOW_DESCRIPTORS = 1024, RANDOM = 0x108, URANDOM = 0x109 };

@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-#include "../common/system.h"
+#include "../process/callers.h"
+#include "streams.h"
 
 enum { MAX_OBJECTS = 8 };
 

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 
 #include "../common/system.h"
+#include "../process/shared_page.h"
 
 /// The timeout of a pool's worker can expire just as it gets work. So a thread that has lately drawn
 /// more often for requests than for timers, by this much, is no timer.

@@ -2,8 +2,9 @@
 #include <dlfcn.h>
 #include <string.h>
 
-#include "../common/page.h"
-#include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "../random/getrandom.h"
 #include "openssl.h"
 #include "runtimes.h"
 

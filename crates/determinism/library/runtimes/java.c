@@ -7,8 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../common/page.h"
-#include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "../random/streams.h"
 #include "class_file.h"
 #include "runtimes.h"
 

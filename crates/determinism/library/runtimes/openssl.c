@@ -2,13 +2,16 @@
 // Each copy of OpenSSL in the process is therefore made to ask this library for every draw.
 #include "openssl.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "../common/page.h"
-#include "../common/system.h"
+#include "../process/callers.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "../random/getrandom.h"
+#include "../random/streams.h"
 #include "openssl_config.h"
-#include "runtimes.h"
 
 static int succeed(void) { return 1; }
 

@@ -10,6 +10,9 @@
 #include <sys/mman.h>
 
 #include "../common/system.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
+#include "../random/streams.h"
 #include "threaded_start.h"
 
 /// Arenas start within 16 TiB above this address, far from where the kernel places anything.
@@ -43,14 +46,7 @@ struct arena_allocator {
     void (*release)(void *, void *, size_t);
 };
 
-/// The interpreter's state, which holds its lock. Python's other locks are allocated elsewhere.
-static const char *runtime;
-static unsigned long runtime_size;
-
-int is_python_lock(const void *condition) { return (uintptr_t)condition - (uintptr_t)runtime < runtime_size; }
-
 void place_python_objects(void) {
-    if (shared_with(AGREED_MONOTONIC)) runtime = find_variable("_PyRuntime", &runtime_size);
     struct page *page = shared_with(PYTHON_ADDRESSES);
     void (*use)(struct arena_allocator *) = find_anywhere("PyObject_SetArenaAllocator");
     if (!page || !use) return;

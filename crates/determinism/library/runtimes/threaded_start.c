@@ -8,9 +8,9 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include "../common/page.h"
 #include "../common/system.h"
 #include "../process/paths.h"
+#include "../process/shared_page.h"
 
 enum { SLOTS = 256, SLOT_BYTES = 256, FOLLOWED = 32, PATH_BYTES = 1024, OF_THREAD = 1 };
 

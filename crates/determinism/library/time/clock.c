@@ -3,9 +3,13 @@
 
 #include <sys/time.h>
 
-#include "../common/idle.h"
-#include "../common/system.h"
+#include "../common/nanoseconds.h"
+#include "../legacy/durations.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "monotonic.h"
+#include "polling.h"
 
 enum { LOOKS = 1000000, LOOKS_PER_MS = 1000 };
 
@@ -64,12 +68,6 @@ WRAP(int, clock_gettime, clockid_t clock, struct timespec *out) {
     int64_t ms = shown(now, 1);
     *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
     return 0;
-}
-
-int64_t real_ns(clockid_t clock) {
-    struct timespec now = {0};
-    ORIGINAL(clock_gettime)(clock, &now);
-    return now.tv_sec * NS_PER_S + now.tv_nsec;
 }
 
 WRAP(int, gettimeofday, struct timeval *out, void *zone) {

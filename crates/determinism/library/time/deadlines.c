@@ -2,8 +2,12 @@
 // deadline that reached the kernel unchanged would never pass.
 #include <pthread.h>
 
-#include "../common/idle.h"
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
+#include "../legacy/durations.h"
+#include "../process/real_clock.h"
+#include "../process/symbols.h"
+#include "clock.h"
 #include "monotonic.h"
 
 static int is_valid(const struct timespec *time) { return time && time->tv_nsec >= 0 && time->tv_nsec < NS_PER_S; }

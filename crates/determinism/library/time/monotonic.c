@@ -5,8 +5,10 @@
 // The sidecar announces a request before it connects, so no timeout of that connection spans the step.
 #include "monotonic.h"
 
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
-#include "clock.h"
+#include "../process/real_clock.h"
+#include "../process/symbols.h"
 
 /// The clock counts from this time, in ms, so that it cannot be taken for the wall clock.
 static const int64_t ORIGIN = 1500000000000;

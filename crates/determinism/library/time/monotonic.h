@@ -1,6 +1,9 @@
 // Behavior V6 with agreed timing: the monotonic clocks and the processor time. All times are in ns.
 #pragma once
-#include "clock.h"
+#include <time.h>
+
+#include "../common/page.h"
+#include "wait_kind.h"
 
 /// Turns it on for this process.
 void agree_on_monotonic(struct page *page);

@@ -8,11 +8,16 @@
 // - It never moves further than the time that really passed.
 // - Waits and spins that overlap the app's wait for an outcall do not count. Those around it do, so
 //   that a loop which calls an upstream until a deadline ends.
+#include "polling.h"
+
 #include "../common/idle.h"
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
 #include "../common/upstreams.h"
+#include "../legacy/durations.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
 #include "../random/timer_threads.h"
-#include "clock.h"
 #include "monotonic.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.

@@ -3,8 +3,10 @@
 #include <sys/resource.h>
 #include <sys/times.h>
 
-#include "../common/system.h"
+#include "../common/nanoseconds.h"
+#include "../process/symbols.h"
 #include "monotonic.h"
+#include "polling.h"
 
 enum { NS_PER_TICK = NS_PER_S / 100 };
 

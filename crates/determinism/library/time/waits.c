@@ -3,9 +3,14 @@
 #include <semaphore.h>
 #include <sys/time.h>
 
+#include "../common/nanoseconds.h"
 #include "../common/system.h"
-#include "../runtimes/python.h"
+#include "../process/real_clock.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "clock.h"
+#include "polling.h"
+#include "python_lock.h"
 
 /// The replaced function, for a wait that begins now.
 #define WAITING(name) (note_waiting(), ORIGINAL(name))

@@ -50,6 +50,7 @@ fn the_agent_fits_on_a_goroutine_stack() {
     for source in [
         "launcher/agent/agent_go.c",
         "launcher/agent/agent_waits.c",
+        "library/common/ip_address.c",
         "library/common/outbound.c",
         "library/common/reader.c",
         "library/common/upstreams.c",
