@@ -19,6 +19,7 @@ mod features;
 mod fuzz;
 mod helm_test;
 mod images;
+mod includes;
 mod kind;
 mod legacy;
 mod nightly;
@@ -164,6 +165,7 @@ fn main() -> ExitCode {
 
 fn check() -> Done {
     directions::check()?;
+    includes::check()?;
     features::check()?;
     behavior::check()?;
     command::run(&mut command::command(IMPORTS))?;
