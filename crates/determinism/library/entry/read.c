@@ -41,7 +41,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     }
     if (resumes && (matched == MARKER || !(flags & MSG_PEEK))) partial[file] = matched % MARKER;
     if (matched < MARKER) return length;
-    note_reader();
+    note_request_read();
     settle_all();
     continue_numbering(page);
     page->running = page->sent;

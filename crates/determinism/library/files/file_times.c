@@ -13,23 +13,23 @@
 #include "../time/clock.h"
 #include "files.h"
 
-static struct followed {
+static struct watched {
     dev_t device;
     ino_t inode;
     int64_t modified, changed; // at the last look
     FILE *stream;
-} followed[MAX_DESCRIPTORS];
+} watched[MAX_DESCRIPTORS];
 
 /// One bit for each entry in use, and how many words of them have ever been used.
 static _Atomic uint64_t in_use[MAX_DESCRIPTORS / 64];
 static _Atomic int words;
 
-static int is_followed(int file) {
+static int is_watched(int file) {
     return file >= 0 && file < MAX_DESCRIPTORS && in_use[file / 64] >> file % 64 & 1;
 }
 
 /// The first followed descriptor from `file` on, or -1.
-static int next_followed(int file) {
+static int next_watched(int file) {
     for (; file / 64 < words; file = (file | 63) + 1) {
         uint64_t rest = in_use[file / 64] >> file % 64;
         if (rest) return file + __builtin_ctzll(rest);
@@ -66,7 +66,7 @@ void stamp_parent(int directory, const char *path) {
 // ---- Following ----
 
 void unwatch(int file) {
-    if (is_followed(file)) in_use[file / 64] &= ~(1ULL << file % 64);
+    if (is_watched(file)) in_use[file / 64] &= ~(1ULL << file % 64);
 }
 
 void watch(int file, FILE *stream) {
@@ -75,7 +75,7 @@ void watch(int file, FILE *stream) {
     struct stat about;
     if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) || !S_ISREG(about.st_mode)) return;
     if (!(kernel(SYS_fcntl, file, F_GETFL, 0, 0, 0, 0) & (O_WRONLY | O_RDWR))) return;
-    followed[file] = (struct followed){about.st_dev, about.st_ino, ns_of(about.st_mtim),
+    watched[file] = (struct watched){about.st_dev, about.st_ino, ns_of(about.st_mtim),
                                        ns_of(about.st_ctim), stream};
     in_use[file / 64] |= 1ULL << file % 64;
     for (int seen = words; seen <= file / 64;)
@@ -93,13 +93,13 @@ void watch_inherited(void) {
 /// Whether a followed descriptor still refers to the same file.
 static int is_current(int file, struct stat *about) {
     return !kernel(SYS_fstat, file, (long)about, 0, 0, 0, 0) &&
-           about->st_dev == followed[file].device && about->st_ino == followed[file].inode;
+           about->st_dev == watched[file].device && about->st_ino == watched[file].inode;
 }
 
 /// Whether the kernel set the modification time since the last look. A stamp, perhaps of another
 /// process, has whole milliseconds. A time that the app chose, as `cp -p` does, lies outside the span
 /// between the two status changes.
-static int was_written(const struct followed *entry, const struct stat *about) {
+static int was_written(const struct watched *entry, const struct stat *about) {
     int64_t modified = ns_of(about->st_mtim), changed = ns_of(about->st_ctim);
     if (modified == entry->modified || modified < entry->changed || modified > changed) return 0;
     return modified == changed || modified % NS_PER_MS;
@@ -110,22 +110,22 @@ enum outcome { STALE, UNCHANGED, STAMPED };
 static enum outcome check(int file) {
     struct stat about;
     if (!is_current(file, &about)) return STALE;
-    if (!was_written(&followed[file], &about)) return UNCHANGED;
+    if (!was_written(&watched[file], &about)) return UNCHANGED;
     struct timespec time = about.st_mtim;
     int has_time = file_time(&time);
     stamp_file(file);
-    followed[file].modified = ns_of(time);
-    followed[file].changed = ns_of(about.st_ctim);
+    watched[file].modified = ns_of(time);
+    watched[file].changed = ns_of(about.st_ctim);
     return has_time ? STAMPED : UNCHANGED;
 }
 
 /// Stale entries stay: the child of a `vfork` closes its descriptors in its parent's memory.
 void settle(int file) {
-    if (is_followed(file)) check(file);
+    if (is_watched(file)) check(file);
 }
 
 void settle_all(void) {
-    for (int file = next_followed(0); file >= 0; file = next_followed(file + 1)) {
+    for (int file = next_watched(0); file >= 0; file = next_watched(file + 1)) {
         struct stat about;
         if (check(file) != STALE) continue;
         unwatch(file);
@@ -135,8 +135,8 @@ void settle_all(void) {
 }
 
 int settle_inode(dev_t device, ino_t inode) {
-    for (int file = next_followed(0); file >= 0; file = next_followed(file + 1)) {
-        const struct followed *entry = &followed[file];
+    for (int file = next_watched(0); file >= 0; file = next_watched(file + 1)) {
+        const struct watched *entry = &watched[file];
         if (entry->device == device && entry->inode == inode && check(file) == STAMPED) return 1;
     }
     return 0;
@@ -145,8 +145,8 @@ int settle_inode(dev_t device, ino_t inode) {
 int release_stream(FILE *stream) {
     if (!words) return 0;
     int before = errno, file = fileno(stream), error = 0;
-    if (is_followed(file)) {
-        followed[file].stream = NULL;
+    if (is_watched(file)) {
+        watched[file].stream = NULL;
         if (fflush(stream)) error = errno;
         check(file);
     }
@@ -156,10 +156,10 @@ int release_stream(FILE *stream) {
 
 /// The C library flushes its streams after the last destructor, too late to stamp them.
 __attribute__((destructor)) static void settle_at_exit(void) {
-    for (int file = next_followed(0); file >= 0; file = next_followed(file + 1)) {
+    for (int file = next_watched(0); file >= 0; file = next_watched(file + 1)) {
         struct stat about;
         if (!is_current(file, &about)) continue;
-        FILE *stream = file == 1 && !followed[file].stream ? stdout : followed[file].stream;
+        FILE *stream = file == 1 && !watched[file].stream ? stdout : watched[file].stream;
         if (stream && !ftrylockfile(stream)) fflush(stream), funlockfile(stream);
         check(file);
     }

@@ -47,10 +47,10 @@ static void number(struct opening opening, int file) {
 }
 
 static int after(struct opening opening, int file, FILE *stream) {
-    int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_followed = file >= 0 && shared_with(AGREED_FILES);
-    if (is_followed && (opening.creates || is_unnamed)) number(opening, file);
+    int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_watched = file >= 0 && shared_with(AGREED_FILES);
+    if (is_watched && (opening.creates || is_unnamed)) number(opening, file);
     unlock_creation(opening.lock);
-    if (!is_followed) return file;
+    if (!is_watched) return file;
     struct stat about;
     int writes = opening.flags & (O_WRONLY | O_RDWR), is_empty = opening.flags & O_TRUNC || is_unnamed;
     int is_regular = (writes || is_empty) && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) &&

@@ -26,7 +26,7 @@ static long voluntary_switches(void) {
     return usage.ru_nvcsw;
 }
 
-void note_reader(void) { thread.has_read_request = 1; }
+void note_request_read(void) { thread.has_read_request = 1; }
 
 void note_wakeup(int expired) {
     struct page *page = expired && !thread.has_read_request ? shared_with(TIMER_THREADS) : NULL;

@@ -3,7 +3,7 @@
 #include "../common/page.h"
 
 /// Records that this thread has read a request.
-void note_reader(void);
+void note_request_read(void);
 
 /// Records the end of a wait with a timeout.
 void note_wakeup(int expired);

@@ -43,7 +43,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct thread {
     uint64_t period;
     int64_t base, moved, spun; // its clock shows the sum; `moved` is negative while it lags
     int64_t readings;          // since its last wait
-    int is_reader, is_early, is_at_deadline;
+    int has_read_head, is_early, is_at_deadline;
     int64_t wait_began, timed_out;      // its last wait, by the kernel's clock; 0 if that did not expire
     int64_t interrupted, interruptions; // a timeout, and for how long events have cut it short
     int64_t timer_due, timer_end;       // of its latest timer, by the kernel's clock and by its own
@@ -171,7 +171,7 @@ void monotonic_request_read(void) {
     has_read_request = 1;
     thread.period = 0;
     enter_period(real_ns(CLOCK_MONOTONIC));
-    thread.is_reader = 1;
+    thread.has_read_head = 1;
 }
 
 // ---- Waits ----
@@ -211,7 +211,7 @@ void monotonic_wait_ends(enum wait_kind kind, int64_t ns, int expired) {
     if (!expired && thread.moved < 0) thread.moved = 0;
     int counts = ns > 0 && (expired || (kind == WAIT_EVENTS && is_overdue(ns, real)));
     if (counts) thread.moved += ns, thread.interrupted = 0, thread.is_at_deadline = 1;
-    if (!enter_period(real) && counts && kind == WAIT_EVENTS && thread.is_reader) note_drift(page, DRIFT_TIMER);
+    if (!enter_period(real) && counts && kind == WAIT_EVENTS && thread.has_read_head) note_drift(page, DRIFT_TIMER);
 }
 
 void monotonic_timer_set(int64_t ns) {
