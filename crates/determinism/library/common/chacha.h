@@ -1,4 +1,4 @@
-// The streams of random bytes, for the library and the launcher.
+// Generates the streams of random bytes with ChaCha20, from the key of a request.
 #pragma once
 #include <string.h>
 
@@ -26,7 +26,7 @@ static inline void block(const uint8_t key[32], uint64_t counter, uint32_t out[1
     for (int i = 0; i < 16; i++) out[i] += first[i];
 }
 
-/// The high bits of a block's counter keep the uses of one key apart.
+/// The high bits of the block counter keep the different uses of one key apart.
 static const uint64_t SIDE_STREAM = 1ULL << 63, DERIVED = 1ULL << 62, BY_LENGTH = 1ULL << 61;
 
 /// Fills a buffer with the blocks from `counter` on.
@@ -40,7 +40,8 @@ static inline void copy_blocks(const struct moment *now, uint64_t counter, void 
     }
 }
 
-/// Each call takes whole blocks: no two processes or threads ever get the same bytes.
+/// Fills a buffer from the main stream, or from the side stream. Each call takes whole blocks, so no two
+/// processes or threads get the same bytes.
 static inline void take_bytes(struct moment *now, int is_side, void *buffer, size_t length) {
     _Atomic uint64_t *taken = is_side ? &now->side_blocks : &now->blocks;
     uint64_t counter = __atomic_fetch_add(taken, (length + 63) / 64, __ATOMIC_RELAXED);

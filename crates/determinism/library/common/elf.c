@@ -1,4 +1,5 @@
-// Reads ELF files. Only the parts that are used must be valid: packaging tools damage others.
+// Parses ELF files to recognize Go and static programs. Only the parts that are used must be valid, because
+// packaging tools damage others.
 #include <elf.h>
 #include <string.h>
 

@@ -1,6 +1,6 @@
-// Finds executables and tells which of them need the launcher, for the library and the launcher.
+// Finds executables, and determines which of them need the launcher.
 //
-// Nothing here allocates or keeps state, so it may run between `vfork` and `exec`.
+// Nothing here allocates or keeps state, so these functions may run between `vfork` and `exec`.
 #pragma once
 #include <limits.h>
 #include <stddef.h>
@@ -11,14 +11,14 @@ struct bytes {
     size_t length;
 };
 
-/// The part of `whole` at that offset, or nothing if it does not fit.
+/// Returns the part of `whole` at `offset`, or an empty slice if that part is out of bounds.
 static inline struct bytes slice(struct bytes whole, uint64_t offset, uint64_t length) {
     if (!whole.start || offset > whole.length || length > whole.length - offset)
         return (struct bytes){0};
     return (struct bytes){whole.start + offset, length};
 }
 
-/// Copies the value at an offset. Returns 0 if it does not fit.
+/// Copies the bytes at `offset` into `*value`. Returns 0 if they are out of bounds.
 #define READ_AT(whole, offset, value)                               \
     ({                                                              \
         struct bytes part_ = slice(whole, offset, sizeof *(value)); \
@@ -29,8 +29,8 @@ static inline struct bytes slice(struct bytes whole, uint64_t offset, uint64_t l
 // ---- elf.c ----
 
 enum program_kind {
-    PROGRAM_OTHER,  // the library is enough, or it is no 64-bit ELF executable
-    PROGRAM_STATIC, // it has no loader
+    PROGRAM_OTHER,  // needs only the library, or is not a 64-bit ELF executable
+    PROGRAM_STATIC, // has no dynamic loader
     PROGRAM_GO,     // static or not, its runtime bypasses the C library
 };
 
@@ -46,7 +46,7 @@ struct section {
     uint64_t address;
 };
 
-/// Accepts any bytes.
+/// Both functions accept any bytes, including malformed files.
 struct program inspect_program(struct bytes file);
 struct section find_section(struct bytes file, const char *name);
 
@@ -55,6 +55,6 @@ struct section find_section(struct bytes file, const char *name);
 /// Searches a PATH as a shell does, unless the name has a slash. Returns 0 or a negative error.
 long find_executable(const char *name, const char *search, char path[PATH_MAX]);
 
-/// Maps an executable file. Yields nothing if it is unreadable or changes the user or group.
+/// Maps an executable file. Returns an empty slice if the file is unreadable, setuid or setgid.
 struct bytes map_executable(const char *path);
 void unmap_executable(struct bytes file);

@@ -1,7 +1,7 @@
-// The watcher: a child of the app's first process that tells the sidecar when the app is idle.
+// Implements the watcher, a child of the app's first process that tells the sidecar when the app is idle.
 //
-// In a pod the sidecar cannot see the app's processes. It connects to the socket `PAGE.idle`, and gets
-// one byte once no thread of that process or its descendants has run for a while.
+// In a pod the sidecar cannot see the app's processes. So the sidecar connects to the socket `PAGE.idle`, and
+// gets one byte once no thread of the first process or its descendants has run for QUIET_NS.
 #include "idle.h"
 
 #include <fcntl.h>
@@ -17,13 +17,14 @@
 
 #include "system.h"
 
-/// Longer than the shortest timers, by which event loops defer work. Shorter than the periods of
-/// runtimes' own threads, which must not keep the app busy.
+/// How long the app must be asleep to count as idle. This is longer than the shortest timers, with which event
+/// loops defer work, and shorter than the periods of a runtime's background threads.
 enum { QUIET_NS = 5000000 };
 
 enum { MAX_DEPTH = 32, DIGITS = 20 };
 
-/// The values of the variable. The watcher's parent changes it in place for all that it starts.
+/// The values of TIMING_VARIABLE. The watcher's parent changes WANTED to WATCHED in place, so that its
+/// descendants start no second watcher.
 enum { OFF = '0', WANTED = '1', WATCHED = '2' };
 
 static long call(long number, long a, long b, long c) { return kernel(number, a, b, c, 0, 0, 0); }
@@ -56,7 +57,7 @@ struct activity {
 
 static long watcher;
 
-/// The text is empty if the thread has ended.
+/// Reads a file of a thread in /proc. The text is empty if the thread has ended.
 static void read_of_thread(long threads, const char *id, const char *name, char *text, size_t size) {
     char path[DIGITS + 16];
     append(append(path, id), name);
@@ -80,7 +81,7 @@ static void add_status(struct activity *activity, const char *status) {
     }
 }
 
-/// The ID 0 stands for the calling process.
+/// Adds the threads of a process and its descendants to `activity`. The ID 0 stands for the calling process.
 static void add_process(struct activity *activity, uint64_t id, int depth);
 
 static void add_thread(struct activity *activity, long threads, const char *id, int depth) {
@@ -116,7 +117,7 @@ int is_other_thread_running(void) {
     return activity.running > 0;
 }
 
-/// Returns early if the sidecar has given up.
+/// Waits until the app is idle, and sends one byte. Returns early if the sidecar closes the connection.
 static void answer(long connection, long app) {
     for (struct activity before = {.running = 1};;) {
         struct activity now = {0};
@@ -130,9 +131,10 @@ static void answer(long connection, long app) {
     kernel(SYS_sendto, connection, (long)"I", 1, MSG_NOSIGNAL, 0, 0);
 }
 
-// ---- The process ----
+// ---- The watcher process ----
 
-/// It must not keep the app's pipes and locks open. Returns the new number of the one that it keeps.
+/// Closes every descriptor but `kept`, because the watcher must not keep the app's pipes and locks open.
+/// Returns the new number of `kept`.
 static long close_all_but(long kept) {
     enum { CLOSE_RANGE = 436, USUAL_LIMIT = 1024 };
     if (kept) call(SYS_dup3, kept, 0, 0);
@@ -184,7 +186,8 @@ static long listen_beside(const char *page) {
     return error ? error : listener;
 }
 
-/// The app would go on without what it has asked for, and differ from the other replicas.
+/// Ends the process with a message. An app that continued without agreed timing would differ from the other
+/// replicas.
 static void refuse(const char *why) {
     call(SYS_write, 2, (long)why, strlen(why));
     call(SYS_exit_group, 78, 0, 0);

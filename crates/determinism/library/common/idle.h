@@ -1,10 +1,11 @@
-// Agreed timing: an app that asks for it does not see how fast its replica is.
+// Starts agreed timing, and detects whether the app's threads are running. With agreed timing, an app does not
+// see how fast its replica is.
 #pragma once
 
 #define TIMING_VARIABLE "BYZANTINE_AGREED_TIMING"
 
-/// idle.c: takes the variable's value, or NULL, and returns whether it asks for agreed timing. The
-/// first process that finds it also starts the watcher for the app that uses the page at `path`.
+/// Returns true if `value`, the value of TIMING_VARIABLE or NULL, turns on agreed timing. The first process
+/// that calls this function with agreed timing also starts the watcher for the page at `path`.
 int begin_agreed_timing(const char *path, char *value);
 
 /// Whether another thread of this process, or a child, is running or waiting for a processor or a disk.

@@ -1,8 +1,8 @@
-// Behavior V3: the port and the host name that the app sees, for the library and the launcher.
+// Translates the port and the host name that the app sees, from behavior V3 on.
 //
-// Replicas that share a machine all bind one port number, which stands for a different real port in
-// each. BYZANTINE_PORT says which: `SEEN:REAL`. The readers in a pod share its network with the main
-// process, so with BYZANTINE_READER the port is translated in earlier behavior versions too.
+// Replicas that share a machine all bind one port number, which stands for a different real port in each.
+// BYZANTINE_PORT has both, as `SEEN:REAL`. The readers in a pod share its network with the main process, so
+// with BYZANTINE_READER the port is translated in earlier behavior versions too.
 #pragma once
 #include <netinet/in.h>
 #include <stdint.h>
@@ -10,7 +10,8 @@
 /// Every machine resolves this name, and some runtimes fail if their own does not resolve.
 #define AGREED_HOST "localhost"
 
-/// In network byte order. Both are 0 where the app uses its real port.
+/// The port that the app sees and the real one, in network byte order. Both are 0 if the app uses its real
+/// port.
 struct ports {
     uint16_t seen, real;
 };
@@ -20,7 +21,7 @@ union address {
     struct sockaddr_in6 v6;
 };
 
-/// Takes the value of BYZANTINE_PORT, or NULL.
+/// Parses the value of BYZANTINE_PORT. Both ports are 0 if `text` is NULL or malformed.
 static inline struct ports parse_ports(const char *text) {
     uint32_t numbers[2] = {0, 0};
     for (int i = 0; text && i < 2; i++) {
@@ -31,7 +32,8 @@ static inline struct ports parse_ports(const char *text) {
     return (struct ports){__builtin_bswap16(numbers[0]), __builtin_bswap16(numbers[1])};
 }
 
-/// Whether these bytes are an IPv4 or IPv6 address with that port, which both have at one offset.
+/// Returns true if `bytes` is an IPv4 or IPv6 socket address with `port`. Both families store the port at the
+/// same offset.
 static inline int has_port(const void *bytes, uint32_t length, uint16_t port) {
     const struct sockaddr_in *address = bytes;
     if (!port || !bytes || length < sizeof *address) return 0;
@@ -39,7 +41,8 @@ static inline int has_port(const void *bytes, uint32_t length, uint16_t port) {
     return (is_v6 || address->sin_family == AF_INET) && address->sin_port == port;
 }
 
-/// Whether an address that `has_port` is a loopback address, or the wildcard, which reaches them.
+/// Returns true for a loopback address, and for the wildcard address, which also reaches loopback. `bytes` must
+/// be an IPv4 or IPv6 socket address.
 static inline int is_local(const void *bytes) {
     const union address *address = bytes;
     uint32_t v4 = address->v4.sin_addr.s_addr;
@@ -53,7 +56,7 @@ static inline int is_local(const void *bytes) {
     return !v4 || __builtin_bswap32(v4) >> 24 == 127;
 }
 
-/// Copies an address that `has_port`, with another port. Returns the length of the copy.
+/// Copies an IPv4 or IPv6 socket address, and sets the port of the copy. Returns the length of the copy.
 static inline uint32_t with_port(union address *copy, const void *bytes, uint16_t port) {
     const union address *address = bytes;
     int is_v6 = address->v4.sin_family == AF_INET6;
@@ -63,13 +66,15 @@ static inline uint32_t with_port(union address *copy, const void *bytes, uint16_
     return is_v6 ? sizeof copy->v6 : sizeof copy->v4;
 }
 
-/// Changes the result of `getsockname` or `getpeername`, of which `length` bytes were stored.
+/// Replaces the real port with the one that the app sees, in the result of `getsockname` or `getpeername`.
+/// `length` is the number of bytes that the call stored.
 static inline void show_port(struct ports ports, void *bytes, uint32_t length, int is_peer) {
     if (has_port(bytes, length, ports.real) && (!is_peer || is_local(bytes)))
         ((struct sockaddr_in *)bytes)->sin_port = ports.seen;
 }
 
-/// Takes an environment and the kernel's host name. A value that the user chose stays.
+/// Sets HOSTNAME in `variables` to AGREED_HOST if its value is the kernel's host name, `real`. Any other value
+/// was chosen by the user, and stays.
 static inline void show_host(char **variables, const char *real) {
     static const char name[] = "HOSTNAME=";
     for (; variables && *variables; variables++) {

@@ -1,4 +1,4 @@
-// Counts and blocks connections, for the library and the launcher.
+// Counts the app's connections to other services, and blocks them during a replay.
 //
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "outbound.h"
@@ -15,7 +15,8 @@ enum { TRACKED = 1024 };
 static struct page *page;
 static struct outbound *table;
 
-/// This process's connections to other services: a descriptor, and the low half of its inode.
+/// This process's connections to other services. Each entry has a descriptor above the low 32 bits of the
+/// socket's inode number.
 static _Atomic uint64_t tracked[TRACKED];
 static _Atomic int has_tracked;
 
@@ -25,7 +26,7 @@ void watch_outbound(struct page *of, const char *path) {
     upstreams = map_beside(path, ".upstreams", sizeof *upstreams);
 }
 
-// ---- What is the replica's own ----
+// ---- The replica's own ports and addresses ----
 
 static int is_own_port(uint16_t port) {
     for (int i = 0; i < OWN_PORTS; i++)
@@ -52,7 +53,7 @@ APART void note_listener(int file) {
         add_own_port(host_of(&address, length, &host));
 }
 
-/// Only such an address can be bound. This sends nothing.
+/// Tries to bind the address, which succeeds only if it belongs to this machine. No packet is sent.
 APART int is_of_machine(const void *address) {
     union address any_port;
     uint32_t length = with_port(&any_port, address, 0);
@@ -68,14 +69,16 @@ static int is_own(const void *address, uint16_t port) {
         if (table->database_ports[i] == port) return 1;
     // Tomcat wakes its own listener through an address of a network interface.
     if (!is_local(address)) return is_own_port(port) && is_of_machine(address);
-    // A Durable app reads its last ordinal before it gets a request, and so shows its database.
+    // A Durable app reads its last ordinal during its start, so a loopback port that it connects to then is its
+    // database.
     if (table->policy & HAS_DATABASE && page->starting) add_own_port(port);
     return table->policy & OWNS_LOOPBACK || is_own_port(port);
 }
 
 // ---- Counting ----
 
-/// A host with a name is known by that name, since its addresses change.
+/// Returns true if `slot` counts this destination. A host with a name is compared by name, since its addresses
+/// change.
 static int is_destination(const struct destination *slot, const struct host *host, uint16_t port,
                           const char *name) {
     if (slot->state != COMPLETE || slot->port != port) return 0;
@@ -111,7 +114,8 @@ static int is_blocking(void) {
     return table->policy & BLOCKS_REPLAYS && (page->starting || !first || page->running < first);
 }
 
-/// Tells a socket from a later one with the same descriptor. 0 if it is closed.
+/// Returns a value that distinguishes a socket from a later one with the same descriptor, or 0 if `file` is not
+/// an open socket.
 APART static uint64_t identify(uint32_t file) {
     struct stat about;
     if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) || !S_ISSOCK(about.st_mode)) return 0;
@@ -122,7 +126,8 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     struct host host;
     uint16_t port = table ? host_of(address, length, &host) : 0;
     if (!port || port == DNS_PORT || !is_stream(file)) return 0;
-    // The sidecar answers there also in a replay. Only the app may make outcalls.
+    // The sidecar answers at an upstream's port also in a replay. A process whose connections are not counted
+    // is not the app, and may make no outcalls.
     if (upstream_at(address, length).real) return table->policy & UNCOUNTED ? -EPERM : 0;
     if (is_own(address, port)) return 0;
     int is_blocked = is_blocking();
@@ -133,7 +138,8 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     return 0;
 }
 
-/// The sidecar closes the table before it sends a replay, and the last new call may still be at work.
+/// The sidecar turns on blocking before it sends a replay, when the app may still be working on the last new
+/// request. So connections stay open until the app has read the replay.
 static int has_replay_begun(void) { return page->running == page->sent; }
 
 APART void cut_connections(void) {

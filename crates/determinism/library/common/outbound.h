@@ -1,7 +1,7 @@
-// The app's TCP connections to other services: a table that counts them, and says when they fail.
+// Defines the table that counts the app's TCP connections to other services, and says when to block them.
 //
-// The table is the file `PAGE.outbound`, so that it serves every behavior version. The sidecar
-// writes the first part, the app the second; `src/outbound.rs` knows the same offsets.
+// The table is the separate file `PAGE.outbound`, so that it works in every behavior version. The sidecar
+// writes the first part, and the app the second. `src/outbound.rs` has the same offsets.
 #pragma once
 #include <stdint.h>
 
@@ -21,12 +21,12 @@ struct destination {
     uint32_t port;
     struct host host;
     _Atomic uint64_t allowed, blocked;
-    char name[NAME_BYTES]; // by which the app found the host; empty if that is unknown
+    char name[NAME_BYTES]; // the host name that the app resolved; empty if unknown
 };
 
 struct outbound {
     uint64_t policy;
-    _Atomic uint64_t new_from; // requests from this number on are no replay; 0: all are
+    _Atomic uint64_t new_from; // the number of the first request that is not a replay; 0: all are replays
     uint16_t database_ports[DATABASE_PORTS];
 
     _Atomic uint64_t own_count;
@@ -38,21 +38,21 @@ struct outbound {
 _Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 16992,
                "src/outbound.rs differs");
 
-/// Maps the table of the page at `path`, and the file of upstreams.h. Without a table, the functions
-/// below do nothing.
+/// Maps `PAGE.outbound` and `PAGE.upstreams` for the page at `path`. Without the table, no connection is
+/// counted or blocked.
 void watch_outbound(struct page *page, const char *path);
 
-/// After `listen`: connections to this socket stay within the app.
+/// Call after `listen`. Records the socket's port as the app's own, so that connections to it are not counted.
 void note_listener(int file);
 
-/// Before `connect`: counts the connection, and returns 0 or the error that it must fail with.
+/// Call before `connect`. Counts the connection, and returns 0 or the negative error that it must fail with.
 long admit_connection(int file, const void *address, uint32_t length, const char *name);
 
-/// After the app has read a request: ends the open connections if that request is a replay, which
-/// would otherwise reach other services through a pool.
+/// Call after the app has read a request. If that request is a replay and replays are blocked, shuts down the
+/// open connections to other services, which the replay could otherwise use through a pool.
 void cut_connections(void);
 
-/// Whether a socket is a stream, as with TCP.
+/// Returns true for a stream socket, such as a TCP socket.
 int is_stream(int file);
 
 /// Whether an IPv4 or IPv6 address belongs to one of this machine's network interfaces.

@@ -1,7 +1,7 @@
-// Tells a start of the app from a second process in its container, which has the same environment.
+// Records which process is the app, because other processes in its container have the same environment.
 //
-// The app is identified by its root: the topmost ancestor whose environment names the page. The root's
-// process id and start time survive `exec` and closed descriptors, and no child keeps them alive.
+// The app is identified by its root: the topmost ancestor whose environment names the page. The root's process
+// ID and start time survive `exec` and closed descriptors, and no child keeps them alive.
 #include "owner.h"
 
 #include <fcntl.h>
@@ -43,7 +43,7 @@ static uint64_t number_at(const char *text) {
     return number;
 }
 
-/// Reads /proc/ID/stat, whose fields proc(5) numbers. Returns 0 if there is no such process.
+/// Reads /proc/ID/stat, with the field numbers of proc(5). Returns 0 if there is no such process.
 static int inspect(uint64_t id, struct process *out) {
     enum { PARENT = 4, FLAGS = 9, STARTED = 22, PENDING = 31, EXITING = 4 };
     char text[1024];
@@ -86,7 +86,8 @@ static int names_page(uint64_t id, const char *path) {
     return found;
 }
 
-/// An ancestor that passed on BYZANTINE_START=1 is linked statically, such as an init or a shell.
+/// Returns the topmost ancestor whose environment names the page. An ancestor that has left BYZANTINE_START=1
+/// unchanged is linked statically, such as an init or a shell.
 static struct identity root_of(struct process process, const char *path) {
     for (int i = 0; i < MAX_ANCESTORS && process.parent && names_page(process.parent, path); i++)
         if (!inspect(process.parent, &process)) break;
@@ -106,7 +107,8 @@ static int is_running(struct identity identity) {
            process.identity.started == identity.started;
 }
 
-/// The record is not part of the page, which the previous release accepts only at its own length.
+/// Opens `PAGE.owner`. The record is not part of the page, because an earlier release accepts a page only at
+/// the length that it knows.
 static long open_record(const char *path) {
     static const char suffix[] = ".owner";
     char name[PATH_MAX + sizeof suffix];

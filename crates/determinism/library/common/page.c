@@ -1,4 +1,4 @@
-// Maps the page and starts an app on it, for the library and the launcher.
+// Maps the page and the files beside it, and resets the page when the app starts.
 #include "page.h"
 
 #include <fcntl.h>
@@ -8,7 +8,8 @@
 #include "owner.h"
 #include "system.h"
 
-/// Ends the program: it would go on with a clock and randomness of its own, and differ.
+/// Ends the process with a message. An app that continued with the real clock and randomness would differ from
+/// the other replicas.
 static void refuse(void) {
     static const char why[] =
         "byzantine: the file that BYZANTINE_PAGE names cannot be used. The sidecar makes it when it "
@@ -40,8 +41,8 @@ void *map_beside(const char *path, const char *suffix, size_t size) {
     return at < 0 && at > -4096 ? NULL : (void *)at;
 }
 
-/// A program begins anew. One that keeps its data would make the same identifiers again, so it gets
-/// the real time and a key of the kernel's: the sidecar says so by no time.
+/// Resets the page for a start of the app. An app that keeps its data would generate the same identifiers
+/// again, so the sidecar writes the time 0 for it, and it gets the real time and a key from the kernel.
 static void begin(struct page *new) {
     new->start = new->initial;
     if (!new->start.time) kernel(SYS_getrandom, (long)new->start.key, 32, 0, 0, 0, 0);
@@ -52,9 +53,9 @@ static void begin(struct page *new) {
     new->running = new->sent;
 }
 
-/// The first process of a program changes BYZANTINE_START in place, and so for all that it starts:
-/// they join it, and go on where it is. A process beside the app marks itself and its descendants in
-/// the same way, and they keep the real clock and real randomness.
+/// The app's first process changes BYZANTINE_START to MEMBER in place, so its descendants use the page without
+/// resetting it. A process beside the app changes the variable to OUTSIDER, so it and its descendants keep the
+/// real clock and randomness.
 int joins_app(struct page *page, const char *path, char *role) {
     if (role && *role == FIRST) {
         *role = starts_app(path) ? MEMBER : OUTSIDER;

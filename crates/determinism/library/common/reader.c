@@ -1,3 +1,6 @@
+// Records the sockets that a reader has bound, and refuses its use of other sockets and of the main process's
+// pipes.
+//
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "reader.h"
 
@@ -13,7 +16,8 @@
 
 enum { PATH_AT = offsetof(struct sockaddr_un, sun_path) };
 
-/// What `identify` returns for an address that reaches no socket, or one that is no concern here.
+/// What `identify` returns for an address that reaches no socket, and for one that needs no check, such as that
+/// of DNS.
 enum { NOTHING, HARMLESS };
 
 static struct reader *record;
@@ -24,7 +28,7 @@ void watch_reader(const char *path) { record = map_beside(path, ".reader", sizeo
 
 static uint64_t mix(uint64_t hash, uint64_t value) { return ((hash ^ value) * 0x100000001b3) | 1ULL << 63; }
 
-/// A file has many names, so its inode counts.
+/// Identifies a Unix socket by its inode, because a file can have several paths.
 APART static uint64_t identify_file(const char *path) {
     struct stat about;
     if (kernel(SYS_newfstatat, AT_FDCWD, (long)path, (long)&about, 0, 0, 0)) return NOTHING;

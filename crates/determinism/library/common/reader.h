@@ -1,7 +1,7 @@
-// Keeps a reader from the sockets and named pipes of the main process. A read-only mount stops neither.
+// Keeps a reader from using the sockets and named pipes of the main process. A read-only mount blocks neither.
 //
-// The record is the file `PAGE.reader`, which only a reader has. The sidecar writes the first field, and
-// the reader the others; `src/reader.rs` knows the same offsets.
+// The record is the file `PAGE.reader`, which only a reader has. The sidecar writes the first field, and the
+// reader the others. `src/reader.rs` has the same offsets.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -10,13 +10,13 @@
 enum { OWN_SOCKETS = 256, FOREIGN_BYTES = 120 };
 
 struct reader {
-    uint64_t blocks; // 0: what is foreign is only recorded
+    uint64_t blocks; // 0: the use of a foreign socket or pipe is recorded, but allowed
 
     _Atomic uint64_t own_count;
-    _Atomic uint64_t own[OWN_SOCKETS]; // the sockets that its processes have bound
-    _Atomic uint64_t foreign_length;   // of the first foreign address; 0 until that is complete
+    _Atomic uint64_t own[OWN_SOCKETS]; // the sockets that the reader's processes have bound
+    _Atomic uint64_t foreign_length;   // the length of `foreign`; 0 until that is completely written
     _Atomic uint64_t foreign_count;
-    uint8_t foreign[FOREIGN_BYTES]; // a socket address, also for a named pipe
+    uint8_t foreign[FOREIGN_BYTES]; // the first foreign socket or named pipe, as a socket address
 };
 
 _Static_assert(offsetof(struct reader, foreign_length) == 2064 && sizeof(struct reader) == 2200,
@@ -25,14 +25,15 @@ _Static_assert(offsetof(struct reader, foreign_length) == 2064 && sizeof(struct 
 /// Maps the record of the page at `path`. Without one, the functions below allow everything.
 void watch_reader(const char *path);
 
-/// After `bind` and `listen`: the reader's processes may connect to this socket.
+/// Call after `bind` and `listen`. Allows the reader's processes to connect to this socket.
 void note_own_socket(int file);
 
-/// Before a connection or a message to this address: returns 0, or the error that it must fail with.
+/// Call before connecting or sending to an address. Returns 0, or the negative error that the call must fail
+/// with.
 long admit_destination(int file, const void *address, uint32_t length);
 
-/// The same for the address of a message.
+/// Like `admit_destination`, for the address in a message.
 long admit_message(int file, const struct msghdr *message);
 
-/// The same before a file is opened.
+/// Like `admit_destination`, before a file is opened. Only a named pipe on a read-only mount is foreign.
 long admit_path(int directory, const char *path);

@@ -2,13 +2,14 @@
 #pragma once
 #include <stddef.h>
 
-/// What a program does after an answer, such as writing an audit record, still belongs to that
-/// request. So the next one's moment is in force when the program reads its head, not when the
-/// sidecar sends it: the sidecar puts `byzantine-time` first.
+/// The sidecar sends `byzantine-time` as the first header. A request's time and key take effect when the app
+/// reads that header, not when the sidecar sends it, because work after a response, such as writing an audit
+/// record, still belongs to the previous request.
 static const char marker[] = "\r\nbyzantine-time:";
 enum { MARKER = sizeof marker - 1 };
 
-/// Continues a search that has `matched` bytes of the marker, and returns how many it has then.
+/// Continues a search that has already matched `matched` bytes of the marker. Returns the new number of matched
+/// bytes, which is MARKER if the marker was found.
 static inline int search(int matched, const char *data, size_t length) {
     for (size_t i = 0; i < length && matched < MARKER; i++) {
         char folded = data[i] | 0x20;

@@ -1,11 +1,11 @@
-// System calls, and the functions of the C library that ours stand before.
+// Makes system calls without the C library.
 //
-// Only names are used that glibc and musl both have, so that one file serves both.
+// The library uses only names that both glibc and musl have, so that one binary works with both.
 #pragma once
 #include <errno.h>
 #include <sys/syscall.h>
 
-/// A system call as the kernel sees it: an error is a small negative number.
+/// Makes a system call. Returns the kernel's result, in which an error is a negative number above -4096.
 static inline long kernel(long number, long a, long b, long c, long d, long e, long f) {
 #if defined(__x86_64__)
     long result;

@@ -1,3 +1,5 @@
+// Finds the upstream that a socket address belongs to.
+//
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "upstreams.h"
 

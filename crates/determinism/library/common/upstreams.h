@@ -1,8 +1,8 @@
-// The ports at which the sidecar takes the app's outcalls, and whether the app is waiting for one.
+// Defines the ports at which the sidecar accepts the app's outcalls, and whether the app is waiting for an
+// outcall.
 //
-// The sidecar writes them to the file `PAGE.upstreams`; `src/upstreams.rs` knows the same offsets.
-// Replicas that share a machine all have one URL for an upstream, whose port stands for a different
-// real port in each.
+// The sidecar writes both to the file `PAGE.upstreams`. `src/upstreams.rs` has the same offsets. Replicas that
+// share a machine all have one URL for an upstream, whose port stands for a different real port in each.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -18,10 +18,11 @@ struct upstreams {
 
 _Static_assert(offsetof(struct upstreams, ports) == 8 && sizeof(struct upstreams) == 72, "src/upstreams.rs differs");
 
-/// NULL without the file. The functions below then do nothing.
+/// The mapped file, or NULL if there is none. The inline functions below then find no upstream and no wait.
 extern __attribute__((visibility("hidden"))) const struct upstreams *upstreams;
 
-/// The ports of the upstream that a socket address names by either of them. Both are 0 if there is none.
+/// Returns the ports of the upstream whose seen or real port is in the socket address. Both are 0 if there is
+/// none.
 struct ports find_upstream(const void *address, uint32_t length);
 
 static inline struct ports upstream_at(const void *address, uint32_t length) {
@@ -34,11 +35,11 @@ static inline void show_name(struct ports own, void *address, uint32_t length, i
     show_port(has_port(address, length, upstream.real) ? upstream : own, address, length, is_peer);
 }
 
-/// Marks the present for `has_awaited_outcall`.
+/// Returns a mark of the current time, for a later call of `has_awaited_outcall`.
 static inline uint64_t outcall_mark(void) { return upstreams ? upstreams->waits : 0; }
 
-/// Whether the app has waited for an outcall at any time since the mark, which moves to the present.
-/// Such a wait has another length on each replica and in each replay, so no clock may count it.
+/// Returns true if the app has waited for an outcall at any time since `*mark`, and updates the mark. Such a
+/// wait has another length on each replica and in each replay, so no clock may count it.
 static inline int has_awaited_outcall(uint64_t *mark) {
     uint64_t before = *mark;
     *mark = outcall_mark();

@@ -1,5 +1,5 @@
-// Behavior V2: a Go or static program that the app executes goes through the launcher, if
-// BYZANTINE_LAUNCHER names one. This is how the program behind an entrypoint script is reached.
+// Replaces `execve`, `execv` and `execvp`. From behavior V2 on, they start a Go or static program through the
+// launcher, if BYZANTINE_LAUNCHER names one, so that a program behind an entrypoint script is covered too.
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +14,8 @@ enum { MAX_ARGUMENTS = 4096 };
 
 extern char **environ;
 
-/// Returns if the program does not need the launcher, or if there is none.
+/// Executes the program through the launcher. Returns only if the program does not need the launcher, or that
+/// cannot be executed.
 static void try_launcher(const char *path, char *const *arguments, char *const *variables) {
     char *launcher = shared_with(LAUNCHER) ? getenv("BYZANTINE_LAUNCHER") : NULL;
     if (!launcher || !path || !arguments || !strcmp(path, launcher)) return;

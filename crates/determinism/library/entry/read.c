@@ -1,4 +1,5 @@
-// What a program reads: random devices, and the requests by which time goes on.
+// Replaces the functions that read from a descriptor. They serve the random devices, and notice the head of a
+// request, which puts that request's time and key in force.
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -20,8 +21,8 @@
 /// How many bytes of the marker the last read from each descriptor ended with.
 static _Atomic uint8_t partial[MAX_DESCRIPTORS];
 
-/// Looks for the marker in what a call has received. Behavior V1 finds it only within one call and
-/// one stretch of memory.
+/// Looks for the marker in the bytes that a call has received, and begins the next request if it is there.
+/// Returns `length`. Behavior V1 finds the marker only within one call and one contiguous buffer.
 static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_t length, int flags) {
     // With MSG_TRUNC the result is not the number of bytes stored, and TCP stores none.
     struct page *page = length > 0 && !(flags & MSG_TRUNC) ? shared() : NULL;
@@ -101,7 +102,7 @@ WRAP(int, recvmmsg, int file, struct mmsghdr *messages, unsigned most, int flags
     return count;
 }
 
-// What compilers make of the above with _FORTIFY_SOURCE.
+// With _FORTIFY_SOURCE, compilers call these instead of the functions above.
 WRAP(ssize_t, __read_chk, int file, void *buffer, size_t length, size_t size) {
     return length > size ? (__builtin_trap(), -1) : wrap_read(file, buffer, length);
 }

@@ -1,5 +1,7 @@
-// A program gets the library and the page by their paths, from its environment. A chroot, another user
-// or a cleared environment takes that away, and the program then runs on its own clock and randomness.
+// Checks that each program that the app starts can load the library and open the page.
+//
+// A program finds both by the paths in its environment. A chroot, another user or a cleared environment can
+// take them away, and the program then has the real clock and randomness.
 #include "spawn.h"
 
 #include <fcntl.h>
@@ -11,7 +13,7 @@
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
 
-/// Found at the start, since that takes the loader's lock.
+/// The path of this library. It is found at the start, because finding it takes the loader's lock.
 static const char *library;
 
 __attribute__((constructor)) static void find_library(void) { library = own_path(); }
@@ -50,7 +52,8 @@ WRAP(void *, popen, const char *command, const char *mode) {
 SPAWNS(posix_spawn)
 SPAWNS(posix_spawnp)
 
-/// Defines a function that takes a list of arguments, by `call`, which takes the array `arguments`.
+/// Defines an `exec` function with variable arguments. It collects them in the array `arguments`, and evaluates
+/// `call`.
 #define LISTED(name, has_variables, call)                                   \
     WRAP(int, name, const char *path, char *first, ...) {                   \
         va_list rest;                                                       \

@@ -1,4 +1,4 @@
-// Behavior V6: notices a program that the app starts, and that will not have this library.
+// Detects that the app starts a program that will not have this library, from behavior V6 on.
 #pragma once
 
 /// Tells the sidecar if a program with these variables cannot load the library or open the page. It may

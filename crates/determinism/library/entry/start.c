@@ -1,4 +1,4 @@
-// Takes the page into use when a program starts.
+// Starts each part of the library when a program is loaded.
 #include <stdlib.h>
 
 #include "../common/idle.h"
@@ -12,7 +12,7 @@
 #include "../time/monotonic.h"
 #include "../time/python_lock.h"
 
-/// Before `main`.
+/// Runs before `main`. build.rs sets its place among the library's other constructors.
 __attribute__((constructor)) static void start(void) {
     resolve_all();
     if (!shared()) return;

@@ -1,4 +1,4 @@
-// System calls that runtimes make by number through `syscall`, as libuv and Rust do.
+// Replaces `syscall`, through which runtimes such as libuv and Rust make system calls by number.
 #include <fcntl.h>
 #include <sys/random.h>
 
@@ -51,7 +51,7 @@ static __attribute__((noinline)) long observed(long number, long a, long b, long
     return result;
 }
 
-/// Its last line must be a tail call: `vfork` by number returns twice.
+/// The last line must be a tail call, because a `vfork` through `syscall` returns twice.
 long wrap_syscall(long number, long a, long b, long c, long d, long e, long f) {
     switch (number) {
     case SYS_getrandom:

@@ -1,5 +1,5 @@
-// Stamps a directory whose entries change, and the entries that are new. A file that gains or loses a
-// name keeps its inode number.
+// Replaces the functions that create, rename and remove directory entries. They give the agreed time to the
+// directory and to a new entry, and keep the inode number of a file that gains or loses a name.
 #include <fcntl.h>
 
 #include "../common/system.h"

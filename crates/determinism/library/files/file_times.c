@@ -1,8 +1,9 @@
-// Follows the files that are open for writing, and stamps those whose time the kernel has changed.
+// Gives the agreed time to the files that the app writes. It watches the files that are open for writing, and
+// stamps those whose modification time the kernel has changed.
 //
-// Not every write can be intercepted: stdio, `sendfile` and memory maps bypass this library. So a
-// followed file is also checked when it is inspected or closed, before the next request, and at exit.
-// An entry may be stale, since not every close is seen either; each use checks the inode first.
+// Not every write can be intercepted: stdio, `sendfile` and memory maps bypass this library. So a watched file
+// is also checked when it is inspected or closed, before the next request, and at exit. An entry may be stale,
+// since not every close is seen either, so each use checks the inode first.
 #include <fcntl.h>
 
 #include "../common/nanoseconds.h"
@@ -16,11 +17,12 @@
 static struct watched {
     dev_t device;
     ino_t inode;
-    int64_t modified, changed; // at the last look
+    int64_t modified, changed; // at the last check
     FILE *stream;
 } watched[MAX_DESCRIPTORS];
 
-/// One bit for each entry in use, and how many words of them have ever been used.
+/// One bit for each entry of `watched` that is in use, and the number of words of `in_use` that have ever been
+/// used.
 static _Atomic uint64_t in_use[MAX_DESCRIPTORS / 64];
 static _Atomic int words;
 
@@ -28,7 +30,7 @@ static int is_watched(int file) {
     return file >= 0 && file < MAX_DESCRIPTORS && in_use[file / 64] >> file % 64 & 1;
 }
 
-/// The first followed descriptor from `file` on, or -1.
+/// Returns the first watched descriptor from `file` on, or -1.
 static int next_watched(int file) {
     for (; file / 64 < words; file = (file | 63) + 1) {
         uint64_t rest = in_use[file / 64] >> file % 64;
@@ -63,7 +65,7 @@ void stamp_parent(int directory, const char *path) {
     stamp_path(directory, parent, 0);
 }
 
-// ---- Following ----
+// ---- Watching ----
 
 void unwatch(int file) {
     if (is_watched(file)) in_use[file / 64] &= ~(1ULL << file % 64);
@@ -84,21 +86,21 @@ void watch(int file, FILE *stream) {
             break;
 }
 
-/// A shell redirects these.
+/// Watches standard output and standard error, which a shell may have redirected to files.
 void watch_inherited(void) {
     watch(1, NULL);
     watch(2, NULL);
 }
 
-/// Whether a followed descriptor still refers to the same file.
+/// Returns true if a watched descriptor still refers to the same file.
 static int is_current(int file, struct stat *about) {
     return !kernel(SYS_fstat, file, (long)about, 0, 0, 0, 0) &&
            about->st_dev == watched[file].device && about->st_ino == watched[file].inode;
 }
 
-/// Whether the kernel set the modification time since the last look. A stamp, perhaps of another
-/// process, has whole milliseconds. A time that the app chose, as `cp -p` does, lies outside the span
-/// between the two status changes.
+/// Returns true if the kernel has set the modification time since the last check. A stamp, perhaps from another
+/// process, has whole milliseconds. A time that the app chose, as `cp -p` does, is not between the previous and
+/// the current change time.
 static int was_written(const struct watched *entry, const struct stat *about) {
     int64_t modified = ns_of(about->st_mtim), changed = ns_of(about->st_ctim);
     if (modified == entry->modified || modified < entry->changed || modified > changed) return 0;
@@ -119,7 +121,8 @@ static enum outcome check(int file) {
     return has_time ? STAMPED : UNCHANGED;
 }
 
-/// Stale entries stay: the child of a `vfork` closes its descriptors in its parent's memory.
+/// Keeps a stale entry, because the child of a `vfork` closes its descriptors while it shares its parent's
+/// memory.
 void settle(int file) {
     if (is_watched(file)) check(file);
 }
@@ -154,7 +157,8 @@ int release_stream(FILE *stream) {
     return error;
 }
 
-/// The C library flushes its streams after the last destructor, too late to stamp them.
+/// Flushes and stamps the watched files at exit. The C library flushes its streams only after the last
+/// destructor, which is too late to stamp them.
 __attribute__((destructor)) static void settle_at_exit(void) {
     for (int file = next_watched(0); file >= 0; file = next_watched(file + 1)) {
         struct stat about;

@@ -26,7 +26,8 @@ static const int64_t FIRST_SECOND = 1LL << 33;
 
 static uint64_t number_from(uint64_t hash) { return (hash >> (64 - NS_BITS - SECOND_BITS)) + 1; }
 
-/// The page, if the app was started under behavior V2. Numbers must not change while it runs.
+/// Returns the page if the app was started with behavior V2 or later. An upgrade must not change the numbers of
+/// a running app.
 static struct page *numbering(void) {
     struct page *page = shared_with(AGREED_FILES);
     return page && page->files.origin[0] ? page : NULL;
@@ -65,7 +66,8 @@ static int keeps_numbers(int file) {
 
 // ---- Files that are being created ----
 
-/// The lock is the time at which it was taken, and expires: its holder may have been killed.
+/// The lock's value is the time at which it was taken. The lock expires after 1 s, because its holder may have
+/// been killed.
 int64_t lock_creation(void) {
     struct page *page = numbering();
     while (page) {

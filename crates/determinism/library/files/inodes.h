@@ -1,6 +1,6 @@
-// Behavior V2: files have the same device and inode numbers on every replica.
+// Gives files the same device and inode numbers on every replica, from behavior V2 on.
 //
-// Under V1 none of these functions has an effect. None changes `errno`.
+// In behavior V1 none of these functions has an effect. None changes `errno`.
 #pragma once
 #include <stdint.h>
 #include <time.h>
@@ -15,18 +15,21 @@ struct place {
     int flags;
 };
 
-/// The agreed number of a file with that access time on disk, or 0 if it keeps the kernel's.
+/// Returns the agreed inode number of a file whose access time on disk is `accessed`, or 0 if the file keeps
+/// the kernel's number.
 uint64_t agreed_inode(struct place place, struct timespec accessed);
 
 /// Numbers a file that the app has just created in the directory `parent`.
 void number_new_file(struct place place, struct place parent);
 
-/// The same from a secret of the caller's, so that it does not count among the files of its directory.
+/// Like `number_new_file`, but derives the number from `secret`, so that the file does not count among those
+/// created in its directory.
 void number_new_file_by(struct place place, uint64_t secret);
 
 /// Stores a file's present number, so that it no longer depends on the path.
 void pin_inode(struct place place);
 
-/// Keeps other threads from seeing a new file before it has its number. Returns a token, or 0.
+/// Takes the lock that keeps other threads from seeing a new file before it has its number. Returns the token
+/// for `unlock_creation`, or 0 if files are not numbered.
 int64_t lock_creation(void);
 void unlock_creation(int64_t token);

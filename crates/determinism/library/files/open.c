@@ -1,4 +1,5 @@
-// Opens, duplicates and closes descriptors and streams, and notes what they refer to.
+// Replaces the functions that open, duplicate and close descriptors and streams. They number, stamp and watch
+// the files, and recognize random devices.
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -86,7 +87,8 @@ WRAP(int, creat, const char *path, int mode) {
 }
 WRAP(int, creat64, const char *path, int mode) { return wrap_creat(path, mode); }
 
-// What compilers make of `open` without a mode, with _FORTIFY_SOURCE. V1 does not see these.
+// With _FORTIFY_SOURCE, compilers call these for an `open` without a mode. Behavior V1 passes them on
+// unchanged.
 WRAP(int, __openat_2, int at, const char *path, int flags) {
     __auto_type original = ORIGINAL(__openat_2);
     return original && !shared_with(AGREED_FILES) ? original(at, path, flags) : wrap_openat(at, path, flags, 0);

@@ -1,4 +1,5 @@
-// Behavior V2: directory entries have the inode numbers that `lstat` reports.
+// Replaces the functions that list a directory, so that its entries have the inode numbers that `lstat`
+// reports. This applies from behavior V2 on.
 #include <dirent.h>
 #include <fcntl.h>
 

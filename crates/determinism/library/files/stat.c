@@ -1,5 +1,7 @@
-// The `stat` family. The kernel sets a file's access, change and birth times by its own clock, so under
-// behavior V2 all three read as the modification time. Device and inode numbers are the agreed ones.
+// Replaces the `stat` family, to report the agreed times and the agreed device and inode numbers.
+//
+// The kernel sets a file's access, change and birth times by its own clock, so from behavior V2 on all three
+// are reported as equal to the modification time.
 #include <fcntl.h>
 #include <sys/sysmacros.h>
 
@@ -64,8 +66,8 @@ static int by_kernel(struct place place, struct stat *about) {
 
 #define AT(...) ((struct place){__VA_ARGS__})
 
-/// glibc has the plain names since 2.33, and the `__x` names for programs built before. `by_kernel`
-/// serves a program that finds ours where the C library has none.
+/// glibc has the plain names since 2.33, and the `__x` names for programs built before. `by_kernel` is the
+/// fallback if a program finds the replacement of a function that its C library lacks.
 #define STATUS(name, arguments, place, ...)                                                     \
     WRAP(int, name, __VA_ARGS__) {                                                              \
         __auto_type original = ORIGINAL(name);                                                  \

@@ -1,4 +1,5 @@
-// Behavior V2: every file system with a size reports 1 TiB, half of it free.
+// Replaces `statfs` and `statvfs`. From behavior V2 on, every file system with a size reports 1 TiB, half of it
+// free.
 #include <string.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>

@@ -1,9 +1,9 @@
-// Temporary files. The C library draws their names by functions that nobody can replace, so under
-// behavior V6 they are chosen here.
+// Replaces the functions that create temporary files. The C library draws their names through internal calls,
+// which cannot be replaced, so from behavior V6 on this file chooses the names.
 //
-// A name depends on the request's key, the last part of the template, how often the request has used
-// that template, and the attempt. So neither a file that only some replicas make, nor a name that is
-// taken on only some, changes a random number or a name from another template.
+// A name depends on the request's key, the last part of the template, how often the request has used that
+// template, and the attempt. So neither a file that only some replicas make, nor a name that is taken on only
+// some, changes a random number or a name from another template.
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +24,8 @@ struct use {
     uint32_t template, count;
 };
 
-/// A slot has a template's hash above its count. Once all are taken, further templates share a count.
+/// Returns how often this request has already used a template. A slot has a template's hash above its count.
+/// Once all slots are taken, further templates share a count.
 static uint32_t count_use(struct page *page, uint32_t template) {
     for (uint32_t i = 0; i < TEMPLATES; i++) {
         uint64_t *slot = (uint64_t *)&page->templates[(template + i) % TEMPLATES], held = 0;
@@ -39,8 +40,8 @@ static long inspect(const char *path, struct stat *about, int flags) {
     return kernel(SYS_newfstatat, AT_FDCWD, (long)path, (long)about, flags, 0, 0);
 }
 
-/// Whether a path is in a directory such as /tmp, although the app has another as its own. Replicas on
-/// one machine would use the same names there, and remove or overwrite each other's files.
+/// Returns true if `path` is in a sticky directory, such as /tmp, and TMPDIR names another directory. Replicas
+/// on one machine would use the same names there, and remove or overwrite each other's files.
 static int is_shared(const char *path) {
     const char *own_path = getenv("TMPDIR");
     char parent[parent_size(path)];
@@ -62,8 +63,8 @@ static struct use use_of(char *path, int suffix) {
     return (struct use){page, letters, template, count_use(page, template)};
 }
 
-/// Step 0 gives the inode number, and the others a name each. The high bit keeps these subjects apart
-/// from those of inodes.c and runtimes/java.c.
+/// Step 0 gives the inode number, and each later step gives a name. Bit 62 keeps these arguments of `derive`
+/// apart from those of inodes.c and runtimes/java.c.
 static uint64_t secret_of(struct use use, uint32_t step) {
     return derive(use.page, 1ULL << 62 | (uint64_t)step << 32 | use.template, use.count);
 }
@@ -121,7 +122,7 @@ WRAP(char *, mkdtemp, char *path) {
     return path;
 }
 
-// ---- Names alone ----
+// ---- Functions that only return a name ----
 
 static long claim_name(const char *path, int flags) {
     struct stat about;

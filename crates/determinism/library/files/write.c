@@ -1,5 +1,6 @@
-// Stamps a file right after the common kinds of write, so that other processes see the agreed time
-// while it is still open. Also gives the agreed time to a program that sets a file's time to "now".
+// Replaces the functions that write to a file or set its times. A file gets the agreed time right after a
+// write, so that other processes see that time while the file is open, and also when the app sets its time to
+// "now".
 #include <fcntl.h>
 #include <sys/time.h>
 #include <utime.h>
@@ -51,7 +52,7 @@ long set_times(struct place place, const struct timespec *times) {
                     : kernel(SYS_fstat, at, (long)&about, 0, 0, 0, 0);
     }
     long result = kernel(SYS_utimensat, at, path, (long)kept, place.flags, 0, 0);
-    // Who does not own a file may still set both of its times to "now".
+    // A user who does not own a file may still set both of its times to "now".
     if (result == -EPERM) result = kernel(SYS_utimensat, at, path, (long)times, place.flags, 0, 0);
     if (!result && kept[1].tv_nsec == UTIME_NOW) stamp_path(at, place.path, place.flags);
     return result;

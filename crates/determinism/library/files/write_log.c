@@ -14,7 +14,7 @@
 
 enum { SLOTS = 256, SLOT_BYTES = 1024 };
 
-/// A copy, since some servers overwrite their environment with a process title.
+/// A copy of the table's path, since some servers overwrite their environment with a process title.
 static char table[SLOT_BYTES];
 
 __attribute__((constructor)) static void find_table(void) {

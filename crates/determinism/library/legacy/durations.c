@@ -1,17 +1,18 @@
-// With agreed timing before behavior V6, the monotonic clock stands still during a request, and
-// moves for one thread by the timeout of each of its waits that expires.
+// Implements the monotonic clock of agreed timing before behavior V6. The clock is frozen during a request, and
+// advances for one thread by the timeout of each of that thread's waits that expires.
 //
-// A clock for all threads would also move with the timers of the others, which differ between replicas.
+// One clock for all threads would also advance with the timers of other threads, which differ between replicas.
 #include "durations.h"
 
 #include "../common/nanoseconds.h"
 #include "../process/real_clock.h"
 #include "../process/shared_page.h"
 
-/// The clock then shows the real time, so that a wait which the library does not see ends too.
+/// After this time in one request, the clock shows the real time, so that a wait which the library does not see
+/// ends too.
 static const int64_t STANDS = 3 * (int64_t)NS_PER_S;
 
-/// So does that of a thread which reads it this often without a wait.
+/// A thread that reads the clock this often without a wait also sees the real time.
 enum { MAX_READINGS = 100000 };
 
 enum { TAG_BITS = 24 };
@@ -23,15 +24,16 @@ static _Atomic uint64_t first_reading;
 
 static __thread __attribute__((tls_model("initial-exec"))) struct {
     uint64_t request;
-    int64_t began, waited; // its clock shows the sum
+    int64_t began, waited; // the thread's clock shows the sum
     int64_t shown;         // the latest reading
-    int64_t remaining;     // by its clock, until the deadline of the current wait
+    int64_t remaining;     // until the deadline of the current wait, by the thread's clock
     int readings;
 } thread;
 
 void agree_on_durations(void) { is_enabled = 1; }
 
-/// Rounded up, so that no earlier reading is later.
+/// Returns the time of the first reading in this request. It is rounded up to a millisecond, so that no earlier
+/// reading is later.
 static int64_t beginning(uint64_t request, int64_t real) {
     const uint64_t mask = (1 << TAG_BITS) - 1;
     uint64_t seen = first_reading, ours = (uint64_t)(real / NS_PER_MS + 1) << TAG_BITS | (request & mask);
@@ -61,7 +63,7 @@ static int64_t shown(int64_t real) {
 
 void show_monotonic(struct timespec *reading) {
     if (!is_enabled) return;
-    // The coarse clock lags, and must not decide where the precise one stands.
+    // Always read the precise clock. The coarse one lags, and must not decide where the clock is frozen.
     *reading = to_timespec(shown(real_ns(CLOCK_MONOTONIC)));
     if (thread.readings < MAX_READINGS) thread.readings++;
 }
@@ -74,8 +76,8 @@ struct timespec after_duration(const struct timespec *deadline) {
     return to_timespec(real + thread.remaining);
 }
 
-/// Its expiry arrives as an event. A loop that sets it again until the clock has moved would go on for
-/// as long as the clock stands.
+/// A timer's expiry arrives as an event, not as an expired wait. A loop that sets the timer again until the
+/// clock has advanced would continue for as long as the clock is frozen.
 void release_durations(void) {
     if (is_enabled && stands(real_ns(CLOCK_MONOTONIC))) thread.readings = MAX_READINGS;
 }

@@ -1,4 +1,4 @@
-// The monotonic clock with agreed timing, before behavior version 6. Later versions use time/monotonic.h.
+// Declares the monotonic clock of agreed timing before behavior V6. Later versions use time/monotonic.h.
 #pragma once
 #include <stdint.h>
 #include <time.h>

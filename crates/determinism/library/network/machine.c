@@ -1,5 +1,8 @@
-// Shows the app the ports and the host name of common/machine.h and common/upstreams.h, and passes its connections to
-// common/outbound.h and common/reader.h.
+// Replaces the socket functions and the host name, so that the app sees the same ports and host name on every
+// replica.
+//
+// Each connection and message must also pass the checks of common/outbound.h and common/reader.h, where they
+// apply.
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
@@ -15,7 +18,8 @@
 
 extern char **environ;
 
-/// Read at the start, since some servers overwrite their environment with a process title.
+/// The app's ports. They are read at the start, since some servers overwrite their environment with a process
+/// title.
 static struct ports ports;
 
 __attribute__((constructor)) static void find_machine(void) {

@@ -1,4 +1,4 @@
-// Remembers what `getaddrinfo` returns, so that a connection is reported with the name of its host.
+// Replaces `getaddrinfo` and remembers its results, so that a connection is reported with the name of its host.
 #include "resolved_names.h"
 
 #include <netdb.h>

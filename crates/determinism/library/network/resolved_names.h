@@ -1,4 +1,4 @@
-// The host names that this process has resolved.
+// Looks up the host names that this process has resolved.
 #pragma once
 #include <stdint.h>
 

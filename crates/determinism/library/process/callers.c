@@ -1,4 +1,4 @@
-// Examines the program or library that a call has come from.
+// Finds the loaded program or library that contains an address, and examines its segments.
 #include "callers.h"
 
 #include <link.h>
@@ -23,7 +23,7 @@ static int visit(struct dl_phdr_info *object, size_t size, void *argument) {
     return 0;
 }
 
-/// It has no parts if no object has that address.
+/// Returns the loaded object that contains `address`, or one without segments if there is none.
 static struct dl_phdr_info object_at(void *address) {
     struct search search = {.address = (uintptr_t)address};
     dl_iterate_phdr(visit, &search);
@@ -32,7 +32,7 @@ static struct dl_phdr_info object_at(void *address) {
 
 int object_has_text(void *caller, const char *text) {
     struct dl_phdr_info object = object_at(caller);
-    // Constants are usually in the last part that is not writable.
+    // Constants are usually in the last segment that is not writable.
     for (int i = object.dlpi_phnum - 1; i >= 0; i--) {
         const Elf64_Phdr *part = &object.dlpi_phdr[i];
         if (part->p_type != PT_LOAD || (part->p_flags & (PF_R | PF_W)) != PF_R) continue;

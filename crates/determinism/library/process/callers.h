@@ -1,11 +1,12 @@
 // Examines the program or library that a call has come from.
 #pragma once
 
-/// Whether the constants of the program or library with the code at `caller` contain a text.
+/// Returns true if the read-only data of the program or library that contains the address `caller` has `text`.
 int object_has_text(void *caller, const char *text);
 
-/// Whether that program or library exports a function.
+/// Returns true if the program or library that contains `caller` exports the function `name`.
 int object_exports(void *caller, const char *name);
 
-/// This thread's thread-local variables in that program or library, with their size, or NULL.
+/// Returns this thread's thread-local storage in the program or library that contains `caller`, and stores its
+/// size. Returns NULL if there is none.
 void *thread_storage(void *caller, unsigned long *size);

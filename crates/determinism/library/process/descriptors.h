@@ -1,5 +1,5 @@
-// The size of the tables that have an entry for each descriptor.
+// Defines the size of the tables that have an entry for each descriptor.
 #pragma once
 
-/// Descriptors from here on are not followed.
+/// The library keeps no state for descriptors with this number or a higher one.
 enum { MAX_DESCRIPTORS = 65536 };

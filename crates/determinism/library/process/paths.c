@@ -1,3 +1,4 @@
+// Finds the path of a descriptor and the parent of a path, and hashes relative paths.
 #include "paths.h"
 
 #include <fcntl.h>
@@ -17,7 +18,7 @@ long path_of(int file, char *path, long size) {
     return length;
 }
 
-/// Includes the last slash; 0 for a path without a directory part.
+/// Returns the length of a path's directory part, including its last slash, or 0 if it has no such part.
 static size_t parent_length(const char *path) {
     size_t length = strnlen(path, PATH_MAX);
     while (length && path[length - 1] == '/') length--;

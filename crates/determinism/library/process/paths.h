@@ -1,4 +1,4 @@
-// Operations on paths. None changes `errno`.
+// Provides operations on paths. None changes `errno`.
 #pragma once
 #include <limits.h>
 #include <stddef.h>
@@ -11,5 +11,5 @@ long path_of(int file, char *path, long size);
 void parent_of(const char *path, char *parent);
 size_t parent_size(const char *path);
 
-/// A hash of the way from the directory `origin` to `path`. Both are canonical absolute paths.
+/// Returns a hash of `path` relative to the directory `origin`. Both are canonical absolute paths.
 uint64_t hash_relative(const char *origin, const char *path);

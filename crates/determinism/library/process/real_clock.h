@@ -1,4 +1,4 @@
-// Reads the kernel's clocks, which the app may not see.
+// Reads the kernel's clocks, for the library's own use.
 #pragma once
 #include <stdint.h>
 #include <time.h>

@@ -2,10 +2,11 @@
 #pragma once
 #include "../common/page.h"
 
-/// The page, or NULL for a program that has none. Takes it into use at the first call.
+/// Returns the page, or NULL if this process does not belong to an app. The first call maps the page.
 struct page *shared(void);
 
-/// The page if the service has a feature of `behavior.h`, else NULL.
+/// Returns the page if the service's behavior version has `feature`, one of common/behavior.h. Otherwise
+/// returns NULL.
 static inline struct page *shared_with(uint64_t feature) {
     struct page *page = shared();
     return page && HAS(page->behavior, feature) ? page : NULL;

@@ -21,7 +21,7 @@ struct table {
 
 struct search {
     const char *name;
-    int skipping;         // until this library has been passed
+    int skipping;         // skip the objects up to and including this library
     int any_version;      // also accept versions that are kept only for old programs
     const Elf64_Sym *symbol;
     uintptr_t base;
@@ -155,8 +155,8 @@ const char *own_path(void) {
     return dl_iterate_phdr(is_own, &path) ? path : NULL;
 }
 
-/// PHP loads extensions so that they see the C library before this one. It must stay a tail call:
-/// the C library looks at who called.
+/// Removes RTLD_DEEPBIND, with which PHP's extensions would see the C library before this library. The call
+/// must stay a tail call, because the C library looks at the caller's address.
 WRAP(void *, dlopen, const char *path, int flags) {
     enum { DEEPBIND = 8 };
     __auto_type original = ORIGINAL(dlopen);

@@ -24,7 +24,7 @@ void resolve_all(void);
 /// The first definition of a function in the process, or NULL.
 void *find_anywhere(const char *name);
 
-/// The same for a variable, with its size.
+/// Like `find_anywhere`, for a variable. Also stores the variable's size.
 void *find_variable(const char *name, unsigned long *size);
 
 /// Whether one loaded object defines a function.

@@ -1,5 +1,8 @@
-// The replicas' kernels pick different workers for a request, and workers differ in what they have drawn
-// and remembered. This only reports them, in every behavior version, and changes nothing that the app sees.
+// Detects and reports an app with several worker processes, in every behavior version. Nothing that the app
+// sees changes.
+//
+// The replicas' kernels pick different workers for a request, and workers differ in what they have drawn and
+// remembered.
 #include "workers.h"
 
 #include <fcntl.h>
@@ -14,8 +17,9 @@ static struct record {
 
 void watch_workers(const char *path) { record = map_beside(path, ".workers", sizeof *record); }
 
-/// Finds workers that have a socket each, or get connections from their master. One that replaces
-/// another, or serves a single connection, never has a turn after another's.
+/// Detects workers that have a socket each, or get connections from their master: a process reads a request
+/// again after another process has read one. That never happens to a worker that replaces another, or serves a
+/// single connection.
 void note_turn(struct page *page) {
     static _Atomic uint64_t own_turn;
     if (!record) return;
@@ -25,8 +29,9 @@ void note_turn(struct page *page) {
     if (record->are_several) note_drift(page, DRIFT_WORKERS);
 }
 
-/// Finds workers that share a socket, also behind a proxy. Each leaves a lock on it, which no child
-/// inherits and which ends with its process. No app locks that byte, should the descriptor be a file's.
+/// Detects workers that share a listening socket, also behind a proxy. Each worker takes a lock on the socket,
+/// which no child inherits and which ends with its process. The lock is on a byte that no app locks, in case
+/// the descriptor is a file.
 void note_acceptor(struct page *page, int listener) {
     if (!page || !record || record->are_several) return;
     struct flock lock = {.l_type = F_RDLCK, .l_start = INT64_MAX - 1, .l_len = 1};

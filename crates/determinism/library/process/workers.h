@@ -2,10 +2,10 @@
 #pragma once
 #include "../common/page.h"
 
-/// Maps the record beside the page at `path`, if there is one.
+/// Maps `PAGE.workers` for the page at `path`, if that file exists.
 void watch_workers(const char *path);
 
-/// This process is the first to have read the running request.
+/// Records that this process is the first to have read the running request.
 void note_turn(struct page *page);
 
 /// Records that this process is about to call `accept`. `page` may be NULL.

@@ -31,13 +31,14 @@ int is_random_device(int file) { return is_in_range(file) && devices[file] && is
 
 // ---- In a chroot ----
 
-/// High enough that the app's own descriptors keep their numbers, and below the usual limit.
+/// The lowest descriptor for the kept device. It is high enough that the app's own descriptors keep their
+/// numbers, and below the usual limit.
 enum { KEPT_FROM = 1000 };
 
 static int is_jailed, kept = -1;
 
-/// Behavior V6: a chroot rarely has the device. Programs such as SQLite then make their seed from the
-/// time and the process ID, so the device is kept open for them.
+/// Behavior V6: keeps /dev/urandom open, because a chroot rarely has that device. Programs such as SQLite would
+/// then make their seed from the time and the process ID.
 WRAP(int, chroot, const char *path) {
     if (!shared_with(ALL_DEVICES)) return ORIGINAL(chroot)(path);
     if (!is_random(kept)) {
@@ -50,7 +51,8 @@ WRAP(int, chroot, const char *path) {
     return result;
 }
 
-/// Follows an `open` that failed. Returns a new descriptor of the kept device if the path names that.
+/// Call after `open` has failed. Returns a new descriptor of the kept device if `path` names a random device,
+/// or else -1.
 static int open_kept(const char *path, int flags) {
     if (!is_jailed || errno == EFAULT || flags & (O_WRONLY | O_RDWR)) return -1;
     if (strcmp(path, "/dev/urandom") && strcmp(path, "/dev/random")) return -1;
@@ -62,7 +64,7 @@ static int open_kept(const char *path, int flags) {
 
 // ---- Descriptors ----
 
-/// Only some paths are worth a system call.
+/// To save a system call, checks the device number only if the path looks like that of a random device.
 int note_device(int file, const char *path, int flags) {
     if (file < 0) file = open_kept(path, flags);
     if (!is_in_range(file)) return file;
@@ -71,7 +73,8 @@ int note_device(int file, const char *path, int flags) {
     return file;
 }
 
-/// It never clears an entry: the child of a `vfork` moves descriptors in its parent's memory.
+/// Never clears an entry, because the child of a `vfork` duplicates descriptors while it shares its parent's
+/// memory.
 void note_unnamed_device(int file) {
     if (shared_with(ALL_DEVICES) && is_in_range(file) && is_random(file)) devices[file] = 1;
 }
@@ -83,15 +86,17 @@ void note_inherited_devices(void) {
 
 // ---- Streams ----
 
-/// The C library reads its streams by functions that nobody can replace.
+/// The read function of a replacement stream. The C library reads an ordinary stream through internal calls,
+/// which cannot be replaced.
 static ssize_t fill(void *unused, char *buffer, size_t length) {
     (void)unused;
     draw(shared(), buffer, length);
     return length;
 }
 
-/// Behavior V6: the stream on the device stays open behind its replacement, because C++ takes the
-/// descriptor from a stream and reads that. Further replacements have no descriptor.
+/// Behavior V6: maps each replacement stream to the original stream on the device, which stays open, because
+/// C++ takes the descriptor from a stream and reads that. Replacements that do not fit in this table have no
+/// descriptor.
 static struct replaced {
     FILE *device, *_Atomic replacement;
 } replaced[64];

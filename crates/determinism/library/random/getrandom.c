@@ -17,7 +17,7 @@ PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
     enum { INSECURE = 4 };
     struct page *page = shared();
     if (page && buffer) {
-        // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
+        // Behavior V3: Rust seeds hash maps with this flag, once in each thread that a pool happens to start.
         int is_hash_seed = flags & INSECURE && HAS(page->behavior, RUNTIME_GENERATORS) && is_secondary();
         if (is_hash_seed) take_bytes(present(page), 1, buffer, length);
         else draw(page, buffer, length);
@@ -43,19 +43,19 @@ PUBLIC uint32_t arc4random(void) {
 
 PUBLIC uint32_t arc4random_uniform(uint32_t bound) { return (uint64_t)arc4random() * bound >> 32; }
 
-// ---- OpenSSL's ----
+// ---- OpenSSL's functions ----
 
 PUBLIC int RAND_bytes(unsigned char *buffer, int length) {
     return length >= 0 && getrandom(buffer, length, 0) == length;
 }
 PUBLIC int RAND_priv_bytes(unsigned char *buffer, int length) { return RAND_bytes(buffer, length); }
 
-// ---- Other runtimes' ----
+// ---- The functions of other runtimes ----
 
 /// Behavior V3: `std::random_device` of libstdc++, which would ask the processor.
 WRAP(unsigned, _ZNSt13random_device9_M_getvalEv, void *device) {
     return shared_with(RUNTIME_GENERATORS) ? arc4random() : ORIGINAL(_ZNSt13random_device9_M_getvalEv)(device);
 }
 
-/// From this Java makes the order of `Map.of` and `Set.of`; from the clock if it is 0.
+/// Java derives the order of `Map.of` and `Set.of` from this seed, or from the clock if the seed is 0.
 PUBLIC int64_t JVM_GetRandomSeedForDumping(void) { return shared() ? 1 : 0; }

@@ -1,4 +1,4 @@
-// The replacement of OpenSSL's `RAND_bytes`, for the code that hands it to a runtime.
+// Declares the replacement of OpenSSL's `RAND_bytes`, for the code that passes it to a runtime.
 #pragma once
 
 int RAND_bytes(unsigned char *buffer, int length);

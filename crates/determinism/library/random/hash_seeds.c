@@ -1,8 +1,9 @@
-// Rust draws the keys of its hash maps once in each thread, keeps them in a thread-local variable, and
-// adds 1 to the first key for each new map. The order of a map thus depends on which thread of a pool
-// has served which requests. So a secondary thread that reads a request gets keys from that request. A
-// map that exists has its own copy. Other threads keep their keys: a worker that runs beside the
-// requests meets other ones in a replay.
+// Replaces the keys of Rust's hash maps in a secondary thread that reads a request.
+//
+// Rust draws these keys once in each thread, keeps them in a thread-local variable, and adds 1 to the first key
+// for each new map. The order of a map thus depends on which thread of a pool has served which requests. An
+// existing map has its own copy of the keys. Threads that read no request keep their keys, because a background
+// worker runs beside different requests in a replay.
 #include "hash_seeds.h"
 
 #include <string.h>
@@ -13,11 +14,11 @@
 enum { MAX_OBJECTS = 8 };
 
 static __thread __attribute__((tls_model("initial-exec"))) struct {
-    uint64_t request; // the last one that it has read
-    /// Its variables in each program or library that has Rust's standard library.
+    uint64_t request; // the last request that this thread has read
+    /// This thread's thread-local storage in each program or library that contains Rust's standard library.
     struct seeded {
         uint64_t *storage, *end;
-        uint64_t keys[2]; // as last given
+        uint64_t keys[2]; // as this library last set them
     } objects[MAX_OBJECTS];
     int count;
 } thread;
@@ -26,7 +27,8 @@ static void derive_keys(struct page *page, uint64_t keys[2]) {
     for (int i = 0; i < 2; i++) keys[i] = derive(page, UINT64_MAX, i);
 }
 
-/// Other callers must not get the same bytes twice.
+/// Returns true if `caller` is in Rust code. Derived keys repeat within a request, so no other caller may get
+/// them.
 static int is_rust(void *caller) {
     static void *_Atomic known;
     if (caller != known && !object_has_text(caller, "RUST_BACKTRACE")) return 0;
@@ -45,7 +47,8 @@ void note_hash_seed(struct page *page, void *buffer, size_t length, void *caller
     thread.objects[thread.count++] = new;
 }
 
-/// The variable is recognized by its value, of which 96 secret bits must match.
+/// Finds Rust's thread-local variable by its value, of which 96 secret bits must match, and stores new keys in
+/// it.
 static void replace_keys(struct page *page, struct seeded *object) {
     for (uint64_t *at = object->storage; at + 1 < object->end; at++) {
         if (at[1] != object->keys[1] || at[0] - object->keys[0] > UINT32_MAX) continue;

@@ -1,4 +1,5 @@
-// All that a program takes for random: one stream of ChaCha20 for each request.
+// Selects the stream of random bytes for each draw, and draws from it. All streams are ChaCha20 with the key of
+// the running request.
 #include "streams.h"
 
 #include "../common/chacha.h"
@@ -21,11 +22,12 @@ int is_secondary(void) {
     return !is_main && kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
 }
 
-/// Behavior V2: secondary threads share a second stream, so that what the main thread draws does not
-/// depend on their timing. During a request this holds for Node.js only: in other runtimes the main
-/// thread may be one of several that take turns to handle requests.
-/// In Go it never holds, because a goroutine moves between threads.
-/// Behavior V3: during a request, threads that run on a timer use it too.
+/// Behavior V2: secondary threads share the side stream, so that what the main thread draws does not depend on
+/// their timing. During a request only Node.js keeps that separation: in other runtimes the main thread may be
+/// one of several that take turns to handle requests. Go never uses the side stream, because a goroutine moves
+/// between threads.
+///
+/// Behavior V3: during a request, threads that run on a timer use the side stream too.
 int uses_side_stream(struct page *page) {
     if (!HAS(page->behavior, SECONDARY_THREADS) || is_go) return 0;
     if (page->starting || is_node) return is_secondary();
@@ -39,8 +41,9 @@ uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
     return (uint64_t)words[0] << 32 | words[1];
 }
 
-/// Behavior V3: a library may draw a seed or an ID once in each thread, and so only on the replicas
-/// whose pool has picked a new one. With a stream for each length, that leaves other draws alone.
+/// Behavior V3: draws from the stream for one length. A library may draw a seed or an ID once in each thread,
+/// and so only on the replicas whose pool has picked a new thread. With a stream for each length, such a draw
+/// does not shift draws of other lengths.
 static void take_from(struct page *page, uint64_t stream, void *buffer, size_t length) {
     int is_starting = page->starting, place = page->running & 1;
     struct moment *now = is_starting ? &page->start : &page->requests[place];
@@ -50,7 +53,8 @@ static void take_from(struct page *page, uint64_t stream, void *buffer, size_t l
     copy_blocks(now, BY_LENGTH | stream << 48 | counter, buffer, length);
 }
 
-/// Node.js and CPython have no generator for each thread, and Go has the launcher's streams.
+/// Node.js, CPython and Go use no stream per length. The first two have no generator for each thread, and Go
+/// has the launcher's streams.
 void draw(struct page *page, void *buffer, size_t length) {
     int is_side = uses_side_stream(page);
     if (is_side || !HAS(page->behavior, RANDOM_PER_LENGTH) || is_node || is_python || is_go)
@@ -59,7 +63,7 @@ void draw(struct page *page, void *buffer, size_t length) {
         take_from(page, length < LENGTH_STREAMS ? length : 0, buffer, length);
 }
 
-/// These are the streams of the lengths from 49 to 63 bytes, which apps rarely draw.
+/// Uses the streams for the lengths from 49 to 63 bytes, which apps rarely draw.
 void draw_apart(struct page *page, void *buffer, size_t length) {
     enum { FIRST_STREAM = 49 };
     if (uses_side_stream(page)) take_bytes(present(page), 1, buffer, length);

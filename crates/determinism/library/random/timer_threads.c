@@ -1,7 +1,9 @@
-// A timer fires at other moments on each replica, so what its thread draws must not shift what the
-// request draws. Taking a handler for a timer would be worse, so only this counts as one: a thread
-// that has blocked in nothing but expired waits since before the request. The kernel's count of
-// context switches shows that, however a runtime parks its threads.
+// Recognizes a thread that runs on a timer. A timer fires at different moments on each replica, so what its
+// thread draws must not shift what the request draws.
+//
+// Mistaking a handler for a timer would be worse than the reverse. So a thread counts as a timer only if, since
+// before the request, it has blocked only in waits that expired. The kernel's count of context switches shows
+// that, however a runtime parks its threads.
 #include "timer_threads.h"
 
 #include <sys/resource.h>
@@ -9,15 +11,15 @@
 #include "../common/system.h"
 #include "../process/shared_page.h"
 
-/// The timeout of a pool's worker can expire just as it gets work. So a thread that has lately drawn
-/// more often for requests than for timers, by this much, is no timer.
+/// The timeout of a pool's worker can expire just as it gets work. So `habit` counts a thread's recent requests
+/// with draws, minus its timer expiries with draws, and a thread whose count reaches WORKER is not a timer.
 enum { WORKER = 2, MAX_HABIT = 8 };
 
 static __thread __attribute__((tls_model("initial-exec"))) struct {
     int has_read_request, has_expired, has_ticked, habit;
     long switches;     // at the end of the last expired wait
-    uint64_t woken_in; // the last request in which it was found to have blocked otherwise
-    uint64_t served;   // the last request for which it has drawn
+    uint64_t woken_in; // the last request in which the thread blocked in something other than an expired wait
+    uint64_t served;   // the last request for which the thread has drawn
 } thread;
 
 static long voluntary_switches(void) {

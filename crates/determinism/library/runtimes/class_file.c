@@ -1,3 +1,4 @@
+// Copies a Java class file, and makes one method native or replaces one text constant in the copy.
 #include "class_file.h"
 
 #include <string.h>
@@ -73,7 +74,8 @@ static void copy_constants(struct copier *copier, const struct class_change *cha
     }
 }
 
-/// A method's code is one of its attributes. A native method needs none of the others.
+/// Copies the fields or the methods. The changed method loses all its attributes: one is its code, and a native
+/// method needs none of the others.
 static void copy_members(struct copier *copier, int are_methods) {
     for (unsigned left = copy_number(copier, 2); left && !copier->has_failed; left--) {
         unsigned flags = take_number(copier, 2), name = take_number(copier, 2);

@@ -1,4 +1,5 @@
-// Behavior V3: replaces functions that a program looks up in a library that it has loaded itself.
+// Replaces `dlsym`, to adapt the functions that a program looks up in a library that it has loaded itself. This
+// applies from behavior V3 on.
 #include <dlfcn.h>
 #include <string.h>
 
@@ -28,14 +29,15 @@ static const struct replacement *replacement_of(const char *name) {
     return NULL;
 }
 
-/// A runtime looks up a function in each extension that it loads, before the extension runs.
+/// Replaces the generator of any OpenSSL in `library`. A runtime calls `dlsym` on each extension that it loads,
+/// before the extension runs.
 static void notice_openssl(void *(*look_up)(void *, const char *), void *library) {
     void *setter = look_up(library, OPENSSL_SETTER);
     if (setter) adopt_loaded_openssl(setter);
     else LOOK_UP("dlerror", dlerror)();
 }
 
-/// Any other lookup must stay a tail call: the C library looks at who called.
+/// A lookup without a replacement must stay a tail call, because the C library looks at the caller's address.
 WRAP(void *, dlsym, void *library, const char *name) {
     __auto_type original = ORIGINAL(dlsym);
     if (!original) return NULL;

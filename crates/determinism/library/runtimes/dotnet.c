@@ -22,7 +22,7 @@ typedef int initializer(const char *program, const char *domain, int count, cons
 
 static initializer *original;
 
-/// A setting in the app's own `runtimeconfig.json` stays.
+/// Starts .NET with `settings` added. A setting in the app's own `runtimeconfig.json` takes precedence.
 static int initialize(const char *program, const char *domain, int count, const char **keys,
                       const char **values, void **host, unsigned *domain_id) {
     const char *all_keys[count + SETTINGS], *all_values[count + SETTINGS];

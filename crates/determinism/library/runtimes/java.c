@@ -24,13 +24,13 @@ enum { JVMTI_SET_EVENT_MODE = 1, JVMTI_ALLOCATE = 45, JVMTI_DEALLOCATE = 46, JVM
 
 // ---- The replacements ----
 
-/// Tells the JVMs of one app apart.
+/// A random number that distinguishes the JVMs of one app.
 static uint64_t process;
 
 enum source { FOR_SEED, FOR_THREAD_LOCAL, SOURCES };
 
-/// Libraries use these generators freely, so each has a stream that shifts no other. It is SplitMix64,
-/// as in the JDK, from a secret start.
+/// Returns the next number for a generator. Libraries use these generators freely, so each has its own stream,
+/// which shifts no other. The algorithm is SplitMix64, as in the JDK, with a secret seed.
 static int64_t next_number(enum source source) {
     enum { COUNT_BITS = 40 };
     static _Atomic uint64_t counters[2 * SOURCES];
@@ -71,8 +71,8 @@ FILLS(NativePRNG)
 FILLS(NativePRNG_00024Blocking)
 FILLS(NativePRNG_00024NonBlocking)
 
-/// The original is a digest of the free memory, the network adapters and the temporary files. It
-/// starts `SHA1PRNG` and `DRBG`.
+/// The original returns a digest of the free memory, the network adapters and the temporary files, which seeds
+/// `SHA1PRNG` and `DRBG`.
 PUBLIC void *Java_sun_security_provider_SeedGenerator_getSystemEntropy(interface java) {
     enum { DIGEST = 20 };
     void *array = CALL(void *, java, JNI_NEW_BYTES, DIGEST);
@@ -164,7 +164,8 @@ static int create(void *machine, void *java, struct arguments *given) {
     if (join(agent, "-agentpath:", own_path()) && !strchr(agent, '='))
         options[all.count++] = (struct option){agent, NULL};
     if (add_temporary_directory(temporary)) options[all.count++] = (struct option){temporary, NULL};
-    // Its counters would be in a file in /tmp that is named after the process ID, which replicas share.
+    // The JVM would keep its counters in a file in /tmp that is named after the process ID, which is the same
+    // on all replicas.
     options[all.count++] = (struct option){"-XX:+PerfDisableSharedMem", NULL};
     for (int i = 0; i < given->count; i++) options[all.count++] = given->options[i];
     // `main` runs on the thread that creates the JVM, which is not the process's first.

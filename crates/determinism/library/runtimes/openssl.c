@@ -1,5 +1,5 @@
-// OpenSSL has a generator of its own, which mixes addresses and thread IDs into the kernel's bytes.
-// Each copy of OpenSSL in the process is therefore made to ask this library for every draw.
+// Makes each copy of OpenSSL in the process ask this library for every draw. OpenSSL's own generator mixes
+// addresses and thread IDs into the kernel's bytes.
 #include "openssl.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ struct rand_method {
     int (*status)(void);
 };
 
-/// Sets the method of each copy once, so that the app may replace it.
+/// Sets the method only once for each copy of OpenSSL, so that the app can replace the method afterwards.
 static void set_method(int (*set)(const struct rand_method *), const struct rand_method *method) {
     static void *copies[16];
     for (size_t i = 0; set && i < sizeof copies / sizeof *copies; i++) {
@@ -83,13 +83,13 @@ static int describe(void *page, struct parameter *asked) {
                          : !strcmp(asked->key, "strength")    ? STRENGTH
                          : !strcmp(asked->key, "max_request") ? LONGEST_DRAW
                                                               : 0;
-        // Both processors store the low bytes first.
+        // x86-64 and arm64 are both little-endian, so a prefix of `value` is a smaller integer.
         if (value && asked->data && asked->size <= sizeof value) memcpy(asked->data, &value, asked->returned = asked->size);
     }
     return 1;
 }
 
-/// For a generator that the app creates below this one.
+/// Provides the seed for a generator that the app creates with this generator as its parent.
 static size_t lend_seed(void *page, void **seed, int bits, size_t least, size_t most) {
     size_t length = (size_t)bits / 8 > least ? (size_t)bits / 8 : least;
     if (length > most || !(*seed = malloc(length))) return 0;
@@ -124,7 +124,8 @@ static int needs_provider(void *caller) {
     return !object_exports(caller, OPENSSL_SETTER) && object_has_text(caller, "OSSL_provider_init");
 }
 
-/// Returns NULL, and leaves `file` at its start, if its text must stay as it is.
+/// Returns a stream with the text of `file` and the provider's settings. Returns NULL, with `file` rewound, if
+/// the text must stay unchanged.
 static FILE *extended(FILE *file, const char *library) {
     enum { LONGEST_FILE = 1 << 18 };
     char *text = calloc(LONGEST_FILE + 1, 1);

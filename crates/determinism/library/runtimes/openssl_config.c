@@ -34,10 +34,11 @@ int extend_openssl_config(FILE *out, const char *text, const char *library) {
     int length = sizeof OWN_SECTION - 1;
     for (const char *line = text; *line; line += strcspn(line, "\n"), line += *line != 0) {
         size_t used = strcspn(line, "#\n");
-        // Whoever chooses the providers or the generator, as for FIPS, keeps that choice.
+        // A configuration that chooses the providers or the generator, as for FIPS, or includes other files,
+        // stays unchanged.
         if (mentions(line, used, "providers") || mentions(line, used, "random") || mentions(line, used, ".include")) return 0;
         if (mentions(line, used, SETTING) && !(section = named_section(line, used, &length))) return 0;
     }
-    // Our name comes first, so that the file's own replaces it.
+    // The added `openssl_conf` comes first, so that a setting in the file overrides it.
     return fprintf(out, EXTENDED, SETTING, OWN_SECTION, text, length, section, library) > 0;
 }

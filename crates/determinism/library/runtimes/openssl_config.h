@@ -1,8 +1,8 @@
-// Behavior V8: the configuration by which OpenSSL loads this library.
+// Builds the configuration that makes OpenSSL load this library as a provider, from behavior V8 on.
 #pragma once
 #include <stdio.h>
 
-/// At most this much is added, beside the library's path and a name from the text.
+/// The most bytes that are added, apart from the library's path and one section name from the text.
 enum { OPENSSL_CONFIG_ADDED = 512 };
 
 /// Writes `text` with all its settings, and adds the provider at the path `library`. Returns 0 if the

@@ -1,4 +1,5 @@
-// Behavior V3: runtimes whose generators the C library's functions do not reach.
+// Adapts the JVM and .NET, whose generators do not draw through the C library. This applies from behavior V3
+// on.
 #pragma once
 
 /// Each takes the function that starts the runtime, and returns one to be called in its place.

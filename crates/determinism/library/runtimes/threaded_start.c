@@ -1,6 +1,8 @@
-// Threads share CPython's allocator, so a second one shifts the addresses of objects, and with them the
-// order of sets. A migration then writes another schema on each replica. This only reports the files
-// that may be affected, and changes nothing that the app sees.
+// Reports the files that CPython writes during its start while it has a second thread. Nothing that the app
+// sees changes.
+//
+// Threads share CPython's allocator, so a second thread shifts the addresses of objects, and with them the
+// order of sets. A migration then writes a different schema on each replica.
 #include "threaded_start.h"
 
 #include <fcntl.h>
@@ -17,19 +19,20 @@ enum { SLOTS = 256, SLOT_BYTES = 256, FOLLOWED = 32, PATH_BYTES = 1024, OF_THREA
 /// The content of the file `PAGE.threaded`: names by their hash. `src/threaded_start.rs` reads it.
 static char (*table)[SLOT_BYTES];
 
-/// The first files that were opened for writing, as they were then.
+/// The first files that were opened for writing, with their `stat` results at that time.
 static struct opened {
     char path[PATH_BYTES];
     struct stat about;
 } opened[FOLLOWED];
 static _Atomic unsigned count;
 
-/// A forked worker inherits this, but not the kernel's counters.
+/// A forked worker inherits these flags, but not the kernel's counts of page faults.
 static _Atomic int had_thread, is_over;
 
 void watch_threaded_start(const char *path) { table = map_beside(path, ".threaded", SLOTS * SLOT_BYTES); }
 
-/// A process's page faults include those of threads that have ended, and each faults on its new stack.
+/// Sets `had_thread` if the process has more page faults than this thread. The process's count includes threads
+/// that have ended, and every thread faults on its new stack.
 static void look_for_thread(void) {
     struct rusage all, own;
     if (kernel(SYS_getrusage, RUSAGE_SELF, (long)&all, 0, 0, 0, 0)) return;
@@ -43,7 +46,7 @@ static int is_cache(const char *path) {
     return 0;
 }
 
-/// A file that is opened for appending is taken for a log.
+/// Skips a file that is opened for appending, which is probably a log.
 void note_start_file(int file) {
     if (!table || is_over || count >= FOLLOWED || !shared()->starting) return;
     struct opened new;
@@ -81,7 +84,7 @@ void end_threaded_start(void) {
         if (has_changed(&opened[at])) record_name(opened[at].path);
 }
 
-/// A migration may be a program of its own.
+/// A migration may be a separate program, which exits without accepting a connection.
 __attribute__((destructor)) static void end_at_exit(void) {
     if (count && shared()->starting) end_threaded_start();
 }

@@ -1,4 +1,6 @@
-// The wall clock shows the agreed time. Monotonic clocks are real, but for legacy/durations.c and monotonic.c.
+// Replaces the functions that read a clock, so that the wall clock shows the agreed time.
+//
+// Monotonic clocks stay real, unless the app has agreed timing; see monotonic.c and legacy/durations.c.
 #include "clock.h"
 
 #include <sys/time.h>
@@ -13,7 +15,7 @@
 
 enum { LOOKS = 1000000, LOOKS_PER_MS = 1000 };
 
-/// For how many ms the request has run beyond the time that it may take.
+/// Returns by how many ms the request has outlasted the time for which the clock is frozen.
 static int64_t overtime(struct moment *now) {
     int64_t at = real_ns(CLOCK_MONOTONIC_COARSE) / NS_PER_MS, first = now->first;
     if (!first) now->first = first = at;
@@ -21,9 +23,9 @@ static int64_t overtime(struct moment *now) {
     return over > 0 ? over : 0;
 }
 
-/// The clock stands still while a request runs, and moves only for a program that waits for that:
-/// after the time that a request may take, or when it polls. Behavior V1 takes a million looks for
-/// polling; V2 asks polling.c, and counts only the program's own readings.
+/// Returns the wall clock in ms. It is frozen during a request, and advances only after the request's timeout
+/// or for an app that polls it. Behavior V1 treats a million readings as polling. Later versions ask polling.c,
+/// and count only the app's own readings, for which `is_reading` is set.
 static int64_t shown(struct moment *now, int is_reading) {
     struct page *page = shared_with(CLOCK_WAITS);
     int64_t over = overtime(now);
@@ -42,7 +44,7 @@ struct moment *agreed(void) {
     return now && now->time ? now : NULL;
 }
 
-/// Replaces what the kernel shows on another clock than the wall clock.
+/// With agreed timing, replaces the kernel's reading of a monotonic clock or of processor time.
 static void show_other(clockid_t clock, struct timespec *reading) {
     int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE;
     // The clocks of other threads and processes have negative numbers.

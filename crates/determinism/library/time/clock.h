@@ -1,14 +1,14 @@
-// What the clock, the functions that wait, and the detection of polling loops share.
+// Provides the agreed time, and converts the app's deadlines to the kernel's clocks.
 #pragma once
 #include <time.h>
 
 #include "../common/page.h"
 
-/// The moment in force, or NULL where the program sees the real time.
+/// Returns the moment in force, or NULL if the app sees the real time.
 struct moment *agreed(void);
 
-/// The kernel waits by its own wall clock, so a deadline that was computed from the agreed one is
-/// moved there. One within 30 years of 1970 belongs to a monotonic clock.
+/// Converts a deadline from the agreed wall clock to the kernel's, by which the kernel waits. A deadline too
+/// early for the wall clock is treated as one of the monotonic clock.
 struct timespec real_deadline(const struct timespec *deadline);
 
 /// Moves a deadline from this thread's monotonic clock to the kernel's `clock`.

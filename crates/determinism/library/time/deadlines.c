@@ -1,5 +1,6 @@
-// Timers, and locks with a deadline. The agreed monotonic clock is years ahead of the kernel's, so a
-// deadline that reached the kernel unchanged would never pass.
+// Replaces the functions that set a timer or take a lock with a deadline, and converts that deadline.
+//
+// The agreed monotonic clock is years ahead of the kernel's, so an unconverted deadline would never pass.
 #include <pthread.h>
 
 #include "../common/nanoseconds.h"
@@ -14,7 +15,8 @@ static int is_valid(const struct timespec *time) { return time && time->tv_nsec 
 
 // ---- Timers ----
 
-/// The flag has one value for both kinds of timer.
+/// Converts a timer's absolute deadline for the kernel, and records the timer. TIMER_ABSTIME has the same value
+/// as the flag of `timerfd_settime`.
 static const struct itimerspec *from_now(const struct itimerspec *setting, int *flags, struct itimerspec *copy) {
     if (!is_monotonic_agreed() || !setting || !is_valid(&setting->it_value)) return setting;
     const struct timespec *at = &setting->it_value;
@@ -59,7 +61,8 @@ static const struct timespec *for_kernel(clockid_t clock, const struct timespec 
 
 typedef int timed_lock(void *lock, const struct timespec *deadline);
 
-/// A program may find these functions here although its C library has only those for the wall clock.
+/// Defines a lock function that takes a clock. A program finds this replacement even if its C library lacks the
+/// original, so it falls back to `timed`, which uses the wall clock.
 #define WRAP_LOCK(name, timed)                                                                \
     WRAP(int, name, void *lock, clockid_t clock, const struct timespec *deadline) {           \
         extern timed_lock like_timed;                                                         \

@@ -1,8 +1,10 @@
-// Behavior V6 with agreed timing: the monotonic clocks and the processor time do not show the machine.
+// Makes the monotonic clocks and the processor time independent of the machine. This applies with agreed
+// timing, from behavior V6 on.
 //
-// When the sidecar announces a request, the monotonic clock is set to that request's time. It then
-// moves for one thread at a time, by what that thread has waited for, until the request is long over.
-// The sidecar announces a request before it connects, so no timeout of that connection spans the step.
+// When the sidecar announces a request, the monotonic clock is set to that request's time, and a new period
+// begins. The clock then advances separately for each thread, by the time that the thread has waited, until the
+// request is long over. The sidecar announces a request before it connects, so no timeout of that connection
+// spans the step.
 #include "monotonic.h"
 
 #include "../common/nanoseconds.h"
@@ -13,19 +15,21 @@
 /// The clock counts from this time, in ms, so that it cannot be taken for the wall clock.
 static const int64_t ORIGIN = 1500000000000;
 
-/// After a response the clock stands for this long, for work that follows it. Then it runs, so that
-/// the timers of an idle app expire.
+/// After a response the clock stays frozen for this long, for work that follows the response. Then the clock
+/// runs, so that the timers of an idle app expire.
 static const int64_t AFTER_RESPONSE = 3 * (int64_t)NS_PER_S;
-/// It also runs if no request has come this long after the app's start.
+/// The clock also runs if no request has arrived this long after the app's start.
 static const int64_t LONGEST_START = 30 * (int64_t)NS_PER_S;
-/// A supervisor works for less than this when its timeout has expired.
+/// A supervisor process is assumed to work for less than this after its timeout has expired.
 static const int64_t SUPERVISING = 100 * (int64_t)NS_PER_MS;
 
-/// Python's event loop needs a clock that is past a deadline, and reads it until then. Other waits end
-/// exactly, so that their sum does not show how often a background timer has divided one.
+/// Python's event loop reads the clock until it is past a deadline, so after LATE_READINGS the clock advances
+/// by LATENESS. Other waits end exactly at their deadline, so that their sum does not show how often a
+/// background timer has split a wait.
 enum { LATE_READINGS = 1000, LATENESS = NS_PER_US };
 
-/// Each reading after so many without a wait moves the clock, so that a loop on it ends.
+/// After FREE_READINGS without a wait, each reading advances the clock by SPIN_STEP, so that a loop that polls
+/// it ends.
 enum { FREE_READINGS = 100000, SPIN_STEP = NS_PER_US };
 
 enum { ANNOUNCED, ANSWERED, TAG_BITS = 24 };
@@ -36,29 +40,30 @@ static int has_read_request, is_node;
 /// Node.js aborts if a thread's clock shows less than when that thread began.
 static __thread __attribute__((tls_model("initial-exec"))) struct {
     int64_t lowest;
-    uint64_t running_in; // the period of its first reading, if the clock ran then
+    uint64_t running_in; // the period of the thread's first reading, if the clock ran then
 } first;
 
 static __thread __attribute__((tls_model("initial-exec"))) struct thread {
     uint64_t period;
-    int64_t base, moved, spun; // its clock shows the sum; `moved` is negative while it lags
+    int64_t base, moved, spun; // the thread's clock shows the sum; `moved` is negative while the clock lags
     int64_t readings;          // since its last wait
     int has_read_head, is_early, is_at_deadline;
-    int64_t wait_began, timed_out;      // its last wait, by the kernel's clock; 0 if that did not expire
+    int64_t wait_began, timed_out;      // the start and expiry of its last wait, by the kernel's clock; 0: no expiry
     int64_t interrupted, interruptions; // a timeout, and for how long events have cut it short
-    int64_t timer_due, timer_end;       // of its latest timer, by the kernel's clock and by its own
+    int64_t timer_due, timer_end;       // when its latest timer expires, by the kernel's clock and as a value of `moved`
 } thread;
 
 static int is_start(uint64_t period) { return period & 1; }
 
-/// Identifies the start, or the last request that was announced. Never 0, which a new thread has.
+/// Returns a number that identifies the app's start, or the last request that was announced. It is never 0, the
+/// period of a new thread.
 static uint64_t current_period(void) {
     uint64_t sent = page->sent;
     return sent * 2 + 2 + (page->starting && page->running == sent);
 }
 
-/// When any process of the app first noticed an event of this period, by the kernel's clock. Returns
-/// 0 if none has, unless `real` gives the time to record.
+/// Returns when any process of the app first noticed `event` in this period, by the kernel's clock. If none
+/// has, records and returns `real`, or returns 0 if `real` is 0.
 static int64_t noticed(int event, uint64_t period, int64_t real) {
     const uint64_t mask = (1 << TAG_BITS) - 1;
     uint64_t seen = page->noticed[event], ours = (uint64_t)(real / NS_PER_MS) << TAG_BITS | (period & mask);
@@ -82,21 +87,21 @@ static int enter_period(int64_t real) {
     uint64_t period = current_period();
     if (thread.period == period) return 0;
     int64_t began = noticed(ANNOUNCED, period, real), ms = moment_of(period)->time;
-    // An app that starts with the real time.
+    // The time is 0 for an app that starts with the real time.
     if (!ms) ms = (real_ns(CLOCK_REALTIME) - (real - began)) / NS_PER_MS;
     int64_t base = (ms > ORIGIN ? ms - ORIGIN : 1) * NS_PER_MS;
     int64_t own = thread.base + thread.moved + thread.spun;
     int is_early = base < first.lowest;
     if (is_early) base = first.lowest;
     thread = (struct thread){.period = period, .base = base, .is_early = is_early, .timed_out = thread.timed_out};
-    // A supervisor that wakes just after a step, as gunicorn's does, would kill its workers for their
-    // silence. So it lags until an event wakes it.
+    // A supervisor that wakes just after a step of the clock, as gunicorn's does, would kill its workers for
+    // their silence. So its clock lags until an event wakes it.
     int supervises = !has_read_request && thread.timed_out && real - thread.timed_out < SUPERVISING;
     if (supervises && own < base) thread.moved = own - base;
     return 1;
 }
 
-/// For how long the period has lasted if the clock runs, else 0.
+/// Returns how long the period has lasted if the clock is running, or 0 if the clock is frozen.
 static int64_t running_for(int64_t real) {
     uint64_t period = thread.period;
     int is_answered = !is_start(period) && page->answered == period / 2 - 1;
@@ -127,7 +132,8 @@ static int64_t shown(int64_t real) {
     return now;
 }
 
-/// A thread whose clock would run ahead of the real one is delayed.
+/// Counts a reading, and advances the clock of a thread that polls it. Delays that thread if its clock would
+/// run ahead of the real one.
 static void count_reading(int64_t real) {
     enter_period(real);
     if (++thread.readings > LATE_READINGS && thread.is_at_deadline) thread.moved += LATENESS, thread.is_at_deadline = 0;
@@ -155,7 +161,7 @@ int64_t read_monotonic(void) {
     return shown(real);
 }
 
-/// Not 0, by which a program may divide.
+/// The result is at least 1 s, because a program may divide by it.
 int64_t read_processor_time(int64_t used) {
     int64_t real = real_ns(CLOCK_MONOTONIC);
     count_reading(real);
@@ -195,8 +201,8 @@ void monotonic_wait_begins(void) {
     thread.wait_began = real;
 }
 
-/// While the clock stands, an event loop asks for the whole timeout again after each event, such as a
-/// health check. Returns whether that has gone on for so long that the timeout counts as expired.
+/// While the clock is frozen, an event loop asks for the whole timeout again after each event, such as a health
+/// check. Returns true if that has gone on for so long that the timeout counts as expired.
 static int is_overdue(int64_t ns, int64_t real) {
     if (thread.interrupted != ns) thread.interrupted = ns, thread.interruptions = 0;
     thread.interruptions += real - thread.wait_began;

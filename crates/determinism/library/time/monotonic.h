@@ -1,16 +1,17 @@
-// Behavior V6 with agreed timing: the monotonic clocks and the processor time. All times are in ns.
+// Declares the monotonic clocks and the processor time of agreed timing, from behavior V6 on. All times are in
+// ns.
 #pragma once
 #include <time.h>
 
 #include "../common/page.h"
 #include "wait_kind.h"
 
-/// Turns it on for this process.
+/// Turns on the agreed monotonic clock for this process.
 void agree_on_monotonic(struct page *page);
 
 int is_monotonic_agreed(void);
 
-// ---- Only where it is on ----
+// ---- Call these only if `is_monotonic_agreed` ----
 
 int64_t read_monotonic(void);
 
@@ -23,12 +24,14 @@ int is_monotonic_deadline(const struct timespec *deadline);
 /// How long it is until a deadline, by this thread's clock; 0 if it has passed.
 int64_t until_monotonic(const struct timespec *deadline);
 
-/// Records that this thread has set a timer whose expiry arrives as an event; 0 if it has cleared it.
+/// Records that this thread has set a timer for `ns`, whose expiry arrives as an event. 0 means that the timer
+/// was cleared.
 void monotonic_timer_set(int64_t ns);
 
-// ---- These do nothing where it is off ----
+// ---- These do nothing unless `is_monotonic_agreed` ----
 
-/// Takes back the last reading, which the runtime made on this machine only.
+/// Removes the last reading from this thread's count, because the runtime may have made it on this replica
+/// only.
 void uncount_reading(void);
 
 void monotonic_request_read(void);

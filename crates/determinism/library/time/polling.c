@@ -22,7 +22,7 @@
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
 static const int64_t STEP = NS_PER_S;
-/// The clock stands still until this much was slept, and is then this far ahead.
+/// The clock is frozen until the thread has slept this long, and then jumps ahead by as much.
 static const int64_t FIRST_STEP = 2 * (int64_t)NS_PER_S;
 /// Keeps the thresholds away from round totals, where jitter would decide whether they are reached.
 static const int64_t MARGIN = 70 * NS_PER_MS;
@@ -30,7 +30,7 @@ enum {
     MIN_ROUNDS = 2,
     /// An event loop that wakes more often than this per reading runs timers of its own.
     MAX_WAKEUPS = 8,
-    /// A round in which the app may have been waiting for real work counts by this fraction.
+    /// A round in which the app may have been waiting for real work counts as its length divided by this.
     DOUBT = 4,
 };
 
@@ -49,7 +49,7 @@ enum {
     /// Before behavior V6: with more processor time per reading, the thread is computing.
     SPIN_NS = 1000,
 };
-/// After this much processor time a slower loop counts as spinning, too.
+/// Before behavior V6: after this much processor time, a slower loop counts as spinning too.
 static const int64_t SLOW_SPIN = 10 * (int64_t)NS_PER_S;
 
 /// What a thread did since it last read the wall clock.
@@ -65,11 +65,11 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
     uint64_t request;
     struct round round;
     int64_t began;                   // at the first reading, by the monotonic clock
-    int64_t slept, rounds, stepped;  // in ns, but for the count
-    int64_t idle_since;              // its first round outside a request, by the monotonic clock
-    int64_t others_cpu;              // of the other threads, at the end of the last round
-    int64_t spins, spun;             // a count, and ms
-    int64_t first_cpu, window_cpu;   // of this thread, when its first and its latest count began
+    int64_t slept, rounds, stepped;  // `rounds` is a count; the others are in ns
+    int64_t idle_since;              // when its first round outside a request ended, by the monotonic clock
+    int64_t others_cpu;              // the processor time of the other threads, at the end of the last round
+    int64_t spins, spun;             // the readings in a tight loop, and the ms that they have added
+    int64_t first_cpu, window_cpu;   // its processor time when the first and the latest count of spins began
     uint64_t read_at;                // the `outcall_mark` of its latest reading
 } thread;
 
@@ -88,7 +88,7 @@ void note_waiting(void) {
 
 void note_deadline(int64_t ns) { until_deadline = shared_with(STEADY_CLOCK) ? ns + 1 : 0; }
 
-/// The runtime has read a monotonic clock for its deadline.
+/// The runtime has read a monotonic clock to compute the deadline for its lock. That reading must not count.
 void note_contention(void) {
     if (thread.round.other_readings) thread.round.other_readings--;
     uncount_reading();
@@ -123,8 +123,8 @@ static void count_idleness(void) {
     if (idle >= IDLE && idle > thread.stepped) thread.stepped = idle;
 }
 
-/// The timers of an event loop share one thread, so its rounds may not be the handler's. They count
-/// for less, and never for more than one step.
+/// Returns how much of a round in an event loop counts as sleep. All timers of the loop share one thread, so
+/// the round may not be the handler's. It therefore counts for less, and never for more than one step.
 static int64_t slept_in_event_loop(const struct round *round) {
     if (!round->wakeups) return 0;
     // A slow machine would otherwise move the clock of a handler that waits for its workers.
@@ -191,7 +191,7 @@ int64_t note_reading(struct page *page) {
     int may_spin = !has_awaited_outcall(&thread.read_at);
     if (round->has_waited) count_sleep(round);
     else if (may_spin && round->has_yielded) count_spins(YIELD_SPINS);
-    // A loop that also reads a monotonic clock ends by that one.
+    // A loop that also reads a monotonic clock ends by that clock, so it does not count as spinning.
     else if (may_spin && !round->other_readings && !round->had_events) count_spins(1);
     thread.round = (struct round){0};
     if (thread.stepped || thread.spun) note_drift(page, DRIFT_POLLING);

@@ -6,10 +6,10 @@
 /// Records that this thread is about to wait.
 void note_waiting(void);
 
-/// Behavior V6: records how far away the deadline of that wait is, by the clock that the thread sees.
+/// Behavior V6: records the time until the deadline of the current wait, by the clock that the thread sees.
 void note_deadline(int64_t ns);
 
-/// Behavior V6: takes the place of `note_wait` where a runtime has waited for its own lock.
+/// Behavior V6: call this instead of `note_wait` after a wait for CPython's global interpreter lock.
 void note_contention(void);
 
 /// Records that this thread waited with a timeout of `ns`, negative for none, and whether it expired.

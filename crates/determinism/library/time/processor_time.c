@@ -1,5 +1,5 @@
-// The functions that report processor time. A computation may be bounded by it instead of a monotonic
-// clock, so polling.c counts them as such clocks.
+// Replaces the functions that report processor time. A loop may be bounded by processor time, so polling.c
+// counts these calls like readings of a monotonic clock.
 #include <sys/resource.h>
 #include <sys/times.h>
 

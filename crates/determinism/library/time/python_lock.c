@@ -4,7 +4,8 @@
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
 
-/// The interpreter's state, which holds its lock. Python's other locks are allocated elsewhere.
+/// CPython's `_PyRuntime`, which contains the global interpreter lock. Python's other locks are allocated
+/// elsewhere.
 static const char *runtime;
 static unsigned long runtime_size;
 

@@ -1,4 +1,4 @@
-// The kinds of wait that the clocks distinguish.
+// Lists the kinds of wait that the clocks distinguish.
 #pragma once
 
 enum wait_kind {

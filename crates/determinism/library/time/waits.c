@@ -1,4 +1,5 @@
-// The functions that wait. They report to polling.c, and move deadlines to the kernel's wall clock.
+// Replaces the functions that sleep or wait. They report each wait to polling.c, and convert deadlines to the
+// kernel's clocks.
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/time.h>
@@ -12,14 +13,14 @@
 #include "polling.h"
 #include "python_lock.h"
 
-/// The replaced function, for a wait that begins now.
+/// Records that a wait begins, and yields the original function.
 #define WAITING(name) (note_waiting(), ORIGINAL(name))
 
 static int64_t length_of(const struct timespec *timeout) {
     return timeout ? to_ns(timeout->tv_sec, timeout->tv_nsec) : -1;
 }
 
-// ---- For a length of time ----
+// ---- Waits for a length of time ----
 
 static int slept(int result, int64_t ns) {
     note_wait(WAIT_SLEEP, ns, result == 0);
@@ -41,28 +42,30 @@ WRAP(unsigned, sleep, unsigned seconds) { return slept(WAITING(sleep)(seconds), 
 
 WRAP(int, sched_yield, void) { return slept(WAITING(sched_yield)(), 0); }
 
-// ---- Until a deadline ----
+// ---- Waits until a deadline ----
 
 struct deadline {
     struct timespec at; // for the kernel
     int64_t ns;         // from now until then
 };
 
-/// Rounds away the microseconds that passed since the program computed its deadline.
+/// Returns the time until `at`, rounded to hide the microseconds that have passed since the program computed
+/// its deadline.
 static int64_t remaining(clockid_t clock, const struct timespec *at) {
     int64_t ns = length_of(at) - real_ns(clock);
     if (ns < NS_PER_MS / 2) return ns > 0 ? ns : 0;
     return (ns + NS_PER_MS / 10) / (NS_PER_MS / 5) * (NS_PER_MS / 5);
 }
 
-/// For the functions that do not name their clock.
+/// Converts the deadline of a function that takes no clock argument.
 static struct deadline on_either_clock(const struct timespec *deadline) {
     struct timespec at = real_deadline(deadline);
     clockid_t clock = at.tv_sec < NS_PER_S ? CLOCK_MONOTONIC : CLOCK_REALTIME;
     return (struct deadline){at, shared_with(CLOCK_WAITS) ? remaining(clock, &at) : -1};
 }
 
-/// For those that do. Behavior V1 leaves their deadlines alone.
+/// Converts the deadline of a function that takes a clock argument. Behavior V1 leaves such deadlines
+/// unchanged.
 static struct deadline on_clock(clockid_t clock, const struct timespec *deadline) {
     if (!shared_with(CLOCK_WAITS)) return (struct deadline){*deadline, -1};
     int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_BOOTTIME;
@@ -72,7 +75,8 @@ static struct deadline on_clock(clockid_t clock, const struct timespec *deadline
     return (struct deadline){at, remaining(clock, &at)};
 }
 
-/// For a C library without the functions that name a clock, where a program may still find ours.
+/// Converts a deadline to the kernel's wall clock. This is the fallback if the C library lacks the function
+/// with a clock argument, since a program still finds the replacement.
 static struct timespec on_wall_clock(clockid_t clock, const struct timespec *at) {
     return to_timespec(real_ns(CLOCK_REALTIME) + remaining(clock, at));
 }
@@ -139,7 +143,7 @@ WRAP(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct timespe
     return posted(ORIGINAL(sem_timedwait)(semaphore, &at), until.ns);
 }
 
-// ---- For descriptors ----
+// ---- Waits for descriptors ----
 
 /// With no descriptors these functions are a way to sleep.
 static int polled(int ready, long descriptors, int64_t ns) {
