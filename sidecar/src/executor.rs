@@ -9,22 +9,21 @@
 
 mod acknowledged;
 mod app;
+mod audit;
 mod batch;
 mod contents;
 pub mod determinism;
+mod doctor;
 mod history_notice;
 mod outcome_log;
 mod readers;
-mod reading;
-mod reads;
-mod recovery;
+mod rebuild;
 mod replay;
-mod rerun;
-mod snapshot_schedule;
+mod restart_points;
 mod snapshots;
-mod solo;
 mod switch;
 mod tentative;
+mod unordered_reads;
 
 use std::io;
 use std::path::PathBuf;
@@ -73,13 +72,13 @@ use app::stamp::ordinal;
 use determinism::Inputs;
 use history_notice::HistoryNotice;
 use outcome_log::OutcomeLog;
-use reads::ReadQueue;
-use recovery::Recovery;
-use recovery::data_marks::{DataMarks, EarlyMark};
-use recovery::idle_record::IdleRecord;
-use recovery::outvoted::Doubts;
+use rebuild::Recovery;
+use rebuild::data_marks::{DataMarks, EarlyMark};
+use rebuild::idle_record::IdleRecord;
+use rebuild::outvoted::Doubts;
 use replay::{Replayer, Voids};
-use snapshot_schedule::SnapshotSchedule;
+use snapshots::SnapshotSchedule;
+use unordered_reads::ReadQueue;
 
 pub use app::caller::LATE_TIMEOUT;
 #[doc(hidden)]
@@ -89,16 +88,16 @@ pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMI
 pub use app::control::{COMMAND_ENDED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, RUN_COMMAND};
 pub(crate) use app::custody::Custody;
 pub use app::idleness::{Idleness, wait_until_idle};
+pub use audit::{HandedOver, Rerun};
 pub use byzantine_status::OUTVOTED_IN_MEMORY;
+#[doc(hidden)]
+pub use doctor::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
 pub(crate) use readers::ReaderParts;
-pub use recovery::rebuild_backoff::RebuildBackoff;
+pub use rebuild::backoff::RebuildBackoff;
 #[doc(hidden)]
-pub use recovery::served::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
-pub use rerun::{HandedOver, Rerun};
-pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
-pub(crate) use snapshots::restart_points::{Placing, RestartPoints};
-#[doc(hidden)]
-pub use solo::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
+pub use rebuild::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
+pub(crate) use restart_points::{Placing, RestartPoints};
+pub use snapshots::SNAPSHOT_CHECKPOINTS;
 pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 

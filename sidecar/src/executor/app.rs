@@ -23,6 +23,7 @@ pub(super) mod probe;
 mod protocol;
 mod response_body;
 pub(super) mod reuse;
+pub(super) mod snapshot_io;
 pub(super) mod stamp;
 mod stream;
 pub(super) mod supervisor;

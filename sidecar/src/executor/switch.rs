@@ -1,12 +1,12 @@
 //! The executor's part in switching app versions: it follows the [`Role`] of its version.
 //!
-//! The service's version executes batches and, when asked, hands over its state ([`giving`]). Any
-//! other version passes over batches, and a proposed one takes over the state ([`taking`]).
+//! The service's version executes batches and, when asked, hands over its state ([`old_version`]). Any
+//! other version passes over batches, and a proposed one takes over the state ([`new_version`]).
 
-mod commanding;
-mod comparing;
-mod giving;
-mod taking;
+mod command;
+mod compare_paths;
+mod new_version;
+mod old_version;
 
 use std::io;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
 use crate::submission::ExecutorPort;
 use crate::switch::{Attempt, Reached, Role, Roles};
-use taking::Candidate;
+use new_version::Candidate;
 
 /// Exists in the directory of a version that did not begin with a snapshot.
 const REPLAYED: &str = "began-by-replay";

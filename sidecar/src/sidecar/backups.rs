@@ -10,7 +10,7 @@ use byzantine_proof::{Chain, Membership};
 use byzantine_status::BackupMessage;
 use clap::Parser;
 
-use super::relay::Receipt;
+use super::kubectl_exec::Receipt;
 use super::tool::{exit_code, subcommand};
 use super::{Foundation, Shared};
 use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};

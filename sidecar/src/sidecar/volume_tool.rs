@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use nix::sys::signal::{SigSet, Signal};
 
-use super::relay;
+use super::kubectl_exec;
 use super::tool::{exit_code, subcommand};
 use crate::storage::archive;
 
@@ -56,7 +56,7 @@ pub fn run_volume_tool() -> Option<ExitCode> {
             bytes,
             sha256,
         } => archive::import(&directory, io::stdin().lock().take(bytes), &sha256),
-        Command::Relay { arguments } => relay::run(&arguments),
+        Command::Relay { arguments } => kubectl_exec::run(&arguments),
     };
     Some(exit_code("cannot copy the volume: ", done))
 }

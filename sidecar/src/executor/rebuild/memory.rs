@@ -7,13 +7,13 @@ use byzantine_recovery::differences::Event;
 use byzantine_status::Cause;
 
 use super::LOG_TARGET;
-use super::restoring::Rebuilder;
-use super::served;
+use super::restore::Rebuilder;
+use super::served_record;
 use super::tracker::{MAX_AHEAD, Tracker};
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::Instance;
-use crate::executor::recovery::idle_record::IdleRecord;
+use crate::executor::rebuild::idle_record::IdleRecord;
 
 const USED: &str = "This app instance may have executed calls whose responses are unknown here. \
                     Restart the app: it is rebuilt by replay.";
@@ -103,7 +103,7 @@ impl Memory {
             && instances.current().as_ref() == Some(instance)
         {
             self.served = Some(instance.clone());
-            if let Err(error) = served::record(file, tracker.health.has_differences()) {
+            if let Err(error) = served_record::record(file, tracker.health.has_differences()) {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot record that the app serves; check the disk");
             }
         }

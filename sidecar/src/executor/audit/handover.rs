@@ -10,9 +10,9 @@ use byzantine_recovery::directory::Permit;
 use super::Rerun;
 use crate::config::StateDirectory;
 use crate::executor::app::instance::Instance;
-use crate::executor::snapshot_schedule::take_snapshot;
-use crate::executor::snapshots::restart_points::stop_ordinal;
-use crate::executor::snapshots::restore::upload;
+use crate::executor::rebuild::upload::upload;
+use crate::executor::restart_points::stop_ordinal;
+use crate::executor::snapshots::take_snapshot;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::snapshots::Snapshots;
 

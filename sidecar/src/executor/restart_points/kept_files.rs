@@ -20,6 +20,9 @@ use crate::storage::directory_snapshots::{
 use crate::storage::disk_space::is_full;
 use crate::storage::serving_record::{Extent, Held};
 
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::keeping";
+
 /// Between two looks at what the peers say about their kept files.
 const CHECK_PAUSE: Duration = Duration::from_millis(100);
 
@@ -117,7 +120,7 @@ impl RestartPoints {
                     }
                     let error = self.copy(extent, ended, due).await.err();
                     if let Some(error) = error.as_ref().filter(|_| why.is_none()) {
-                        tracing::warn!(%error, "cannot keep a copy of the app's files");
+                        tracing::warn!(target: LOG_TARGET, %error, "cannot keep a copy of the app's files");
                     }
                     why = error.as_ref().map(waiting_for_copy);
                     board.tell(Event::Copied(why.is_none()));
@@ -298,7 +301,7 @@ impl RestartPoints {
         let has_differed = !self.is_replay_strict && health.has_differences();
         if !app.serving().has_served() {
             if let Err(error) = app.serving().begin_serving(applied, has_differed) {
-                tracing::debug!(%error, "cannot record that the app serves");
+                tracing::debug!(target: LOG_TARGET, %error, "cannot record that the app serves");
                 return true;
             }
             if applied == self.started_after && !self.has_unclean_origin() {
@@ -336,7 +339,7 @@ impl RestartPoints {
             Err(error) => self.report.note_trouble(&error.to_string()),
         }
         let (ordinal, board) = (point.ordinal, self.store.board());
-        tracing::warn!(%digest, ordinal, "the service continues from kept files");
+        tracing::warn!(target: LOG_TARGET, %digest, ordinal, "the service continues from kept files");
         board.tell(Event::Adopted(digest, point.into()));
     }
 

@@ -13,10 +13,13 @@ use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
 use crate::executor::app::instance::Instance;
-use crate::executor::snapshots::restart_points::Run;
+use crate::executor::restart_points::Run;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::storage::snapshots::{Floor, Snapshots};
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::version";
 
 const NOT_A_DIRECTORY: &str = "The new version is not a Directory app (app.state.type).";
 
@@ -70,7 +73,7 @@ impl Recovery {
     pub(in crate::executor) async fn set_floor(&self, floor: Floor) {
         let snapshots = self.snapshots();
         if let Err(error) = run_blocking(move || snapshots.set_floor(floor)).await {
-            tracing::warn!(%error, "cannot record the first snapshot of this app version");
+            tracing::warn!(target: LOG_TARGET, %error, "cannot record the first snapshot of this app version");
         }
     }
 

@@ -8,13 +8,16 @@ use byzantine_config::{Command, CommandResult, Operation};
 use byzantine_proof::Switch;
 
 use super::Switching;
-use super::taking::SHOWN_PATHS;
+use super::new_version::SHOWN_PATHS;
 use crate::executor::Executor;
-use crate::executor::snapshots::restart_points::Run;
+use crate::executor::restart_points::Run;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::switch::Role;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::switch::commanding";
 
 /// A run may take this part of the longest pause, so that the two of a trial, or one and the start of
 /// the new version, fit into it.
@@ -48,7 +51,7 @@ impl Switching {
             serde_json::json!(result),
         );
         if let Err(error) = byzantine_files::write_atomically(&file, text.to_string().as_bytes()) {
-            tracing::warn!(%error, "cannot keep the output of a command");
+            tracing::warn!(target: LOG_TARGET, %error, "cannot keep the output of a command");
         }
         match result.code {
             Some(0) => Ok(()),

@@ -6,15 +6,15 @@ use std::time::Duration;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover};
 
-use super::{Switching, comparing};
+use super::{Switching, compare_paths};
 use crate::config::StateKind;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
-use crate::executor::recovery::Recovery;
-use crate::executor::snapshot_schedule::take_snapshot;
-use crate::executor::snapshots::restart_points::MAX_STARTS;
-use crate::executor::snapshots::restore::{Cause, upload};
+use crate::executor::rebuild::Recovery;
+use crate::executor::rebuild::upload::{Cause, upload};
+use crate::executor::restart_points::MAX_STARTS;
+use crate::executor::snapshots::take_snapshot;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::snapshots::{Snapshots, Stored};
@@ -190,12 +190,12 @@ impl<'a> Candidate<'a> {
         let scratch = versions.handover(roles.label());
         let scratch = scratch.map_err(|error| error.to_string())?;
         let paths = settings.compare_paths();
-        let before = comparing::read_all(self.app, &instance, paths, point).await;
+        let before = compare_paths::read_all(self.app, &instance, paths, point).await;
         let before = before.map_err(|why| {
             format!("{why}. Name paths that show the app's state without credentials.")
         })?;
         let instance = self.recovery.rehearse(self.app, &scratch, point).await?;
-        let after = comparing::read_all(self.app, &instance, paths, point).await;
+        let after = compare_paths::read_all(self.app, &instance, paths, point).await;
         let after = after.map_err(|why| format!("After a restart, {why}. {STATE_IN_MEMORY}"))?;
         let mut all = paths.iter().zip(before.iter().zip(&after));
         match all.find(|(_, (before, after))| before != after) {

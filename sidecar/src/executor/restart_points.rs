@@ -4,13 +4,13 @@
 //! differ from the others. Every replica therefore restarts its app after the same calls, and a
 //! replay begins at such a point with the same time and key.
 
-mod choosing;
 mod command;
-mod keeping;
+mod conversion;
+mod kept_files;
 mod migration;
-mod placing;
-mod rehearsal;
-mod skipping;
+mod placement;
+mod repair;
+mod skips;
 mod stops;
 
 use std::sync::Arc;
@@ -41,9 +41,9 @@ use crate::telemetry::Telemetry;
 use stops::{Occasion, Stops, Verdict};
 
 pub(in crate::executor) use command::Run;
-pub(in crate::executor) use keeping::Checked;
+pub(in crate::executor) use kept_files::Checked;
 pub(in crate::executor) use migration::MAX_STARTS;
-pub(crate) use placing::Placing;
+pub(crate) use placement::Placing;
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
 

@@ -16,7 +16,7 @@ use super::app::caller::interposed;
 use super::app::instance::{Callee, Instance};
 use super::app::output_marks::Work;
 use super::app::stamp::Stamp;
-use super::recovery::Readiness;
+use super::rebuild::Readiness;
 use crate::message::response::{AppBody, Received};
 use crate::submission::reads::AppRead;
 

@@ -5,7 +5,7 @@ use byzantine_recovery::differences;
 use byzantine_recovery::replay::Event;
 
 use super::LOG_TARGET;
-use super::restoring::Rebuilder;
+use super::restore::Rebuilder;
 use super::tracker::Tracker;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;

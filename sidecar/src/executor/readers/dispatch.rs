@@ -2,11 +2,11 @@
 
 use byzantine_consensus::{Execution, ExecutionItem, Outcome};
 
-use super::Executor;
-use super::app::stamp::ordinal;
-use super::determinism::Occasion;
-use super::readers::{ReaderParts, Readers, Reads};
+use super::{ReaderParts, Readers, Reads};
 use crate::error::SidecarError;
+use crate::executor::Executor;
+use crate::executor::app::stamp::ordinal;
+use crate::executor::determinism::Occasion;
 
 /// The most reads whose outcomes are noted together. Their long contents are in the store by then.
 const MAX_READS: usize = 64;
@@ -25,7 +25,7 @@ impl Executor {
     }
 
     /// Runs the calls for readers with which `items` begin, up to the next restart point.
-    pub(super) async fn perform_on_readers(
+    pub(in crate::executor) async fn perform_on_readers(
         &mut self,
         batch: &Execution,
         items: &[ExecutionItem],
@@ -61,7 +61,7 @@ impl Executor {
     }
 
     /// Has the readers ready before the next read comes.
-    pub(super) async fn tend_readers(&mut self) {
+    pub(in crate::executor) async fn tend_readers(&mut self) {
         self.review_readers().await;
         if self.recovery.readers().is_some()
             && self.port.executions.is_empty()

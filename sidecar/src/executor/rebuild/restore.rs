@@ -7,15 +7,18 @@ use byzantine_recovery::replay::Planner;
 use byzantine_recovery::{Progress, Rebuild};
 
 use super::tracker::Tracker;
+use super::upload::{self, Cause, Failure, upload};
 use crate::config::StateKind;
 use crate::error::LedgerError;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::failure::ReplayError;
 use crate::executor::app::instance::Instance;
 use crate::executor::app::probe::LONGEST_PAUSE;
-use crate::executor::recovery::data_marks::{DataMarks, Source};
-use crate::executor::snapshots::restore::{Cause, Failure, LOG_TARGET, upload};
+use crate::executor::rebuild::data_marks::{DataMarks, Source};
 use crate::storage::snapshots::Stored;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::restoring";
 
 const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state.snapshotPath \
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \
@@ -152,7 +155,7 @@ impl Rebuilder {
         }
         self.order.differed(has_both);
         if let Some(detail) = tracker.mismatch.take_if(|_| has_other_start) {
-            tracing::info!(target: LOG_TARGET, detail, "trying another starting point");
+            tracing::info!(target: upload::LOG_TARGET, detail, "trying another starting point");
             tracker
                 .restart(app, instance.clone(), FROM_OTHER_START)
                 .await;
@@ -178,6 +181,7 @@ impl Rebuilder {
             return false;
         };
         tracing::warn!(
+            target: LOG_TARGET,
             ordinal = call,
             "a write that had failed has succeeded in the replay; the next rebuild omits it"
         );
@@ -297,7 +301,7 @@ impl Rebuilder {
 
     fn restore_failed(tracker: &mut Tracker, stored: &Stored, Failure { why, cause }: &Failure) {
         let sequence = stored.manifest.sequence.0;
-        tracing::warn!(target: LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
+        tracing::warn!(target: upload::LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
         if let Some(defect) = cause.defect(stored.expected.is_some()) {
             tracker.snapshots.set_defect(&stored.manifest, Some(defect));
             tracker.snapshots.note_trouble(why);

@@ -12,6 +12,9 @@ use crate::executor::app::health::Health;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::RestartPoint;
 
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::choosing";
+
 /// Between two looks at what the members report.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -66,6 +69,7 @@ impl RestartPoints {
             if retimed != Some(snapshot) {
                 let ordinal = point.ordinal;
                 tracing::warn!(
+                    target: LOG_TARGET,
                     ordinal,
                     "the app continues from the files of other replicas"
                 );

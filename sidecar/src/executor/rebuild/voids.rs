@@ -4,13 +4,16 @@ use byzantine_consensus::Execution;
 use byzantine_recovery::replay::Event;
 
 use super::Recovery;
-use super::restarting::WITHOUT_FAILED_WRITES;
+use super::restart::WITHOUT_FAILED_WRITES;
 use super::strategy::Strategy;
 use crate::config::StateKind;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::failure::ReplayError;
 use crate::executor::replay::Voids;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::voiding";
 
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
                          rebuilt without that request.";
@@ -59,7 +62,7 @@ impl Recovery {
                 self.tracker.forget_mismatch();
             }
             (Err(error), state) => {
-                tracing::warn!(%error, "cannot read the votes for void requests");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot read the votes for void requests");
                 // The app must not pass a vote unchecked. The next replay reads them again.
                 if matches!(state, AppState::Current { .. }) {
                     self.tracker.forget_state();
@@ -74,7 +77,7 @@ impl Recovery {
         let Some((instance, ordinal)) = self.tracker.void_write.take() else {
             return;
         };
-        tracing::warn!(ordinal, "the app has executed a write that is now void");
+        tracing::warn!(target: LOG_TARGET, ordinal, "the app has executed a write that is now void");
         self.strategy
             .discard(&mut self.tracker, app, Some(instance), ordinal)
             .await;
@@ -107,6 +110,7 @@ impl Recovery {
             return;
         };
         tracing::warn!(
+            target: LOG_TARGET,
             ordinal,
             "other replicas have done without a write that got a 502; the next rebuild omits it"
         );

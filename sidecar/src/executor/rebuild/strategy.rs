@@ -8,14 +8,14 @@ use byzantine_recovery::replay::Event;
 use super::directory::Directory;
 use super::durable::Durable;
 use super::memory::Memory;
-use super::restoring::Rebuilder;
+use super::restore::Rebuilder;
 use super::tracker::Tracker;
 use crate::config::StateKind;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::Instance;
-use crate::executor::recovery::data_marks::DataMarks;
-use crate::executor::recovery::idle_record::IdleRecord;
-use crate::executor::snapshots::restart_points::RestartPoints;
+use crate::executor::rebuild::data_marks::DataMarks;
+use crate::executor::rebuild::idle_record::IdleRecord;
+use crate::executor::restart_points::RestartPoints;
 
 pub(super) enum Strategy {
     Stateless,

@@ -3,21 +3,22 @@
 //! [`Recovery`] decides when the app needs repair, and the [`Strategy`] of its state type repairs it.
 //! Both work on the [`Tracker`].
 
+pub(super) mod backoff;
 pub(super) mod data_marks;
 mod directory;
 mod durable;
 pub(super) mod idle_record;
 mod memory;
 pub(super) mod outvoted;
-mod reading;
-pub(super) mod rebuild_backoff;
-mod restarting;
-mod restoring;
-pub(super) mod served;
+mod restart;
+mod restore;
+pub(super) mod served_record;
 mod strategy;
+mod switch;
 mod tracker;
-mod version;
-mod voiding;
+mod unordered_reads;
+pub(super) mod upload;
+mod voids;
 
 use std::io;
 use std::ops::Range;
@@ -35,7 +36,7 @@ use super::app::health::Health;
 use super::app::instance::Instance;
 use super::readers::Readers;
 use super::replay::Replayer;
-use super::snapshots::restart_points::RestartPoints;
+use super::restart_points::RestartPoints;
 use crate::config::{ReplayCheck, StateKind};
 use crate::storage::snapshots::Snapshots;
 use crate::telemetry::detail::Detail;
@@ -47,7 +48,7 @@ use outvoted::Doubts;
 use strategy::Strategy;
 use tracker::{Restarter, Tracker};
 
-pub(super) use reading::Readiness;
+pub(super) use unordered_reads::Readiness;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow the files.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery";
@@ -477,6 +478,7 @@ impl Recovery {
         let skipped = self.tracker.replayer.wrongly_skipped().await;
         if let Some(ordinal) = skipped.filter(|it| it <= applied) {
             tracing::warn!(
+                target: LOG_TARGET,
                 ordinal,
                 "the other replicas have acknowledged a write that was skipped here"
             );

@@ -7,11 +7,11 @@ use byzantine_config::Operation;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover, Switch};
 
-use super::commanding::Ordered;
+use super::command::Ordered;
 use crate::config::StateKind;
 use crate::executor::Executor;
 use crate::executor::app::instance::Instance;
-use crate::executor::snapshot_schedule::take_snapshot;
+use crate::executor::snapshots::take_snapshot;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::snapshots::Snapshots;

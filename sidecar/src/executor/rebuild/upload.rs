@@ -5,10 +5,10 @@ use std::sync::Arc;
 use byzantine_proof::Digest;
 pub(in crate::executor) use byzantine_recovery::RestoreFailure as Cause;
 
-use super::io::BulkFailure;
 use crate::config::StateKind;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::{Callee, Instance};
+use crate::executor::app::snapshot_io::BulkFailure;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::snapshots::{Snapshots, Stored};
 
