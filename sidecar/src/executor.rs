@@ -4,7 +4,7 @@
 //! because the response was lost in a crash or came too late, is reported as lost and never
 //! guessed. The other replicas settle it, and an app whose state is in doubt is rebuilt first.
 //!
-//! `Caller` talks to the app, `Recovery` tracks and repairs its state with the help of `Replayer`,
+//! `Caller` talks to the app, `Rebuilder` tracks and repairs its state with the help of `Replayer`,
 //! and `SnapshotSchedule` takes snapshots. Each owns its state and uses only those before it.
 
 mod acknowledged;
@@ -72,7 +72,7 @@ use app::stamp::ordinal;
 use determinism::Inputs;
 use history_notice::HistoryNotice;
 use outcome_log::OutcomeLog;
-use rebuild::Recovery;
+use rebuild::Rebuilder;
 use rebuild::data_marks::{DataMarks, EarlyMark};
 use rebuild::idle_record::IdleRecord;
 use rebuild::outvoted::Doubts;
@@ -96,7 +96,7 @@ pub(crate) use readers::ReaderParts;
 pub use rebuild::backoff::RebuildBackoff;
 #[doc(hidden)]
 pub use rebuild::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
-pub(crate) use restart_points::{Placing, RestartPoints};
+pub(crate) use restart_points::{Placement, RestartPoints};
 pub use snapshots::SNAPSHOT_CHECKPOINTS;
 pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
@@ -153,9 +153,9 @@ pub struct ExecutorParts {
 /// The executor of one replica.
 pub struct Executor {
     port: ExecutorPort,
-    reads: ReadQueue,
+    unordered_reads: ReadQueue,
     app: Caller,
-    recovery: Recovery,
+    rebuilder: Rebuilder,
     early_mark: EarlyMark,
     snapshots: SnapshotSchedule,
     history: Arc<dyn History>,
@@ -209,10 +209,10 @@ impl Executor {
         let snapshots = Arc::clone(&parts.snapshots);
         Self {
             port: parts.port,
-            reads: ReadQueue::default(),
+            unordered_reads: ReadQueue::default(),
             app,
             early_mark: marks.early_mark(),
-            recovery: Recovery::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
+            rebuilder: Rebuilder::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),
@@ -232,7 +232,7 @@ impl Executor {
 
     /// The causes behind the health that it announces.
     pub(crate) fn causes(&self) -> watch::Sender<Vec<Cause>> {
-        self.recovery.health().causes()
+        self.rebuilder.health().causes()
     }
 
     /// Executes each batch under the HTTP rules of its configuration.
@@ -246,7 +246,7 @@ impl Executor {
     /// with the first new batch.
     #[must_use]
     pub fn starting_after(mut self, last: Sequence) -> Self {
-        self.recovery.set_executing(last);
+        self.rebuilder.set_executing(last);
         self.snapshots.start_after(last);
         self
     }
@@ -254,8 +254,8 @@ impl Executor {
     /// Names the last call in the ledger, by which the progress of the first replay is measured.
     #[must_use]
     pub fn with_last_call(mut self, due: u64) -> Self {
-        self.recovery.set_due(due);
-        self.recovery.recall_outvoted(due);
+        self.rebuilder.set_due(due);
+        self.rebuilder.recall_outvoted(due);
         self.history_notice.note(due);
         self
     }
@@ -268,7 +268,7 @@ impl Executor {
     ) -> Self {
         if let Some((points, record)) = points {
             *self.app.serving() = record;
-            self.recovery.set_restart_points(points);
+            self.rebuilder.set_restart_points(points);
         }
         self
     }
@@ -296,7 +296,7 @@ impl Executor {
         chain: watch::Receiver<Chain>,
         view: watch::Sender<VoidView>,
     ) -> Self {
-        self.recovery.follow_votes(Voids::new(chain, view));
+        self.rebuilder.follow_votes(Voids::new(chain, view));
         self
     }
 
@@ -304,7 +304,7 @@ impl Executor {
     #[must_use]
     pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
         if let Some(mode) = mode {
-            self.recovery.set_replay_check(mode);
+            self.rebuilder.set_replay_check(mode);
         }
         self
     }
@@ -323,7 +323,7 @@ impl Executor {
     /// Only reports it if a replayed POST to one of these paths gives another response.
     #[must_use]
     pub fn reading_at(mut self, paths: byzantine_config::ReadPaths) -> Self {
-        self.recovery.set_read_paths(paths);
+        self.rebuilder.set_read_paths(paths);
         self
     }
 
@@ -383,8 +383,8 @@ impl Executor {
 
     /// Executes batches until the driver stops, beginning with `first` if there is one.
     async fn serve(&mut self, first: Option<Execution>, log: &mut OutcomeLog) -> io::Result<()> {
-        if self.recovery.applied().is_none() {
-            self.recovery.bring_up_to_date(&mut self.app).await;
+        if self.rebuilder.applied().is_none() {
+            self.rebuilder.bring_up_to_date(&mut self.app).await;
         }
         if let Some(execution) = first
             && !self.take(execution, log).await?
@@ -397,18 +397,18 @@ impl Executor {
         loop {
             let is_idle = self.port.executions.is_empty();
             if is_idle {
-                self.recovery.catch_up(&mut self.app).await;
+                self.rebuilder.catch_up(&mut self.app).await;
                 self.tend_readers().await;
             }
-            self.serve_reads().await;
+            self.serve_unordered_reads().await;
             if is_idle {
-                self.recovery.begin_idle(&self.app)?;
+                self.rebuilder.begin_idle(&self.app)?;
             }
             tokio::select! {
-                Some(()) = self.reads.arrival() => {}
+                Some(()) = self.unordered_reads.arrival() => {}
                 execution = self.port.executions.recv() => {
                     let Some(execution) = execution else { return Ok(()) };
-                    self.serve_reads().await;
+                    self.serve_unordered_reads().await;
                     if !self.take(execution, log).await? {
                         return Ok(());
                     }
@@ -417,15 +417,15 @@ impl Executor {
                     self.execute_tentatively(offer).await;
                 }
                 Ok(()) = self.port.diverged.changed() => {
-                    self.recovery.end_idle()?;
+                    self.rebuilder.end_idle()?;
                     self.note_divergence().await;
                 }
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
-                    self.recovery.check_app(&mut self.app).await;
-                    self.recovery.publish_stance(&self.app).await;
-                    self.snapshots.while_idle(&mut self.recovery, &mut self.app).await;
-                    self.do_duty().await;
+                    self.rebuilder.check_app(&mut self.app).await;
+                    self.rebuilder.publish_void_view(&self.app).await;
+                    self.snapshots.while_idle(&mut self.rebuilder, &mut self.app).await;
+                    self.hand_over_if_asked().await;
                 }
             }
         }
@@ -434,31 +434,31 @@ impl Executor {
     /// Runs a batch and reports it; false when the driver has stopped. What was recorded before a
     /// restart is not reported again: it is replayed if the app's state lacks it.
     async fn take(&mut self, execution: Execution, log: &mut OutcomeLog) -> io::Result<bool> {
-        self.recovery.end_idle()?;
+        self.rebuilder.end_idle()?;
         if self.passes_over(&execution).await {
             return Ok(true);
         }
         let sequence = execution.sequence;
-        self.recovery.review_conduct(&mut self.app).await;
-        self.recovery.count_votes(&mut self.app, &execution).await;
+        self.rebuilder.review_conduct(&mut self.app).await;
+        self.rebuilder.count_votes(&mut self.app, &execution).await;
         self.snapshots
-            .before(&execution, &mut self.recovery, &mut self.app)
+            .before(&execution, &mut self.rebuilder, &mut self.app)
             .await;
-        self.recovery.set_executing(sequence);
-        self.recovery.observe(&execution);
+        self.rebuilder.set_executing(sequence);
+        self.rebuilder.observe(&execution);
         let last_call = execution.items.iter().rev().find_map(ordinal);
         let mut outcomes = None;
         if let Some(recorded) = &execution.recorded {
-            let inherited = self.recovery.inherited_writes(&execution);
-            self.recovery.note_inherited(sequence, inherited, recorded);
+            let inherited = self.rebuilder.inherited_writes(&execution);
+            self.rebuilder.note_inherited(sequence, inherited, recorded);
         } else {
-            self.recovery.end_startup();
+            self.rebuilder.end_startup();
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
-            let was_usable = !self.recovery.is_halted();
-            live.inspect(|it| self.recovery.conduct().tell(Event::Live(*it)));
-            let inherited = self.recovery.inherited_writes(&execution);
-            let given = if self.recovery.leaves_to_replay(&execution) {
+            let was_usable = !self.rebuilder.is_halted();
+            live.inspect(|it| self.rebuilder.conduct().tell(Event::Live(*it)));
+            let inherited = self.rebuilder.inherited_writes(&execution);
+            let given = if self.rebuilder.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]
             } else {
                 self.set_live(live.and(Some(&execution)));
@@ -466,19 +466,19 @@ impl Executor {
                 self.set_live(None);
                 given
             };
-            self.recovery.note_inherited(sequence, inherited, &given);
+            self.rebuilder.note_inherited(sequence, inherited, &given);
             // The app may have given responses before it failed in this batch.
             let has_responded = given.iter().any(Option::is_some);
             outcomes = Some(given);
             if let Some(call) = live
                 .and(last_call)
-                .filter(|_| has_responded && (was_usable || !self.recovery.is_halted()))
+                .filter(|_| has_responded && (was_usable || !self.rebuilder.is_halted()))
             {
-                self.recovery.conduct().tell(Event::Voted(call));
+                self.rebuilder.conduct().tell(Event::Voted(call));
             }
         }
         if let Some(ordinal) = last_call {
-            self.recovery.set_due(ordinal);
+            self.rebuilder.set_due(ordinal);
             self.history_notice.note(ordinal);
         }
         match outcomes {
@@ -491,7 +491,7 @@ impl Executor {
     async fn note_divergence(&mut self) {
         let diverged = *self.port.diverged.borrow_and_update();
         if let Some(sequence) = diverged {
-            self.recovery.diverged(&mut self.app, sequence).await;
+            self.rebuilder.diverged(&mut self.app, sequence).await;
         }
     }
 }

@@ -50,7 +50,7 @@ use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
 use crate::executor::{
-    self, Custody, Executor, ExecutorParts, Placing, RestartPoints, Tentative, UpstreamPorts,
+    self, Custody, Executor, ExecutorParts, Placement, RestartPoints, Tentative, UpstreamPorts,
 };
 use crate::gateway::{Front, Gateway, GatewayParts};
 use crate::message::rules::{HttpRules, RulesHistory};
@@ -351,7 +351,7 @@ impl Foundation {
             .with_switching(switching)
             .voiding(shared.chain.subscribe(), shared.voids.clone())
             .with_tentative(self.tentative(&shared))
-            .reading(to_read)
+            .with_unordered_reads(to_read)
             .calling_out(ports.zip(shared.outcalls.clone()))
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
@@ -424,7 +424,7 @@ impl Foundation {
         let (order, due) = (shared.chain.subscribe(), shared.due_point.clone());
         let points = RestartPoints::open(
             &settings,
-            Placing::new(
+            Placement::new(
                 &settings,
                 (stores.history.clone(), order),
                 Arc::clone(store),

@@ -62,7 +62,7 @@ impl Executor {
             let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
             let is_for_reader = self.app.is_for_reader(item);
             if !is_for_reader {
-                self.recovery.before_write().await;
+                self.rebuilder.before_write().await;
             }
             let together = self.app.concurrent(rest);
             let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
@@ -118,7 +118,7 @@ impl Executor {
         // Rule 91: a response from before the restart becomes a vote too.
         let mut items = execution.items[..outcomes.len()].iter().rev();
         if let Some(call) = items.find_map(ordinal) {
-            self.recovery.conduct().tell(Event::Voted(call));
+            self.rebuilder.conduct().tell(Event::Voted(call));
         }
         outcomes
     }
@@ -132,10 +132,10 @@ impl Executor {
         prepared: &mut Prepared,
     ) -> (Vec<Outcome>, Option<Attempt>) {
         let number = |position: usize| ordinal(&execution.items[position]).unwrap_or_default();
-        let Some(instance) = self.recovery.bring_to(&mut self.app, number(first)).await else {
+        let Some(instance) = self.rebuilder.bring_to(&mut self.app, number(first)).await else {
             return (vec![None], None);
         };
-        let last = self.recovery.last_unnoted_call(&self.app);
+        let last = self.rebuilder.last_unnoted_call(&self.app);
         let (disk, mut measured) = (&self.disk, Instant::now());
         let goes_on = |ordinal| {
             let is_due = measured.elapsed() >= disk.call_interval();
@@ -179,7 +179,7 @@ impl Executor {
         let base = match responder.admit(place, &item.request) {
             Ok(base) => base,
             Err(answer) => {
-                self.recovery.skip(ordinal);
+                self.rebuilder.skip(ordinal);
                 return Some(*answer);
             }
         };
@@ -188,7 +188,7 @@ impl Executor {
             let (instance, held) = if let Some((instance, result)) = made.take() {
                 (instance, Some(result))
             } else {
-                let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
+                let instance = self.rebuilder.bring_to(&mut self.app, ordinal).await?;
                 let tentative = self.tentative.as_mut();
                 let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
                 (instance, held)
@@ -198,7 +198,7 @@ impl Executor {
                 item,
                 ordinal,
             };
-            let health = self.recovery.health();
+            let health = self.rebuilder.health();
             let result = if let Some(result) = held {
                 result
             } else {
@@ -214,18 +214,18 @@ impl Executor {
             // second attempt tells a handler that throws from a connection that was closing.
             let repeatable = !self.app.kind().is_replayed() && attempts == 0;
             if repeatable && self.may_be_accident(&result) {
-                self.recovery.forget_state();
+                self.rebuilder.forget_state();
                 attempts += 1;
                 continue;
             }
-            let result = self.recovery.unless_unfinished(&self.app, result).await;
+            let result = self.rebuilder.unless_unfinished(&self.app, result).await;
             let counts = !result.as_ref().is_err_and(CallFailure::is_blameless);
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,
-                None => attempts += usize::from(counts && self.recovery.is_in_doubt()),
+                None => attempts += usize::from(counts && self.rebuilder.is_in_doubt()),
             }
         }
-        self.recovery.abandon(ordinal);
+        self.rebuilder.abandon(ordinal);
         None
     }
 
@@ -254,23 +254,23 @@ impl Executor {
         match self.app.answer(item, base, ordinal, result) {
             Ok(answer) => {
                 if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
-                    self.recovery.note_failed_write(ordinal);
+                    self.rebuilder.note_failed_write(ordinal);
                 }
-                self.recovery.set_applied(instance, ordinal);
+                self.rebuilder.set_applied(instance, ordinal);
                 Some(Some(answer))
             }
             Err(failure) => {
                 tracing::warn!(target: LOG_TARGET, ordinal, %failure, "a call to the app failed");
                 if failure.is_lost_answer() || matches!(failure, CallFailure::Unstored(_)) {
-                    self.recovery.set_applied(instance, ordinal);
+                    self.rebuilder.set_applied(instance, ordinal);
                     return Some(None);
                 }
                 if matches!(failure, CallFailure::Late) {
-                    self.recovery.note_late_call();
+                    self.rebuilder.note_late_call();
                     return Some(None);
                 }
                 let safe = is_safe(&item.request.method);
-                self.recovery
+                self.rebuilder
                     .call_failed(&mut self.app, instance, ordinal, safe, &failure)
                     .await;
                 let is_lost = match failure {
@@ -292,7 +292,7 @@ impl Executor {
         items: &[ExecutionItem],
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
-        let Some(instance) = self.recovery.bring_to(&mut self.app, first).await else {
+        let Some(instance) = self.rebuilder.bring_to(&mut self.app, first).await else {
             return vec![None; items.len()];
         };
         let occasion = Occasion::of(execution, &*self.history);
@@ -309,7 +309,7 @@ impl Executor {
                 .responder
                 .admit(item.place, &item.request);
             let concluded = match (result, base) {
-                (Some(result), Ok(base)) if self.recovery.applied().is_some() => {
+                (Some(result), Ok(base)) if self.rebuilder.applied().is_some() => {
                     self.conclude(item, &base, instance.clone(), number, result)
                         .await
                 }

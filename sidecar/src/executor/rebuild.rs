@@ -1,6 +1,6 @@
 //! Brings the app to the state that the next call expects: every earlier call executed once.
 //!
-//! [`Recovery`] decides when the app needs repair, and the [`Strategy`] of its state type repairs it.
+//! [`Rebuilder`] decides when the app needs repair, and the [`Strategy`] of its state type repairs it.
 //! Both work on the [`Tracker`].
 
 pub(super) mod backoff;
@@ -60,7 +60,7 @@ const CATCHING_UP: &str = "The replica is waiting for an earlier write that exce
                            The app is restarted if that lasts; see its log for the cause.";
 
 /// Tracks which calls the app has executed, and repairs its state.
-pub(super) struct Recovery {
+pub(super) struct Rebuilder {
     tracker: Tracker,
     strategy: Strategy,
     doubts: Doubts,
@@ -69,7 +69,7 @@ pub(super) struct Recovery {
     was_late_call_fetched: bool,
 }
 
-impl Recovery {
+impl Rebuilder {
     pub(super) fn new(
         kind: StateKind,
         health: Health,
@@ -180,7 +180,7 @@ impl Recovery {
     /// The app has responded to this write with a 5xx, and may not have stored it.
     pub(super) fn note_failed_write(&mut self, ordinal: u64) {
         if let Strategy::Durable(durable) = &mut self.strategy {
-            durable.rebuilder().marks().set_last_failed(ordinal);
+            durable.restorer().marks().set_last_failed(ordinal);
         }
     }
 
@@ -351,7 +351,7 @@ impl Recovery {
         }
     }
 
-    /// The last call that may directly follow the one that [`Recovery::bring_to`] was just asked for,
+    /// The last call that may directly follow the one that [`Rebuilder::bring_to`] was just asked for,
     /// before any of their outcomes is noted. Only an app that a crash rebuilds gets such calls.
     pub(super) fn last_unnoted_call(&self, app: &Caller) -> u64 {
         if !app.kind().is_replayed() || self.tracker.replayer.has_unconfirmed() {

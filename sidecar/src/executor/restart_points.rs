@@ -43,7 +43,7 @@ use stops::{Occasion, Stops, Verdict};
 pub(in crate::executor) use command::Run;
 pub(in crate::executor) use kept_files::Checked;
 pub(in crate::executor) use migration::MAX_STARTS;
-pub(crate) use placement::Placing;
+pub(crate) use placement::Placement;
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
 
@@ -73,7 +73,7 @@ pub(crate) struct RestartPoints {
     report: Arc<Snapshots>,
     telemetry: Arc<Telemetry>,
     /// Counts from the start of the running app, or from the last point that it has skipped since.
-    placing: Placing,
+    placement: Placement,
     /// The last call before the start of the running app.
     started_after: u64,
     /// The sequence of the point at which it started.
@@ -96,7 +96,7 @@ impl RestartPoints {
     /// Listens for the app's supervisor.
     pub(crate) fn open(
         config: &StateDirectory,
-        placing: Placing,
+        placement: Placement,
         (behavior, replay): (Behavior, Option<ReplayCheck>),
         store: Arc<DirectorySnapshots>,
         report: Arc<Snapshots>,
@@ -120,7 +120,7 @@ impl RestartPoints {
             store,
             report,
             telemetry,
-            placing,
+            placement,
             started_after: 0,
             started_in: None,
             is_replay_strict,
@@ -150,7 +150,7 @@ impl RestartPoints {
 
     /// The last call that the running app may be sent, as far as the order is known here.
     pub(in crate::executor) fn last_call(&self) -> u64 {
-        let last = self.placing.finder().last_call();
+        let last = self.placement.finder().last_call();
         last.min(self.compare_after.unwrap_or(last))
     }
 
@@ -161,8 +161,8 @@ impl RestartPoints {
 
     /// Whether the running app may be sent this call, if the batch that begins with it commits.
     pub(in crate::executor) fn admits(&self, batch: Sequence, call: u64) -> bool {
-        self.placing.schedule().admits(batch, call)
-            && self.placing.finder().is_clear_through(call - 1)
+        self.placement.schedule().admits(batch, call)
+            && self.placement.finder().is_clear_through(call - 1)
             && !self.is_check_due(call - 1)
     }
 
@@ -171,38 +171,38 @@ impl RestartPoints {
     pub(in crate::executor) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
         let has_started = calls > self.started_after || Some(sequence) > self.started_in;
         has_started
-            && self.placing.schedule().covers(sequence, calls)
-            && self.placing.finder().is_clear_through(calls)
+            && self.placement.schedule().covers(sequence, calls)
+            && self.placement.finder().is_clear_through(calls)
             && !self.is_check_due(calls)
     }
 
     /// Takes note of a committed batch.
     pub(in crate::executor) fn observe(&mut self, execution: &Execution) {
-        self.placing.observe(execution);
+        self.placement.observe(execution);
         if let Some(call) = execution.items.iter().rev().find_map(ordinal) {
             self.board().member().observe(Event::Committed(call));
         }
-        if let Some((digest, point)) = self.placing.adoption_in(execution) {
+        if let Some((digest, point)) = self.placement.adoption_in(execution) {
             self.adopt(digest, point);
         }
     }
 
     /// Whether an idle app with so many calls may have reached its next restart point.
     pub(in crate::executor) fn may_have_reached(&self, applied: u64) -> bool {
-        self.placing.may_have_reached(applied)
+        self.placement.may_have_reached(applied)
     }
 
     /// The next restart point, if the history has reached it.
     pub(in crate::executor) async fn find(
         &mut self,
     ) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
-        let found = self.placing.find().await?;
+        let found = self.placement.find().await?;
         Ok(found.map(|(place, cause)| (place.into(), cause)))
     }
 
     /// Rule 75: the calls up to this one ran in a single process, and every replay must repeat that.
     pub(in crate::executor) fn convert_after(&mut self, call: u64) {
-        self.placing.begin_after(call);
+        self.placement.begin_after(call);
     }
 
     /// The last call in the newest snapshot.
@@ -245,7 +245,7 @@ impl RestartPoints {
         self.note_interval(point.ordinal);
         let occasion = match cause {
             PointCause::Wishes => Occasion::RequestedPoint,
-            _ if self.placing.are_skips_agreed_at(point) => Occasion::AgreedPoint,
+            _ if self.placement.are_skips_agreed_at(point) => Occasion::AgreedPoint,
             _ => Occasion::RestartPoint,
         };
         let stop = self.stop_for(occasion, point, app).await;
@@ -286,7 +286,7 @@ impl RestartPoints {
         let pause = began.elapsed();
         let start = pause.saturating_sub(stop + snapshot);
         let (ordinal, metrics) = (point.ordinal, self.telemetry.metrics());
-        let awaited = self.placing.has_call_after(ordinal).await;
+        let awaited = self.placement.has_call_after(ordinal).await;
         metrics.restart_point(stop, snapshot, start, awaited);
         tracing::info!(target: LOG_TARGET, ordinal, ?pause, ?start, awaited, "passed a restart point");
         Ok(instance)
@@ -294,7 +294,7 @@ impl RestartPoints {
 
     /// Tells the store that no restart point lies between the previous one and this call.
     fn note_interval(&self, point: u64) {
-        let previous = self.placing.schedule().origin();
+        let previous = self.placement.schedule().origin();
         self.store.note_interval(previous.saturating_add(1)..point);
     }
 
@@ -312,7 +312,7 @@ impl RestartPoints {
     ) -> Result<(Stopped, Shutdown), StopFailure> {
         let is_repeated = occasion == Occasion::Handover
             && point.ordinal == self.started_after
-            && !self.placing.schedule().is_exact();
+            && !self.placement.schedule().is_exact();
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
         self.stop_readers().await;
         app.prepare_stop(RestartPoint { ordinal, ..point }).await;
@@ -322,7 +322,7 @@ impl RestartPoints {
         if ending != Ending::Orderly
             && matches!(occasion, Occasion::AgreedPoint | Occasion::RequestedPoint)
             && self
-                .placing
+                .placement
                 .has_acknowledged_write_after(point.ordinal)
                 .await
         {
@@ -442,7 +442,7 @@ impl RestartPoints {
 
     /// Counts towards the next point from this one, which the app has passed.
     fn count_from(&mut self, point: Option<RestartPoint>) {
-        self.placing.count_from(point);
+        self.placement.count_from(point);
         let passed = point.map_or(0, |it| it.ordinal);
         if self.store.gave_up_at().is_some_and(|it| it <= passed) {
             self.store.set_gave_up_at(None);

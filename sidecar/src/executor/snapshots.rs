@@ -12,7 +12,7 @@ use super::app::caller::Caller;
 use super::app::instance::{Callee, Instance};
 use super::app::snapshot_io::BulkFailure;
 use super::app::stamp::ordinal;
-use super::rebuild::Recovery;
+use super::rebuild::Rebuilder;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::disk_space::DiskMonitor;
@@ -61,7 +61,7 @@ impl SnapshotSchedule {
     pub(super) async fn before(
         &mut self,
         execution: &Execution,
-        recovery: &mut Recovery,
+        rebuilder: &mut Rebuilder,
         app: &mut Caller,
     ) {
         let Some(first) = execution.items.iter().find_map(ordinal) else {
@@ -73,29 +73,35 @@ impl SnapshotSchedule {
         }
         let due = snapshot_due(last, execution.sequence, self.interval);
         if let Some(sequence) = due.filter(|it| !self.snapshots.is_verified_at(*it)) {
-            self.take(sequence, first, recovery, app).await;
+            self.take(sequence, first, rebuilder, app).await;
         }
     }
 
     /// Takes a snapshot while the disk is nearly full, so that all earlier bodies can be pruned.
     /// Nothing new is ordered then, so all replicas stop at the same state.
-    pub(super) async fn while_idle(&self, recovery: &mut Recovery, app: &mut Caller) {
+    pub(super) async fn while_idle(&self, rebuilder: &mut Rebuilder, app: &mut Caller) {
         // The snapshot stands for the last batch, so the app must lack none of its calls.
-        let Some((_, applied)) = recovery.up_to_date(app) else {
+        let Some((_, applied)) = rebuilder.up_to_date(app) else {
             return;
         };
         let last = self.last_called;
         let covered = self.snapshots.newest().is_some_and(|newest| newest >= last);
         if !self.disk.is_enough() && app.snapshot_path().is_some() && !covered {
-            self.take(last, applied + 1, recovery, app).await;
+            self.take(last, applied + 1, rebuilder, app).await;
         }
     }
 
-    async fn take(&self, sequence: Sequence, next: u64, recovery: &mut Recovery, app: &mut Caller) {
-        let Some(instance) = recovery.bring_to(app, next).await else {
+    async fn take(
+        &self,
+        sequence: Sequence,
+        next: u64,
+        rebuilder: &mut Rebuilder,
+        app: &mut Caller,
+    ) {
+        let Some(instance) = rebuilder.bring_to(app, next).await else {
             return;
         };
-        let Some(applied) = recovery.applied().filter(|applied| applied + 1 == next) else {
+        let Some(applied) = rebuilder.applied().filter(|applied| applied + 1 == next) else {
             return;
         };
         // Bringing the app here may have fetched it.

@@ -41,7 +41,7 @@ pub(crate) struct Switching {
     ledger: Arc<Ledger>,
     attempts: watch::Sender<Option<Attempt>>,
     /// The last role of the service's version, and when its work is due; `None` once it is done.
-    duty: Option<(Role, Option<Instant>)>,
+    last_role: Option<(Role, Option<Instant>)>,
 }
 
 impl Switching {
@@ -60,7 +60,7 @@ impl Switching {
             versions,
             ledger,
             attempts,
-            duty: None,
+            last_role: None,
         }
     }
 
@@ -117,17 +117,17 @@ impl Executor {
             let role = roles.current();
             self.align_keys(&roles);
             if let Some(call) = roles.converted_after() {
-                self.recovery.convert_after(call);
+                self.rebuilder.convert_after(call);
             }
             if role.executes() {
                 self.assume_service(&roles).await;
                 tokio::select! {
                     served = self.serve(first.take(), log) => return served,
-                    () = roles.clone().until(|it| !it.executes()) => self.recovery.forget_state(),
+                    () = roles.clone().until(|it| !it.executes()) => self.rebuilder.forget_state(),
                 }
-                self.recovery.end_idle()?;
+                self.rebuilder.end_idle()?;
             } else {
-                self.recovery.end_idle()?;
+                self.rebuilder.end_idle()?;
                 if !self.stand_aside(&role, &mut first).await {
                     return Ok(());
                 }
@@ -148,17 +148,17 @@ impl Executor {
         }
         let version = by_snapshot.then(|| roles.label());
         if self.app.inputs().use_keys_of(version) {
-            self.recovery.distrust_running_instance();
+            self.rebuilder.distrust_running_instance();
         }
     }
 
     /// Rule 48: keeps the app as it is only if it holds the snapshot that the service resumed with.
     async fn assume_service(&mut self, roles: &Roles) {
         let Some(floor) = roles.floor() else { return };
-        self.recovery.set_floor(floor).await;
+        self.rebuilder.set_floor(floor).await;
         let loaded = self.switching.as_ref().and_then(Switching::loaded);
         if loaded.and_then(|it| it.snapshot) != Some(floor.digest) {
-            self.recovery.forget_state();
+            self.rebuilder.forget_state();
         }
         self.snapshots.skip_to(floor.sequence);
     }
@@ -168,7 +168,7 @@ impl Executor {
         let Some(switching) = &self.switching else {
             return false;
         };
-        let mut candidate = Candidate::new(&mut self.app, &mut self.recovery, switching);
+        let mut candidate = Candidate::new(&mut self.app, &mut self.rebuilder, switching);
         let mut passed = None;
         let is_open = tokio::select! {
             () = candidate.play(role) => true,
@@ -193,7 +193,7 @@ impl Executor {
     }
 
     fn note_passed(&mut self, Passed { sequence, call }: Passed) {
-        self.recovery.advance(sequence, call);
+        self.rebuilder.advance(sequence, call);
         self.snapshots.skip_to(sequence);
     }
 

@@ -47,15 +47,15 @@ impl ReadQueue {
 impl Executor {
     /// Lets the executor serve unordered reads.
     #[must_use]
-    pub(crate) fn reading(mut self, arrivals: mpsc::Receiver<AppRead>) -> Self {
-        self.reads.arrivals = Some(arrivals);
+    pub(crate) fn with_unordered_reads(mut self, arrivals: mpsc::Receiver<AppRead>) -> Self {
+        self.unordered_reads.arrivals = Some(arrivals);
         self
     }
 
     /// Rules 50 and 51: runs the reads that are here and whose turn it is. Those that arrive
     /// meanwhile wait, so that reads cannot starve batches.
-    pub(super) async fn serve_reads(&mut self) {
-        for read in self.reads.take_all() {
+    pub(super) async fn serve_unordered_reads(&mut self) {
+        for read in self.unordered_reads.take_all() {
             let (sequence, switching) = (read.call.place.sequence, self.switching.as_ref());
             let is_own_version = switching.is_none_or(|it| it.roles().executes(sequence));
             if !is_own_version || read.deadline <= Instant::now() {
@@ -63,10 +63,10 @@ impl Executor {
                 continue;
             }
             match self
-                .recovery
+                .rebuilder
                 .readiness(&self.app, sequence, read.call.calls)
             {
-                Readiness::Behind => self.reads.waiting.push(read),
+                Readiness::Behind => self.unordered_reads.waiting.push(read),
                 Readiness::Unusable => read.report(None),
                 Readiness::At(instance) => self.serve_read(&read, &instance).await,
             }

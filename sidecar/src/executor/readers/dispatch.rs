@@ -19,7 +19,7 @@ impl Executor {
     ) -> Result<Self, SidecarError> {
         if let Some(parts) = parts {
             self.app.leave_to_readers(parts.settings.paths.clone());
-            self.recovery.set_readers(Readers::open(parts, &self.app)?);
+            self.rebuilder.set_readers(Readers::open(parts, &self.app)?);
         }
         Ok(self)
     }
@@ -32,17 +32,22 @@ impl Executor {
     ) -> Vec<Outcome> {
         self.review_readers().await;
         let first = ordinal(&items[0]).unwrap_or_default();
-        if self.recovery.bring_to(&mut self.app, first).await.is_none() {
+        if self
+            .rebuilder
+            .bring_to(&mut self.app, first)
+            .await
+            .is_none()
+        {
             return vec![None];
         }
-        let last = self.recovery.last_call_before_restart().max(first);
+        let last = self.rebuilder.last_call_before_restart().max(first);
         let is_next = |it: &&ExecutionItem| self.app.is_for_reader(it) && ordinal(it) <= Some(last);
         let items = &items[..items.iter().take(MAX_READS).take_while(is_next).count()];
         // A replica that is behind the certified batches has no use for the responses.
         let is_settled = Occasion::of(batch, &*self.history) == Occasion::Replay
             || self.history.last_certified() >= batch.sequence;
         let mut outcomes = vec![None; items.len()];
-        if let Some(readers) = self.recovery.readers().filter(|_| !is_settled) {
+        if let Some(readers) = self.rebuilder.readers().filter(|_| !is_settled) {
             self.app.wait_until_idle().await;
             let interposer = &*self.interposer;
             let reads = Reads {
@@ -55,7 +60,7 @@ impl Executor {
             outcomes = readers.serve(&self.app, reads).await;
         }
         for call in items.iter().filter_map(ordinal) {
-            self.recovery.skip(call);
+            self.rebuilder.skip(call);
         }
         outcomes
     }
@@ -63,21 +68,21 @@ impl Executor {
     /// Has the readers ready before the next read comes.
     pub(in crate::executor) async fn tend_readers(&mut self) {
         self.review_readers().await;
-        if self.recovery.readers().is_some()
+        if self.rebuilder.readers().is_some()
             && self.port.executions.is_empty()
-            && self.recovery.up_to_date(&self.app).is_some()
-            && let Some(readers) = self.recovery.readers()
+            && self.rebuilder.up_to_date(&self.app).is_some()
+            && let Some(readers) = self.rebuilder.readers()
         {
             readers.tend(&self.app).await;
         }
     }
 
     async fn review_readers(&mut self) {
-        if let Some(readers) = self.recovery.readers()
+        if let Some(readers) = self.rebuilder.readers()
             && let Some(sequence) = readers.review().await
-            && !self.recovery.conduct().is_active()
+            && !self.rebuilder.conduct().is_active()
         {
-            self.recovery.diverged(&mut self.app, sequence).await;
+            self.rebuilder.diverged(&mut self.app, sequence).await;
         }
     }
 }

@@ -5,7 +5,7 @@ use byzantine_recovery::differences;
 use byzantine_recovery::replay::Event;
 
 use super::LOG_TARGET;
-use super::restore::Rebuilder;
+use super::restore::Restorer;
 use super::tracker::Tracker;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -13,16 +13,16 @@ use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::submission::Diverged;
 
 pub(super) struct Durable {
-    rebuilder: Rebuilder,
+    restorer: Restorer,
 }
 
 impl Durable {
-    pub(super) const fn new(rebuilder: Rebuilder) -> Self {
-        Self { rebuilder }
+    pub(super) const fn new(restorer: Restorer) -> Self {
+        Self { restorer }
     }
 
-    pub(super) const fn rebuilder(&mut self) -> &mut Rebuilder {
-        &mut self.rebuilder
+    pub(super) const fn restorer(&mut self) -> &mut Restorer {
+        &mut self.restorer
     }
 
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
@@ -45,11 +45,11 @@ impl Durable {
         if let Some(detail) = tracker.replayer.stored_mismatch(applied).await {
             return tracker.halt(instance, detail.into());
         }
-        if self.rebuilder.marks().diverged_at().is_some() {
+        if self.restorer.marks().diverged_at().is_some() {
             // The process that wrote the mark may have got no further.
-            self.rebuilder.distrust_snapshots(tracker);
+            self.restorer.distrust_snapshots(tracker);
         }
-        let marks = self.rebuilder.marks();
+        let marks = self.restorer.marks();
         if applied == 0 {
             marks.note_empty();
             let rebuilt = differences::Event::Rebuilt(None);
@@ -72,15 +72,15 @@ impl Durable {
                 let (last_failed, culprits) = (marks.last_failed(), marks.failed_writes());
                 tracker.replayer.plan(|it| it.resume(last_failed, culprits));
                 tracker.state.set_applied(instance.clone(), applied);
-                self.rebuilder.rebuild(tracker, app, &instance, end).await;
+                self.restorer.rebuild(tracker, app, &instance, end).await;
             }
         }
     }
 
     /// Data that has this call, or a later one, is wrong.
     pub(super) fn discard_from(&mut self, tracker: &mut Tracker, ordinal: u64) {
-        self.rebuilder.marks().set_diverged(ordinal);
-        self.rebuilder.distrust_snapshots(tracker);
+        self.restorer.marks().set_diverged(ordinal);
+        self.restorer.distrust_snapshots(tracker);
         tracker.forget_state();
     }
 }

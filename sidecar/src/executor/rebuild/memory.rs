@@ -7,7 +7,7 @@ use byzantine_recovery::differences::Event;
 use byzantine_status::Cause;
 
 use super::LOG_TARGET;
-use super::restore::Rebuilder;
+use super::restore::Restorer;
 use super::served_record;
 use super::tracker::{MAX_AHEAD, Tracker};
 use crate::executor::app::app_state::AppState;
@@ -19,7 +19,7 @@ const USED: &str = "This app instance may have executed calls whose responses ar
                     Restart the app: it is rebuilt by replay.";
 
 pub(super) struct Memory {
-    rebuilder: Rebuilder,
+    restorer: Restorer,
     idle: IdleRecord,
     /// Whether the next instance that is found must be restarted before its use.
     distrusts_instance: bool,
@@ -28,17 +28,17 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    pub(super) const fn new(rebuilder: Rebuilder, idle: IdleRecord) -> Self {
+    pub(super) const fn new(restorer: Restorer, idle: IdleRecord) -> Self {
         Self {
-            rebuilder,
+            restorer,
             idle,
             distrusts_instance: false,
             served: None,
         }
     }
 
-    pub(super) const fn rebuilder(&mut self) -> &mut Rebuilder {
-        &mut self.rebuilder
+    pub(super) const fn restorer(&mut self) -> &mut Restorer {
+        &mut self.restorer
     }
 
     pub(super) const fn distrust_running_instance(&mut self) {
@@ -65,10 +65,10 @@ impl Memory {
         }
         tracing::info!(target: LOG_TARGET, "rebuilding a new app instance");
         app.instances().mark_used(&instance);
-        self.rebuilder.marks().end_restore();
+        self.restorer.marks().end_restore();
         tracker.begin_rebuild(instance.clone(), 0);
         tracker.snapshots.conduct().tell(Event::Rebuilt(None));
-        self.rebuilder.rebuild(tracker, app, &instance, end).await;
+        self.restorer.rebuild(tracker, app, &instance, end).await;
     }
 
     /// The state of this instance is wrong. Returns false if the next process might resume it.
@@ -78,7 +78,7 @@ impl Memory {
         app: &mut Caller,
         instance: Instance,
     ) -> bool {
-        self.rebuilder.distrust_snapshots(tracker);
+        self.restorer.distrust_snapshots(tracker);
         tracker.request_restart(app, instance, Cause::Outvoted.into());
         self.idle.clear().is_ok()
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
 
-use super::Recovery;
+use super::Rebuilder;
 use super::strategy::Strategy;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -76,7 +76,7 @@ impl Mark {
     }
 }
 
-impl Recovery {
+impl Rebuilder {
     pub(in crate::executor) fn conduct(&self) -> &ConductBoard {
         self.tracker.snapshots.conduct()
     }

@@ -27,12 +27,12 @@ const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state
 const FROM_OTHER_START: &str = "The replay differs, perhaps because a snapshot lacks random \
     numbers. Restart the app: it is rebuilt from another starting point.";
 
-pub(super) struct Rebuilder {
+pub(super) struct Restorer {
     marks: DataMarks,
     order: Rebuild,
 }
 
-impl Rebuilder {
+impl Restorer {
     pub(super) fn new(marks: DataMarks) -> Self {
         Self {
             marks,

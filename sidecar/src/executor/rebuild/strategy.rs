@@ -8,7 +8,7 @@ use byzantine_recovery::replay::Event;
 use super::directory::Directory;
 use super::durable::Durable;
 use super::memory::Memory;
-use super::restore::Rebuilder;
+use super::restore::Restorer;
 use super::tracker::Tracker;
 use crate::config::StateKind;
 use crate::executor::app::caller::Caller;
@@ -27,11 +27,11 @@ pub(super) enum Strategy {
 impl Strategy {
     /// A `Directory` app is treated like a `Memory` app until it has restart points.
     pub(super) fn of(kind: StateKind, idle: IdleRecord, marks: DataMarks) -> Self {
-        let rebuilder = Rebuilder::new(marks);
+        let restorer = Restorer::new(marks);
         match kind {
             StateKind::None => Self::Stateless,
-            StateKind::Memory | StateKind::Directory => Self::Memory(Memory::new(rebuilder, idle)),
-            StateKind::Durable => Self::Durable(Durable::new(rebuilder)),
+            StateKind::Memory | StateKind::Directory => Self::Memory(Memory::new(restorer, idle)),
+            StateKind::Durable => Self::Durable(Durable::new(restorer)),
         }
     }
 
@@ -68,13 +68,13 @@ impl Strategy {
         instance: &Instance,
         calls: Range<u64>,
     ) {
-        let rebuilder = match self {
+        let restorer = match self {
             Self::Stateless => return,
-            Self::Memory(memory) => memory.rebuilder(),
-            Self::Durable(durable) => durable.rebuilder(),
+            Self::Memory(memory) => memory.restorer(),
+            Self::Durable(durable) => durable.restorer(),
             Self::Directory(directory) => return directory.replay(tracker, app, calls.end).await,
         };
-        rebuilder.replay(tracker, app, instance, calls).await;
+        restorer.replay(tracker, app, instance, calls).await;
     }
 
     /// This replica's answer in this batch was not the certified one.

@@ -7,7 +7,7 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 use byzantine_recovery::replay::Event;
 
-use super::Recovery;
+use super::Rebuilder;
 use super::strategy::Strategy;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -23,7 +23,7 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::version";
 
 const NOT_A_DIRECTORY: &str = "The new version is not a Directory app (app.state.type).";
 
-impl Recovery {
+impl Rebuilder {
     pub(in crate::executor) const fn health(&self) -> &Health {
         &self.tracker.health
     }

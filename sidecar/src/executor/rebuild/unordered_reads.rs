@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use byzantine_consensus::Sequence;
 
-use super::Recovery;
+use super::Rebuilder;
 use crate::config::StateKind;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -20,7 +20,7 @@ pub(in crate::executor) enum Readiness {
     Unusable,
 }
 
-impl Recovery {
+impl Rebuilder {
     /// Rule 51: a read never repairs the app. A `Directory` app passes its restart point first, since
     /// the restart may change what it responds.
     pub(in crate::executor) fn readiness(

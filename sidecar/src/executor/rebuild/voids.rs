@@ -3,7 +3,7 @@
 use byzantine_consensus::Execution;
 use byzantine_recovery::replay::Event;
 
-use super::Recovery;
+use super::Rebuilder;
 use super::restart::WITHOUT_FAILED_WRITES;
 use super::strategy::Strategy;
 use crate::config::StateKind;
@@ -18,7 +18,7 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::voiding";
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
                          rebuilt without that request.";
 
-impl Recovery {
+impl Rebuilder {
     pub(in crate::executor) fn follow_votes(&mut self, voids: Voids) {
         self.tracker.replayer.follow_votes(voids);
     }
@@ -57,7 +57,7 @@ impl Recovery {
                 self.tracker.void_write = Some((instance.clone(), call));
                 self.discard_void_write(app).await;
                 if let Strategy::Durable(durable) = &mut self.strategy {
-                    durable.rebuilder().supersede_stored_mismatch(&self.tracker);
+                    durable.restorer().supersede_stored_mismatch(&self.tracker);
                 }
                 self.tracker.forget_mismatch();
             }
@@ -115,7 +115,7 @@ impl Recovery {
             "other replicas have done without a write that got a 502; the next rebuild omits it"
         );
         if let Strategy::Durable(durable) = &mut self.strategy {
-            durable.rebuilder().give_up_from(tracker, ordinal);
+            durable.restorer().give_up_from(tracker, ordinal);
             tracker.replayer.observe(Event::Trial(ordinal));
             tracker.forget_mismatch();
         } else {
@@ -127,10 +127,10 @@ impl Recovery {
     }
 
     /// Tells the voter which calls the app has done without, or cannot get past.
-    pub(in crate::executor) async fn publish_stance(&mut self, app: &Caller) {
+    pub(in crate::executor) async fn publish_void_view(&mut self, app: &Caller) {
         let is_up_to_date = app.kind() != StateKind::None && self.up_to_date(app).is_some();
         let stopped = matches!(self.tracker.state, AppState::Invalid { .. });
         let replayer = &mut self.tracker.replayer;
-        replayer.publish_stance(is_up_to_date, stopped).await;
+        replayer.publish_void_view(is_up_to_date, stopped).await;
     }
 }

@@ -296,7 +296,11 @@ impl Replayer {
     }
 
     /// Publishes for which calls this replica votes.
-    pub(in crate::executor) async fn publish_stance(&mut self, is_up_to_date: bool, stopped: bool) {
+    pub(in crate::executor) async fn publish_void_view(
+        &mut self,
+        is_up_to_date: bool,
+        stopped: bool,
+    ) {
         let mut dispensable = BTreeSet::new();
         if is_up_to_date {
             self.observe(Event::UpToDate);

@@ -65,10 +65,10 @@ fn waiting_for_copy(error: &SnapshotError) -> String {
 impl RestartPoints {
     async fn view(&self) -> View {
         let mut view = self.store.view();
-        view.can_request = self.placing.do_peers_report();
+        view.can_request = self.placement.do_peers_report();
         view.needs_vouchers = self.report.conduct().is_active();
         if let Some(kept) = &mut view.kept {
-            let lacks = self.placing.has_acknowledged_write_after(kept.finished);
+            let lacks = self.placement.has_acknowledged_write_after(kept.finished);
             kept.is_complete = !lacks.await;
         }
         view
@@ -139,7 +139,7 @@ impl RestartPoints {
         ended: Option<Ended>,
         due: u64,
     ) -> Result<(), SnapshotError> {
-        let time = self.placing.time_of(extent.begun.unwrap_or(due)).await;
+        let time = self.placement.time_of(extent.begun.unwrap_or(due)).await;
         let (store, is_crash_safe) = (Arc::clone(&self.store), self.stops.is_crash_safe());
         let keep = move || {
             let is_copied = store.keep(extent, time, is_crash_safe)?;
@@ -218,7 +218,7 @@ impl RestartPoints {
         health: &Health,
     ) {
         health.rebuilding("Stopping the app to keep its files.");
-        at.time = self.placing.time_of(at.ordinal).await;
+        at.time = self.placement.time_of(at.ordinal).await;
         let _stopped = match self.stop(at, app).await {
             Some(stopped) => stopped,
             None => self.kill().await,

@@ -31,7 +31,7 @@ const READ_AT_ONCE: usize = 256;
 const READ_BATCHES: usize = 8;
 
 /// Knows where the running app's next restart point lies, as far as the order tells.
-pub(crate) struct Placing {
+pub(crate) struct Placement {
     finder: PointFinder,
     history: Arc<dyn History>,
     chain: watch::Receiver<Chain>,
@@ -40,7 +40,7 @@ pub(crate) struct Placing {
     due: watch::Sender<Option<DuePoint>>,
 }
 
-impl Placing {
+impl Placement {
     /// Tells `due` when the primary should propose an empty batch.
     pub(crate) fn new(
         config: &StateDirectory,

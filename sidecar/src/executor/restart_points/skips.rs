@@ -30,7 +30,7 @@ impl RestartPoints {
         health: &Health,
     ) -> Passage {
         if !self.store.skipped_points().contains(point.ordinal) {
-            let passage = if self.placing.are_skips_agreed_at(point) {
+            let passage = if self.placement.are_skips_agreed_at(point) {
                 self.agree(point, health).await
             } else if self.has_given_up() {
                 Passage::Skipped
@@ -40,7 +40,7 @@ impl RestartPoints {
             if passage != Passage::Skipped {
                 return passage;
             }
-            if !self.record_skip(point).await && !self.placing.are_skips_agreed_at(point) {
+            if !self.record_skip(point).await && !self.placement.are_skips_agreed_at(point) {
                 return Passage::Restart;
             }
         }
@@ -114,7 +114,7 @@ impl RestartPoints {
     /// Records that the next restart point is skipped. False if that has failed.
     pub(super) async fn record_skip(&self, point: RestartPoint) -> bool {
         let (store, grace) = (Arc::clone(&self.store), self.stops.grace());
-        let previous = self.placing.schedule().origin();
+        let previous = self.placement.schedule().origin();
         let add = move || store.skipped_points().add(previous, point.ordinal, grace);
         let added = run_blocking(add).await;
         if let Err(error) = &added {
@@ -124,7 +124,7 @@ impl RestartPoints {
     }
 
     fn has_given_up(&self) -> bool {
-        let schedule = self.placing.schedule();
+        let schedule = self.placement.schedule();
         let (last, grace) = (schedule.origin(), self.stops.grace());
         let first = self.store.skipped_points().skipped_since(last, grace);
         first.is_some_and(|first| {

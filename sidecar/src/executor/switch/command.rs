@@ -126,7 +126,7 @@ impl Executor {
     }
 
     async fn run_once(&mut self, run: &Run<'_>, is_trial: bool) -> Result<(), String> {
-        let mut result = self.recovery.run_command(&mut self.app, run).await?;
+        let mut result = self.rebuilder.run_command(&mut self.app, run).await?;
         (result.label, result.is_trial) = (run.label.to_owned(), is_trial);
         let switching = self.switching.as_ref().ok_or("no switch is possible")?;
         switching.judge(&result, run.limit)

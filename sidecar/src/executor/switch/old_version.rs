@@ -28,12 +28,12 @@ type Given = Option<Result<Reached, String>>;
 
 impl Executor {
     /// Does the work of the current role, unless it is done.
-    pub(in crate::executor) async fn do_duty(&mut self) {
+    pub(in crate::executor) async fn hand_over_if_asked(&mut self) {
         let Some(switching) = &self.switching else {
             return;
         };
         let role = switching.roles.current();
-        if let Some((last, due)) = &switching.duty
+        if let Some((last, due)) = &switching.last_role
             && *last == role
             && due.is_none_or(|due| Instant::now() < due)
         {
@@ -58,16 +58,16 @@ impl Executor {
         };
         if let Some(switching) = &mut self.switching {
             switching.report(&role, given);
-            switching.duty = Some((role, due));
+            switching.last_role = Some((role, due));
         }
     }
 
     /// Whether the app was stopped for the pause, which has not ended.
     pub(in crate::executor) fn is_resting(&self) -> bool {
         self.app.kind() == StateKind::Directory
-            && self.recovery.is_unknown()
+            && self.rebuilder.is_unknown()
             && self.switching.as_ref().is_some_and(|switching| {
-                matches!(&switching.duty, Some((role @ Role::Paused(_), None))
+                matches!(&switching.last_role, Some((role @ Role::Paused(_), None))
                     if *role == switching.roles.current())
             })
     }
@@ -75,7 +75,7 @@ impl Executor {
     /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
     async fn prepare(&mut self, role: &Role, switch: &Switch) -> Given {
         let (sequence, time) = (
-            self.recovery.executing(),
+            self.rebuilder.executing(),
             self.switching.as_ref()?.ledger.time(),
         );
         let command = match self.switching.as_ref()?.command(switch, true) {
@@ -89,10 +89,10 @@ impl Executor {
                 snapshot: None,
             }));
         }
-        let (instance, ordinal) = self.recovery.up_to_date(&self.app)?;
+        let (instance, ordinal) = self.rebuilder.up_to_date(&self.app)?;
         let point = self.point(sequence, ordinal, time.0);
         if let Ordered::Command(command) = command {
-            if !self.recovery.stop_app(&mut self.app, point).await {
+            if !self.rebuilder.stop_app(&mut self.app, point).await {
                 return None;
             }
             if let Err(why) = self.apply(&command, switch, (role, point)).await {
@@ -128,13 +128,13 @@ impl Executor {
         if is_behind || matches!(command, Ordered::Awaited) {
             return None;
         }
-        self.recovery.advance(pause.sequence, pause.ordinal);
-        self.recovery.catch_up(&mut self.app).await;
-        let current = self.recovery.up_to_date(&self.app);
+        self.rebuilder.advance(pause.sequence, pause.ordinal);
+        self.rebuilder.catch_up(&mut self.app).await;
+        let current = self.rebuilder.up_to_date(&self.app);
         let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
         let point = self.point(pause.sequence, pause.ordinal, pause.time);
         // This is no restart point of the log, so the old version continues only by a rebuild.
-        if !self.recovery.stop_app(&mut self.app, point).await {
+        if !self.rebuilder.stop_app(&mut self.app, point).await {
             return None;
         }
         if let Ordered::Command(command) = command
