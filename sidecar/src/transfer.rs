@@ -14,7 +14,7 @@ mod horizon;
 mod lookahead;
 mod message;
 mod old_hashes;
-mod stances;
+mod point_reports;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ use following::Following;
 use horizon::HorizonMessage;
 use lookahead::Lookahead;
 use old_hashes::HashFetching;
-use stances::Stances;
+use point_reports::Stances;
 
 pub use directory::DirectoryMessage;
 pub(crate) use horizon::HorizonCommand;
@@ -159,7 +159,7 @@ impl Transfer {
                         self.take(from, message).await?;
                     } else if let Some(message) = HorizonMessage::decode(&bytes) {
                         self.take_horizon(from, message).await?;
-                    } else if let Some(stance) = stances::decode(&bytes) {
+                    } else if let Some(stance) = point_reports::decode(&bytes) {
                         self.take_stance(from, stance).await?;
                     } else if let Some(claim) = claims::decode(&bytes) {
                         self.take_claim(from, claim).await?;

@@ -22,8 +22,8 @@ mod view;
 
 use byzantine_proof::Digest;
 
+use crate::point_votes::{LastPoint, Wish, Wisher};
 use crate::restarts::RestartPlace;
-use crate::wishes::{LastPoint, Wish, Wisher};
 use adoption::Adoption;
 use custody::Custody;
 use stopping::Stopping;

@@ -5,8 +5,8 @@ use std::ops::Range;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 
+use crate::point_votes::{LastPoint, Wish};
 use crate::restarts::{RestartPlace, RestartSchedule};
-use crate::wishes::{LastPoint, Wish};
 
 /// What an ordered call is, as far as restart points are concerned. Signatures are checked already.
 #[derive(Debug, Clone, PartialEq, Eq)]

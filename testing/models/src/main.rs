@@ -9,6 +9,7 @@ mod disputes;
 mod ending;
 mod horizon;
 mod marks;
+mod point_votes;
 mod points;
 mod reasons;
 mod restarts;
@@ -16,7 +17,6 @@ mod search;
 mod skip_votes;
 mod skips;
 mod survivors;
-mod wishes;
 
 use std::env::args;
 use std::process::ExitCode;
@@ -35,7 +35,7 @@ const MODELS: [(&str, Searches); 13] = [
     ("beginning", [beginning::small, beginning::large]),
     ("horizon", [horizon::small, horizon::large]),
     ("points", [points::small, points::large]),
-    ("wishes", [wishes::small, wishes::large]),
+    ("wishes", [point_votes::small, point_votes::large]),
     ("skips", [skips::small, skips::large]),
     ("skip-votes", [skip_votes::small, skip_votes::large]),
     ("adoptions", [adoptions::small, adoptions::large]),

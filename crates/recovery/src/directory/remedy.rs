@@ -3,7 +3,7 @@
 use byzantine_status::Remedy;
 
 use super::{Condition, Member, View};
-use crate::wishes::REPAIR_INTERVAL_MS;
+use crate::point_votes::REPAIR_INTERVAL_MS;
 
 /// After so long without a repair, the members that say they serve may include a faulty one.
 pub(super) const STALL_MS: u64 = REPAIR_INTERVAL_MS + 60_000;

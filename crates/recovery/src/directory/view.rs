@@ -4,9 +4,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
 use crate::copies::KeptCopy;
+use crate::point_votes::Wish;
 use crate::restarts::RestartPlace;
 use crate::skips::SkipStance;
-use crate::wishes::Wish;
 
 /// A member's place in its configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
