@@ -274,9 +274,9 @@ impl Driver {
             .replica
             .turn(time(self.started), events, &mut self.world);
         turned.map_err(|_| self.world.failure())?;
-        if let Some(board) = &self.configuration.outcalls {
+        if let Some(exchange) = &self.configuration.outcalls {
             let in_ledger = self.world.parts.ledger.sequence();
-            board.advance(self.replica.standing().committed, in_ledger);
+            exchange.advance(self.replica.standing().committed, in_ledger);
         }
         self.advance_witness();
         self.events.append(&mut self.world.passed);

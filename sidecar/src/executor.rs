@@ -47,7 +47,7 @@ use crate::storage::disk_space::DiskMonitor;
 use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{IDLE_RECORD, REUSE_ENDED};
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
@@ -336,10 +336,13 @@ impl Executor {
 
     /// Answers the outcalls at these ports from the log. Call it after `reporting_to`.
     #[must_use]
-    pub(crate) fn calling_out(mut self, ports: Option<(UpstreamPorts, Arc<OutcallBoard>)>) -> Self {
-        if let Some((ports, board)) = ports {
+    pub(crate) fn calling_out(
+        mut self,
+        ports: Option<(UpstreamPorts, Arc<OutcallExchange>)>,
+    ) -> Self {
+        if let Some((ports, exchange)) = ports {
             let log = OutcallLog {
-                records: Records::Replica(board, Arc::clone(&self.history)),
+                records: Records::Replica(exchange, Arc::clone(&self.history)),
                 blobs: Arc::clone(&self.blobs),
             };
             let waiting = self.app.inputs().upstreams();

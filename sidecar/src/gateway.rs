@@ -56,7 +56,7 @@ use crate::runtime::gate::Gate;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::{BlobReader, NoSpace};
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
@@ -125,7 +125,7 @@ pub struct Gateway {
     /// Pieces of the ledger are read one at a time, because one entry may have a batch of responses.
     pieces: Arc<Semaphore>,
     stopping: AtomicBool,
-    health: Option<(watch::Receiver<AppHealth>, Arc<ConductBoard>)>,
+    health: Option<(watch::Receiver<AppHealth>, Arc<SharedConduct>)>,
 }
 
 /// The body of an HTTP/1.1 or an HTTP/2 request.
@@ -206,7 +206,7 @@ impl Gateway {
     pub(crate) fn watching(
         self,
         health: watch::Receiver<AppHealth>,
-        conduct: Arc<ConductBoard>,
+        conduct: Arc<SharedConduct>,
     ) -> Self {
         let health = Some((health, conduct));
         Self { health, ..self }

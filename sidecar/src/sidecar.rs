@@ -60,7 +60,7 @@ use crate::runtime::process;
 use crate::runtime::worker::Worker;
 use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
 use crate::storage::disk_space::DiskMonitor;
@@ -77,7 +77,7 @@ use crate::storage::serving_record::ServingRecord;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 use crate::submission::readers::ReaderPort;
 use crate::submission::reads::{AppRead, READ_QUEUE};
 use crate::submission::restart_points::DuePoint;
@@ -244,7 +244,7 @@ struct Shared {
     voids: watch::Sender<VoidView>,
     due_point: watch::Sender<Option<DuePoint>>,
     /// Absent without upstreams.
-    outcalls: Option<Arc<OutcallBoard>>,
+    outcalls: Option<Arc<OutcallExchange>>,
 }
 
 /// A sidecar at work.
@@ -305,7 +305,7 @@ impl Foundation {
         Ok((foundation, chain))
     }
 
-    fn conduct(&self) -> Arc<ConductBoard> {
+    fn conduct(&self) -> Arc<SharedConduct> {
         Arc::clone(self.stores.snapshots.conduct())
     }
 

@@ -38,7 +38,7 @@ use following::Following;
 use horizon::HorizonMessage;
 use lookahead::Lookahead;
 use old_hashes::HashFetching;
-use point_reports::Stances;
+use point_reports::PointReports;
 
 pub use directory::DirectoryMessage;
 pub(crate) use horizon::HorizonCommand;
@@ -100,7 +100,7 @@ pub struct Transfer {
     fetching: Fetching,
     /// Takes the place of `fetching` for a `Directory` app.
     directory: Option<Exchange>,
-    stances: Option<Stances>,
+    point_reports: Option<PointReports>,
     claims: Option<Claims>,
 }
 
@@ -122,7 +122,7 @@ impl Transfer {
         let transfer = Self {
             others: ids.filter(|id| *id != parts.replica).collect(),
             directory: Exchange::new(&parts.snapshots, &parts.membership, parts.replica),
-            stances: Stances::new(&parts),
+            point_reports: PointReports::new(&parts),
             claims: None,
             offers: Offers::new(&parts.membership, parts.replica),
             parts,
@@ -159,8 +159,8 @@ impl Transfer {
                         self.take(from, message).await?;
                     } else if let Some(message) = HorizonMessage::decode(&bytes) {
                         self.take_horizon(from, message).await?;
-                    } else if let Some(stance) = point_reports::decode(&bytes) {
-                        self.take_stance(from, stance).await?;
+                    } else if let Some(point_report) = point_reports::decode(&bytes) {
+                        self.take_point_report(from, point_report).await?;
                     } else if let Some(claim) = claims::decode(&bytes) {
                         self.take_claim(from, claim).await?;
                     } else {
@@ -168,14 +168,14 @@ impl Transfer {
                     }
                     drop(permit);
                 }
-                Some(()) = Stances::changed(self.stances.as_mut()) => {
-                    self.tell_stance().await?;
+                Some(()) = PointReports::changed(self.point_reports.as_mut()) => {
+                    self.tell_point_report().await?;
                     self.exchange(|exchange| exchange.tick(Instant::now())).await?;
                 }
                 Some(()) = Claims::changed(self.claims.as_mut()) => self.tell_claim().await?,
                 Ok(()) = news.changed() => ticks.reset_immediately(),
                 _ = ticks.tick() => {
-                    self.tell_stance().await?;
+                    self.tell_point_report().await?;
                     self.check_following().await?;
                     self.check_hashes().await?;
                     if self.directory.is_some() {
@@ -201,7 +201,7 @@ impl Transfer {
     async fn serve_guest(&mut self, from: ReplicaId, message: Message) -> Result<(), Ended> {
         match message {
             Message::Directory(DirectoryMessage::Report(_)) => {
-                self.tell_guest_stance(from).await?;
+                self.tell_guest_point_report(from).await?;
                 self.tell_guest_claim(from).await?;
                 self.exchange(move |exchange| exchange.report_to(from))
                     .await

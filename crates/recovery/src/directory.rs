@@ -22,7 +22,7 @@ mod view;
 
 use byzantine_proof::Digest;
 
-use crate::point_votes::{LastPoint, Wish, Wisher};
+use crate::point_votes::{LastPoint, PointVote, PointVoter};
 use crate::restarts::RestartPlace;
 use adoption::Adoption;
 use custody::Custody;
@@ -134,13 +134,13 @@ impl Member {
     pub fn report(&self, view: &View) -> Report {
         let app = self.condition(view);
         let is_shown = app != Condition::Serving && self.custody.shows_copy();
-        let wish = || self.wish(view).map(Statement::Wish);
+        let vote = || self.vote(view).map(Statement::Wish);
         Report {
             app,
             newest: view.offered,
             stop: self.stopping.as_ref().map(Stopping::stage),
             skips: view.skips.clone(),
-            statement: self.endorsement(view).and_then(Result::ok).or_else(wish),
+            statement: self.endorsement(view).and_then(Result::ok).or_else(vote),
             kept: view.kept.filter(|_| is_shown),
         }
     }
@@ -159,14 +159,13 @@ impl Member {
             let equal = signed.filter(|it| it.1 == adoption).map(|it| it.0);
             return Some(equal.collect()).filter(|it: &Vec<u8>| it.len() >= seat.quorum);
         }
-        let wishes = signed.filter_map(|(id, it)| Some((id, it.wish()?)));
-        let (members, wishes): (Vec<u8>, Vec<Wish>) = wishes
-            .filter(|it| it.1.covering() <= self.last_call)
-            .unzip();
+        let votes = signed.filter_map(|(id, it)| Some((id, it.vote()?)));
+        let (members, votes): (Vec<u8>, Vec<PointVote>) =
+            votes.filter(|it| it.1.covering() <= self.last_call).unzip();
         let is_enough = view.can_request
             && own.app == Condition::Serving
             && self.last_call > self.last_point.ordinal()
-            && (self.last_point).yields_to(&wishes, seat.weak_quorum, view.time);
+            && (self.last_point).yields_to(&votes, seat.weak_quorum, view.time);
         is_enough.then_some(members)
     }
 
@@ -191,7 +190,7 @@ impl Member {
         view.app == Condition::Serving && (view.kept.is_none() || self.custody.is_settled())
     }
 
-    fn wish(&self, view: &View) -> Option<Wish> {
+    fn vote(&self, view: &View) -> Option<PointVote> {
         if !view.can_request {
             return None;
         }
@@ -204,7 +203,7 @@ impl Member {
         // Rule 89: a point that has not repaired the app calls for the next one.
         let opposed = view.opposed.map(|_| self.last_point.ordinal() + 1);
         let opposed = opposed.filter(|it| *it <= self.last_call && self.is_settled(view));
-        let wisher = Wisher {
+        let voter = PointVoter {
             last_point: self.last_point,
             last_call: self.last_call,
             demanded: asked.max(self.stopping.as_ref().and_then(Stopping::covering)),
@@ -212,7 +211,7 @@ impl Member {
             is_serving: self.is_settled(view),
             is_crash_safe: self.is_crash_safe,
         };
-        let others = view.reports().filter_map(|it| it.statement?.wish());
-        wisher.wish(&others.collect::<Vec<_>>(), view.time)
+        let others = view.reports().filter_map(|it| it.statement?.vote());
+        voter.vote(&others.collect::<Vec<_>>(), view.time)
     }
 }

@@ -18,6 +18,7 @@ pub mod directory;
 mod disclosure;
 mod downloader;
 mod horizon;
+mod legacy;
 mod offers;
 mod point_votes;
 mod points;
@@ -37,8 +38,10 @@ pub use copies::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_servi
 pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};
+#[doc(hidden)]
+pub use legacy::{SkipStance, Wish, Wisher};
 pub use offers::Offers;
-pub use point_votes::{LastPoint, REPAIR_INTERVAL_MS, Wish, Wisher};
+pub use point_votes::{LastPoint, PointVote, PointVoter, REPAIR_INTERVAL_MS};
 pub use points::{PointCause, PointFinder, PointRequest};
 pub use rebuild::{Origin, Progress, Rebuild, Restore};
 pub use restarts::{RestartPlace, RestartSchedule};
@@ -48,6 +51,6 @@ pub use retention::{
     UNCERTIFIED_SNAPSHOTS,
 };
 pub use schedule::{is_pruned_by_peers, snapshot_due};
-pub use skips::{SkipStance, Skips};
+pub use skips::{SkipReport, Skips};
 pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
 pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};

@@ -1,13 +1,15 @@
 //! Rules 81 and 82: when a member wishes for a restart point, and when wishes make one.
 
+use std::fmt;
+
 use borsh::{BorshDeserialize, BorshSerialize};
 
 /// The agreed time, in milliseconds, that must lie between a restart point and a later one for a repair.
 pub const REPAIR_INTERVAL_MS: u64 = 120_000;
 
 /// A member's statement that it wants a restart point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
-pub struct Wish {
+#[derive(Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+pub struct PointVote {
     covering: u64,
     is_repair: bool,
 }
@@ -22,7 +24,7 @@ pub struct LastPoint {
 /// What a member knows when it decides on its wish.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
-pub struct Wisher {
+pub struct PointVoter {
     /// The last restart point that its app has reached.
     pub last_point: LastPoint,
     /// The last call that is meant for the app.
@@ -37,7 +39,7 @@ pub struct Wisher {
     pub is_crash_safe: bool,
 }
 
-impl Wish {
+impl PointVote {
     /// The wish of an administrator, or of a stop of the whole service, for a point at or after a
     /// call.
     pub const fn demand(covering: u64) -> Self {
@@ -61,6 +63,17 @@ impl Wish {
     }
 }
 
+/// Prints the released name, `Wish`, which is part of the simulator's traces.
+impl fmt::Debug for PointVote {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("Wish")
+            .field("covering", &self.covering)
+            .field("is_repair", &self.is_repair)
+            .finish()
+    }
+}
+
 impl LastPoint {
     /// The point after this call, at this agreed time in milliseconds.
     pub const fn new(ordinal: u64, time: u64) -> Self {
@@ -73,9 +86,9 @@ impl LastPoint {
     }
 
     /// Rule 82: whether the wishes of distinct members make the next point at this agreed time.
-    pub fn yields_to(self, wishes: &[Wish], weak_quorum: usize, time: u64) -> bool {
-        let open = wishes.iter().filter(|it| it.covering > self.ordinal);
-        let counts = |it: &&Wish| !it.is_repair || self.allows_repair(time);
+    pub fn yields_to(self, votes: &[PointVote], weak_quorum: usize, time: u64) -> bool {
+        let open = votes.iter().filter(|it| it.covering > self.ordinal);
+        let counts = |it: &&PointVote| !it.is_repair || self.allows_repair(time);
         open.filter(counts).count() >= weak_quorum
     }
 
@@ -84,21 +97,21 @@ impl LastPoint {
     }
 }
 
-impl Wisher {
+impl PointVoter {
     /// Rule 81: its wish at this time, given those of the other members.
-    pub fn wish(&self, others: &[Wish], now: u64) -> Option<Wish> {
+    pub fn vote(&self, others: &[PointVote], now: u64) -> Option<PointVote> {
         let last = self.last_point.ordinal;
         if let Some(covering) = self.demanded.filter(|it| *it > last) {
-            return Some(Wish::demand(covering));
+            return Some(PointVote::demand(covering));
         }
         // After a failed stop the healthy replicas would replay too, and meet the same difference.
         if !self.is_crash_safe {
             return None;
         }
-        let is_open = |it: &Wish| (last + 1..=self.last_call).contains(&it.covering);
+        let is_open = |it: &PointVote| (last + 1..=self.last_call).contains(&it.covering);
         let seconds =
             self.is_serving && self.last_point.allows_repair(now) && others.iter().any(is_open);
         let covering = self.differs_at.or(seconds.then_some(last + 1));
-        covering.map(Wish::repair)
+        covering.map(PointVote::repair)
     }
 }

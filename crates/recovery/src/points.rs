@@ -5,7 +5,7 @@ use std::ops::Range;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 
-use crate::point_votes::{LastPoint, Wish};
+use crate::point_votes::{LastPoint, PointVote};
 use crate::restarts::{RestartPlace, RestartSchedule};
 
 /// What an ordered call is, as far as restart points are concerned. Signatures are checked already.
@@ -15,7 +15,7 @@ pub enum PointRequest {
     /// It has the form of a member's request, and asks for no point.
     Nothing,
     /// The wishes of distinct members, and f+1 in their configuration.
-    Wishes(Vec<Wish>, usize),
+    Wishes(Vec<PointVote>, usize),
     /// A quorum continues from the kept files with this digest.
     Adoption(Digest),
 }
@@ -138,12 +138,12 @@ impl PointFinder {
                 }
                 Some(_) if !self.schedule.allows_point_after(ordinal) => continue,
                 Some(PointRequest::Adoption(digest)) => PointCause::Adoption(digest),
-                Some(PointRequest::Wishes(mut wishes, weak_quorum))
+                Some(PointRequest::Wishes(mut votes, weak_quorum))
                     if self.last_app_call > self.last_point.ordinal() =>
                 {
                     // A wish that this point would not fulfil could cause any number of them.
-                    wishes.retain(|it| it.covering() <= ordinal);
-                    if !self.last_point.yields_to(&wishes, weak_quorum, time.0) {
+                    votes.retain(|it| it.covering() <= ordinal);
+                    if !self.last_point.yields_to(&votes, weak_quorum, time.0) {
                         continue;
                     }
                     PointCause::Wishes

@@ -8,7 +8,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 /// What one member says about skipping.
 #[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 #[non_exhaustive]
-pub struct SkipStance {
+pub struct SkipReport {
     /// The point that it wants to skip. It says so until the point is decided, also after a crash.
     pub supports: Option<u64>,
     /// The first and the last of each run of points that it has skipped.
@@ -20,12 +20,12 @@ pub struct SkipStance {
 /// What the other members say.
 #[derive(Debug, Clone)]
 pub struct Skips<'a> {
-    others: Vec<&'a SkipStance>,
+    others: Vec<&'a SkipReport>,
     weak_quorum: usize,
     quorum: usize,
 }
 
-impl SkipStance {
+impl SkipReport {
     fn has_skipped(&self, point: u64) -> bool {
         let contains = |(first, last): &(u64, u64)| (*first..=*last).contains(&point);
         self.skipped.iter().any(contains)
@@ -35,7 +35,7 @@ impl SkipStance {
 impl<'a> Skips<'a> {
     /// The stances of the other members, with f+1 and q.
     pub fn new(
-        others: impl IntoIterator<Item = &'a SkipStance>,
+        others: impl IntoIterator<Item = &'a SkipReport>,
         (weak_quorum, quorum): (usize, usize),
     ) -> Self {
         Self {
@@ -73,7 +73,7 @@ impl<'a> Skips<'a> {
         self.count(|it| it.restarted >= point && !it.has_skipped(point))
     }
 
-    fn count(&self, says: impl Fn(&SkipStance) -> bool) -> usize {
+    fn count(&self, says: impl Fn(&SkipReport) -> bool) -> usize {
         self.others.iter().filter(|it| says(it)).count()
     }
 }

@@ -13,11 +13,11 @@ use super::Driver;
 use super::approval::Proposal;
 use super::lifecycle::Core;
 use crate::config::App;
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::version_settings::Conversion;
 use crate::submission::AppHealth;
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 use crate::submission::readers::ReaderPort;
 use crate::submission::reads::ReadPort;
 use crate::submission::restart_points::DuePoint;
@@ -48,10 +48,10 @@ pub(crate) struct ConfigurationParts {
     pub(crate) due_point: watch::Receiver<Option<DuePoint>>,
     pub(crate) conversion: Option<Conversion>,
     pub(crate) readers: Option<ReaderPort>,
-    pub(crate) conduct: Arc<ConductBoard>,
+    pub(crate) conduct: Arc<SharedConduct>,
     pub(crate) app_timeout: Duration,
     /// Absent without upstreams.
-    pub(crate) outcalls: Option<Arc<OutcallBoard>>,
+    pub(crate) outcalls: Option<Arc<OutcallExchange>>,
 }
 
 /// The way to the executor for batches that have not committed.

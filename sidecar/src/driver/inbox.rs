@@ -11,7 +11,7 @@ use tokio::time::timeout_at;
 
 use crate::peers::{PeerEvent, PeerEvents};
 use crate::submission::Submission;
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 use crate::submission::reads::ReadInput;
 use crate::transfer::{Command, HorizonCommand};
 
@@ -69,7 +69,7 @@ impl Inbox {
         stopping: bool,
         mut reads: Option<&mut mpsc::Receiver<ReadInput>>,
         mut horizon: Option<&mut mpsc::Receiver<HorizonCommand>>,
-        outcalls: Option<&OutcallBoard>,
+        outcalls: Option<&OutcallExchange>,
     ) -> Inputs {
         let mut has_waited = false;
         let some = poll_fn(|context| {

@@ -30,11 +30,11 @@ use crate::message::signature_cache;
 use crate::peers::{Peers, is_guest};
 use crate::runtime::interposer::{Interposer, Outbound};
 use crate::storage::blobs::BlobStore;
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 use crate::storage::directory;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::Snapshots;
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 use crate::submission::readers::ReaderPort;
 use crate::submission::restart_points::DuePoint;
 use crate::submission::{AppHealth, Proved};
@@ -87,10 +87,10 @@ pub(super) struct DriverIo {
     pub(super) backlog: Backlog,
     offers: Option<Offers>,
     readers: Option<ReaderPort>,
-    conduct: Arc<ConductBoard>,
+    conduct: Arc<SharedConduct>,
     due_point: watch::Receiver<Option<DuePoint>>,
     app_timeout: Duration,
-    outcalls: Option<Arc<OutcallBoard>>,
+    outcalls: Option<Arc<OutcallExchange>>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
     /// The ends of such sequences and of reads that went nowhere, for the next turn.
@@ -390,8 +390,8 @@ impl World for DriverIo {
 
     fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
         let (sequence, outcomes) = (execution.sequence, Vec::new());
-        if let Some(board) = &self.outcalls {
-            board.show(&execution);
+        if let Some(exchange) = &self.outcalls {
+            exchange.show(&execution);
         }
         if sequence <= self.inherited {
             self.passed.push(Event::Ran { sequence, outcomes });
@@ -407,14 +407,14 @@ impl World for DriverIo {
     }
 
     fn permit(&mut self, permit: Permit) {
-        if let Some(board) = &self.outcalls {
-            board.permit(permit);
+        if let Some(exchange) = &self.outcalls {
+            exchange.permit(permit);
         }
     }
 
     fn has_given_up(&self, outcall: Outcall) -> bool {
-        let board = self.outcalls.as_ref();
-        board.is_some_and(|it| it.given_up(outcall).is_some())
+        let exchange = self.outcalls.as_ref();
+        exchange.is_some_and(|it| it.given_up(outcall).is_some())
     }
 
     fn executes_tentatively(&self) -> bool {

@@ -34,7 +34,7 @@ use crate::executor::app::supervisor::{Ending, Stopped, Supervisor};
 use crate::executor::readers::Readers;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{
-    Board, DirectorySnapshots, RestartPoint, Shutdown, Topic,
+    DirectorySnapshots, PointState, RestartPoint, Shutdown, Topic,
 };
 use crate::storage::snapshots::Snapshots;
 use crate::telemetry::Telemetry;
@@ -109,7 +109,7 @@ impl RestartPoints {
         let is_replay_strict = replay.map_or(behavior.has(Feature::StrictReplay), |it| {
             it == ReplayCheck::Strict
         });
-        *store.board().member() = Member::new(config.crash_safe, is_replay_strict);
+        *store.point_state().member() = Member::new(config.crash_safe, is_replay_strict);
         let command_files = CommandFiles::beside(&config.control);
         command_files.remove();
         Ok(Self {
@@ -180,7 +180,7 @@ impl RestartPoints {
     pub(in crate::executor) fn observe(&mut self, execution: &Execution) {
         self.placement.observe(execution);
         if let Some(call) = execution.items.iter().rev().find_map(ordinal) {
-            self.board().member().observe(Event::Committed(call));
+            self.point_state().member().observe(Event::Committed(call));
         }
         if let Some((digest, point)) = self.placement.adoption_in(execution) {
             self.adopt(digest, point);
@@ -210,8 +210,8 @@ impl RestartPoints {
         self.store.newest().map(|point| point.ordinal)
     }
 
-    pub(in crate::executor) fn board(&self) -> &Board {
-        self.store.board()
+    pub(in crate::executor) fn point_state(&self) -> &PointState {
+        self.store.point_state()
     }
 
     /// Whether a snapshot beyond the app's start has arrived. Until then it asks for one.
@@ -462,13 +462,13 @@ impl RestartPoints {
         self.await_refusal(self.started_after, health).await;
         self.started_in = point.map(|point| point.sequence);
         self.count_from(point);
-        self.board().tell(Event::Started(self.started_after));
+        self.point_state().tell(Event::Started(self.started_after));
         let mut kept = self.store.kept_copy();
         // A page that differs outvotes nearly every app, and says nothing against its files.
         if let Some(copy) = kept.as_mut().filter(|_| self.report.conduct().is_active()) {
             copy.is_outvoted = false;
         }
-        self.compare_after = self.store.board().member().compare_after(kept);
+        self.compare_after = self.store.point_state().member().compare_after(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let began = std::time::Instant::now();

@@ -63,8 +63,8 @@ pub fn read_point_request(item: &ExecutionItem, chain: &Chain) -> Option<PointRe
     if !has_requested_points(configuration) {
         return Some(PointRequest::Nothing);
     }
-    let wishes = statements.iter().filter_map(Statement::wish).collect();
-    Some(PointRequest::Wishes(wishes, members.weak_quorum()))
+    let votes = statements.iter().filter_map(Statement::vote).collect();
+    Some(PointRequest::Wishes(votes, members.weak_quorum()))
 }
 
 /// One statement for each member that has signed one. `None` if anything in the request is wrong.
@@ -102,7 +102,7 @@ impl Signed {
 mod tests {
     use byzantine_consensus::{Place, Sequence, UnixMillis};
     use byzantine_proof::{Digest, HttpSettings};
-    use byzantine_recovery::Wish;
+    use byzantine_recovery::PointVote;
 
     use super::*;
     use crate::message::void_vote::tests::{key, membership};
@@ -172,21 +172,21 @@ mod tests {
     }
 
     #[test]
-    fn wishes_count_once_for_each_member_and_only_from_behavior_version_5() {
-        let wishes = [Wish::demand(4), Wish::repair(2)];
-        let request = request(&wishes.map(Statement::Wish), &[0, 1], 0);
-        let counted = PointRequest::Wishes(wishes.to_vec(), 2);
+    fn votes_count_once_for_each_member_and_only_from_behavior_version_5() {
+        let votes = [PointVote::demand(4), PointVote::repair(2)];
+        let request = request(&votes.map(Statement::Wish), &[0, 1], 0);
+        let counted = PointRequest::Wishes(votes.to_vec(), 2);
         assert_eq!(read(request.clone(), 5), counted);
         assert_eq!(read(request, 4), PointRequest::Nothing);
 
-        let signed = Signed::new(Statement::Wish(wishes[0]), &membership(0), &key(0));
+        let signed = Signed::new(Statement::Wish(votes[0]), &membership(0), &key(0));
         let twice = with_body(encode(&vec![(0_u8, signed); 2]));
         assert_eq!(read(twice, 5), PointRequest::Wishes(Vec::new(), 2));
     }
 
     #[test]
     fn the_bytes_in_logs_never_change() {
-        let [demand, repair] = [Wish::demand(4), Wish::repair(2)].map(Statement::Wish);
+        let [demand, repair] = [PointVote::demand(4), PointVote::repair(2)].map(Statement::Wish);
         let written = body(request(&[demand, repair, adoption(7)], &[0, 1, 2], 0));
         assert_eq!(
             hex::encode(written),

@@ -305,7 +305,7 @@ impl Seat<'_> {
 
     fn outcall_voter(&self, shared: &Shared) -> Option<OutcallVoter> {
         let Foundation { config, stores, .. } = self.foundation;
-        let (board, key) = (
+        let (exchange, key) = (
             shared.outcalls.clone()?,
             *self.configuration().outcalls()?.relay(),
         );
@@ -315,7 +315,7 @@ impl Seat<'_> {
             |error| tracing::error!(target: LOG_TARGET, %error, "cannot vote on outcalls"),
         );
         Some(OutcallVoter {
-            board,
+            exchange,
             relay: relay.ok()?,
             blobs: Arc::clone(&stores.blobs),
         })

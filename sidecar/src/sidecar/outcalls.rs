@@ -9,11 +9,11 @@ use crate::message::outcall::OutcallRequest;
 use crate::relay::{RelayClient, Unrecorded};
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::BlobStore;
-use crate::submission::outcalls::OutcallBoard;
+use crate::submission::outcalls::OutcallExchange;
 
 /// A member of one configuration.
 pub(super) struct OutcallVoter {
-    pub(super) board: Arc<OutcallBoard>,
+    pub(super) exchange: Arc<OutcallExchange>,
     pub(super) relay: RelayClient,
     pub(super) blobs: Arc<BlobStore>,
 }
@@ -21,11 +21,11 @@ pub(super) struct OutcallVoter {
 impl OutcallVoter {
     pub(super) async fn run(self) {
         loop {
-            let (permit, request) = self.board.next_vote().await;
+            let (permit, request) = self.exchange.next_vote().await;
             let outcall = permit.outcall();
             tokio::select! {
                 () = self.vote(permit, &request) => {}
-                () = self.board.until_decided(outcall) => {}
+                () = self.exchange.until_decided(outcall) => {}
             }
         }
     }
@@ -40,7 +40,7 @@ impl OutcallVoter {
                     Unrecorded::NoQuorum => OutcallOutcome::NoQuorum,
                     _ => OutcallOutcome::NoRelay,
                 };
-                return self.board.give_up(outcall, why);
+                return self.exchange.give_up(outcall, why);
             }
         };
         if let Some(blob) = record.body.blob() {
@@ -51,6 +51,6 @@ impl OutcallVoter {
                 return;
             }
         }
-        self.board.submit(record);
+        self.exchange.submit(record);
     }
 }

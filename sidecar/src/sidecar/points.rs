@@ -19,8 +19,8 @@ use crate::config::limits::VOTE_LIFETIME_MS;
 use crate::executor::AcknowledgedWrites;
 use crate::message::point_request::{self, Signed};
 use crate::runtime::tasks::run_blocking;
-use crate::storage::conduct::ConductBoard;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, Stance};
+use crate::storage::conduct::SharedConduct;
+use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
 use crate::storage::ledger::Ledger;
 use crate::storage::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
 use crate::submission::{AppHealth, Driver};
@@ -48,7 +48,7 @@ pub(super) struct PointMember {
     pub(super) ledger: Arc<Ledger>,
     pub(super) store: Arc<DirectorySnapshots>,
     pub(super) health: watch::Receiver<AppHealth>,
-    pub(super) conduct: Arc<ConductBoard>,
+    pub(super) conduct: Arc<SharedConduct>,
     pub(super) data: PathBuf,
     /// Whether the configuration has requested points and agreed skips.
     pub(super) can_request: bool,
@@ -58,8 +58,8 @@ pub(super) struct PointMember {
 impl PointMember {
     /// Runs until it is dropped.
     pub(super) async fn run(self) {
-        let board = self.store.board();
-        let (mut news, mut peers) = (board.news.subscribe(), board.peers.subscribe());
+        let point_state = self.store.point_state();
+        let (mut news, mut peers) = (point_state.news.subscribe(), point_state.peers.subscribe());
         let [mut after_own, mut after_approved] = [AcknowledgedWrites::default(); 2];
         let mut reporter = Reporter::new(&self.data);
         let (mut submitting, mut due_since) = (JoinSet::new(), None);
@@ -75,23 +75,23 @@ impl PointMember {
             };
             let view = self.view(kept.as_ref());
             self.do_duties(&view, &mut after_approved).await;
-            let report = board.member().report(&view);
-            let stance = self.stance(&report, kept);
-            reporter.publish(&self, &view, &stance, &others).await;
+            let report = point_state.member().report(&view);
+            let point_report = self.point_report(&report, kept);
+            reporter.publish(&self, &view, &point_report, &others).await;
 
             while submitting.try_join_next().is_some() {}
-            let due = board.member().request(&view, &report);
+            let due = point_state.member().request(&view, &report);
             let due = due.filter(|_| submitting.is_empty());
             due_since = due.as_ref().map(|_| due_since.unwrap_or_else(Instant::now));
             let turn = TURN * u32::from(self.member.0);
             if let Some(members) = due.filter(|_| due_since.is_some_and(|it| it.elapsed() >= turn))
             {
-                let signed = self.signatures(&members, &stance, &others);
+                let signed = self.signatures(&members, &point_report, &others);
                 submitting.spawn(submit(self.driver.clone(), signed));
             }
-            board
-                .stance
-                .send_if_modified(|it| std::mem::replace(it, stance.clone()) != stance);
+            point_state
+                .own_report
+                .send_if_modified(|it| std::mem::replace(it, point_report.clone()) != point_report);
 
             tokio::select! {
                 _ = news.changed() => {}
@@ -139,8 +139,8 @@ impl PointMember {
     }
 
     async fn do_duties(&self, view: &View, search: &mut AcknowledgedWrites) {
-        let (board, next) = (self.store.board(), || {
-            self.store.board().member().duty(view)
+        let (point_state, next) = (self.store.point_state(), || {
+            self.store.point_state().member().duty(view)
         });
         if view.app == Condition::Serving {
             // A promise that stays only takes space.
@@ -152,12 +152,12 @@ impl PointMember {
                 Duty::WithdrawApproval => done = FilesApproval::of(&self.data).withdraw(),
                 Duty::WithdrawRequest => done = FilesRequest::of(&self.data).withdraw(),
                 Duty::Check(after) => {
-                    board.tell(Event::Checked(self.first_write(search, after).await));
+                    point_state.tell(Event::Checked(self.first_write(search, after).await));
                 }
                 Duty::Promise(last) => {
                     let staged = self.store.staged();
                     let promised = staged.map(|it| self.store.promise(Some(it), last));
-                    board.tell(Event::Promised(matches!(promised, Some(Ok(())))));
+                    point_state.tell(Event::Promised(matches!(promised, Some(Ok(())))));
                 }
                 _ => self.store.set_staged(None),
             }
@@ -167,9 +167,9 @@ impl PointMember {
         }
     }
 
-    fn stance(&self, report: &Report, kept: Option<(Kept, Option<u64>)>) -> Stance {
+    fn point_report(&self, report: &Report, kept: Option<(Kept, Option<u64>)>) -> PointReport {
         let sign = |it| Signed::new(it, self.driver.membership(), &self.key);
-        Stance {
+        PointReport {
             app: report.app,
             newest: report.newest,
             stop: report.stop,
@@ -179,7 +179,7 @@ impl PointMember {
         }
     }
 
-    fn signatures(&self, members: &[u8], own: &Stance, peers: &Peers) -> BTreeMap<u8, Signed> {
+    fn signatures(&self, members: &[u8], own: &PointReport, peers: &Peers) -> BTreeMap<u8, Signed> {
         let all = peers.all().chain([(self.member, own)]);
         let chosen = all.filter(|(id, _)| members.contains(&id.0));
         let signed = chosen.filter_map(|(id, it)| Some((id.0, it.signed.clone()?)));

@@ -19,7 +19,7 @@ use crate::runtime::tasks::lock;
 const LIFETIME: Duration = Duration::from_secs(5);
 
 /// The board of one app version.
-pub(crate) struct ConductBoard {
+pub(crate) struct SharedConduct {
     conduct: Mutex<Conduct>,
     state: Mutex<State>,
     began: Instant,
@@ -39,7 +39,7 @@ struct State {
     continued: Option<Digest>,
 }
 
-impl Default for ConductBoard {
+impl Default for SharedConduct {
     fn default() -> Self {
         Self {
             conduct: Mutex::default(),
@@ -57,7 +57,7 @@ impl State {
     }
 }
 
-impl ConductBoard {
+impl SharedConduct {
     /// A configuration with rules 89 to 93 begins, while the ledger ends with this call.
     pub(crate) fn begin(&self, members: &Membership, replica: ReplicaId, last_call: u64) {
         let seat = Some((seat(members, replica), members.order_quorum()));

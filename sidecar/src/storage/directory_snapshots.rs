@@ -84,8 +84,8 @@ pub(crate) use explanation::Explanation;
 pub(crate) use hot_journals::hot_journal;
 pub(crate) use kept::{Ended, Kept};
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
-pub(crate) use point_report::{Peers, Stance};
-pub(crate) use point_state::Board;
+pub(crate) use point_report::{Peers, PointReport};
+pub(crate) use point_state::PointState;
 pub(crate) use shutdown::Shutdown;
 pub(crate) use skipped::SkippedPoints;
 pub use summary::{Offer, RestartPoint, Summary};
@@ -136,7 +136,7 @@ pub struct DirectorySnapshots {
     chunks: Arc<Chunks>,
     catalog: Mutex<Catalog>,
     copies: Mutex<Copies>,
-    board: Board,
+    point_state: PointState,
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
     has_garbage: AtomicBool,
     difference: Mutex<Option<DirectoryDifference>>,
@@ -166,7 +166,7 @@ impl DirectorySnapshots {
             chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             copies: Mutex::new(Copies::load(&store)),
-            board: Board::default(),
+            point_state: PointState::default(),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
             app_page: OnceLock::new(),
@@ -297,8 +297,8 @@ impl DirectorySnapshots {
         lock(&self.catalog).discard(|_, digest| digest == snapshot);
     }
 
-    pub(crate) const fn board(&self) -> &Board {
-        &self.board
+    pub(crate) const fn point_state(&self) -> &PointState {
+        &self.point_state
     }
 
     pub(crate) fn warn(&self, topic: Topic, text: String) {
@@ -320,7 +320,7 @@ impl DirectorySnapshots {
         status.certified_ordinal = self.certified_ordinal();
         status.difference.clone_from(&lock(&self.difference));
         status.warnings = lock(&self.warnings).texts();
-        status.points = self.board.status();
+        status.points = self.point_state.status();
         status
     }
 

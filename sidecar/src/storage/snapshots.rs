@@ -23,7 +23,7 @@ use tokio::sync::watch;
 
 use super::directory_snapshots::DirectorySnapshots;
 use crate::runtime::tasks::lock;
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 
 pub(crate) use byzantine_recovery::Floor;
 pub use manifest::{CHUNK_BYTES, MAX_SNAPSHOT_BYTES, Manifest};
@@ -85,7 +85,7 @@ pub struct Snapshots {
     changed: watch::Sender<u64>,
     /// The snapshots of a `Directory` app, which has no others.
     directories: Option<Arc<DirectorySnapshots>>,
-    conduct: Arc<ConductBoard>,
+    conduct: Arc<SharedConduct>,
 }
 
 #[derive(Default)]
@@ -131,7 +131,7 @@ impl Snapshots {
     }
 
     /// How the responses of this version's app have compared with the others'.
-    pub(crate) const fn conduct(&self) -> &Arc<ConductBoard> {
+    pub(crate) const fn conduct(&self) -> &Arc<SharedConduct> {
         &self.conduct
     }
 

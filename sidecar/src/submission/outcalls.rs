@@ -13,7 +13,7 @@ use crate::runtime::tasks::lock;
 
 /// One for each process. It outlives configurations and starts of the app.
 #[derive(Default)]
-pub(crate) struct OutcallBoard {
+pub(crate) struct OutcallExchange {
     state: Mutex<State>,
     changed: watch::Sender<()>,
 }
@@ -42,7 +42,7 @@ pub(crate) enum Known {
 }
 
 /// For the driver.
-impl OutcallBoard {
+impl OutcallExchange {
     /// Rule 100: takes note of a committed batch.
     pub(crate) fn show(&self, batch: &Execution) {
         if let [item] = &batch.items[..]
@@ -85,7 +85,7 @@ impl OutcallBoard {
 }
 
 /// For the app's outcalls.
-impl OutcallBoard {
+impl OutcallExchange {
     /// Changes whenever [`Self::known`] may.
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
@@ -120,7 +120,7 @@ impl OutcallBoard {
 }
 
 /// For the task that votes.
-impl OutcallBoard {
+impl OutcallExchange {
     /// Waits until the app has asked for the outcall of the permit.
     pub(crate) async fn next_vote(&self) -> (Permit, Arc<OutcallRequest>) {
         self.until(|state| {

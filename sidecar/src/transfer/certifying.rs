@@ -59,11 +59,11 @@ impl Transfer {
         for manifest in self.parts.snapshots.unverified() {
             // An app that reported another state is outvoted. Before behavior version 8, that has
             // made its snapshots doubtful.
-            let (board, call) = (Arc::clone(self.parts.snapshots.conduct()), manifest.ordinal);
+            let (conduct, call) = (Arc::clone(self.parts.snapshots.conduct()), manifest.ordinal);
             if self.certified_state(&manifest).await?.is_some()
-                && !board.conduct().is_outvoted_from(call)
+                && !conduct.conduct().is_outvoted_from(call)
             {
-                board.tell(Event::Certified(call));
+                conduct.tell(Event::Certified(call));
                 self.verify(manifest).await;
             }
         }

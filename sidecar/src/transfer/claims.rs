@@ -101,8 +101,8 @@ impl Transfer {
             return Ok(());
         };
         claim.votes = (claims.health.as_ref()).is_some_and(|it| it.borrow().healthy);
-        let board = self.parts.snapshots.conduct();
-        claim.wants_turn = claims.is_rebuilt_in_turn && board.ask_for_turn(claim.votes);
+        let conduct = self.parts.snapshots.conduct();
+        claim.wants_turn = claims.is_rebuilt_in_turn && conduct.ask_for_turn(claim.votes);
         let is_known =
             |(last, at): &(Claim, Instant)| *last == claim && at.elapsed() < REPEAT_INTERVAL;
         if claims.sent.as_ref().is_some_and(is_known) {
@@ -120,16 +120,16 @@ impl Transfer {
     /// Rule 90: the snapshots for which this replica vouches. A `Memory` or `Durable` app that was
     /// outvoted leaves it only the certified ones, until the next of those.
     fn vouch(&mut self) -> Vec<Digest> {
-        let (snapshots, board) = (&self.parts.snapshots, self.parts.snapshots.conduct());
+        let (snapshots, conduct) = (&self.parts.snapshots, self.parts.snapshots.conduct());
         if let Some(store) = snapshots.directories() {
             return store.vouched();
         }
         let (mut offered, uncertified) = (snapshots.offered(), snapshots.uncertified());
         if let Some(newest) = offered.iter().find(|it| !uncertified.contains(it)) {
-            board.tell(Event::Certified(newest.ordinal));
+            conduct.tell(Event::Certified(newest.ordinal));
         }
-        let vouches = !board.conduct().is_outvoted();
-        self.offers.record_vouchers(board.vouchers(), vouches);
+        let vouches = !conduct.conduct().is_outvoted();
+        self.offers.record_vouchers(conduct.vouchers(), vouches);
         offered.retain(|it| vouches || !uncertified.contains(it));
         offered.iter().map(Manifest::digest).collect()
     }

@@ -171,25 +171,25 @@ impl Exchange {
 
     /// Counts the holders of each snapshot, and records what follows from their number.
     pub(super) fn review(&mut self) {
-        let board = Arc::clone(self.snapshots.conduct());
+        let conduct = Arc::clone(self.snapshots.conduct());
         let count = |this: &mut Self| {
-            let mut vouched = board.vouchers();
+            let mut vouched = conduct.vouchers();
             vouched.insert(this.replica, this.store.vouched());
             let own = (this.replica, &this.store.clean_offers()[..]);
             this.reports.count(own, &vouched);
         };
         count(self);
         self.certify();
-        if !board.is_active() {
+        if !conduct.is_active() {
             return;
         }
-        let vouched = board.conduct().vouched();
+        let vouched = conduct.conduct().vouched();
         if let Some(Err(error)) = vouched.map(|it| self.store.vouch(it)) {
             self.snapshots.note_trouble(&error.to_string());
         }
         count(self);
         self.store.set_prunable(self.reports.holdings.prunable());
-        board.set_holdings(self.reports.holdings.clone());
+        conduct.set_holdings(self.reports.holdings.clone());
     }
 
     fn certify(&self) {
@@ -275,12 +275,12 @@ impl Exchange {
 
     /// Rule 85: the kept files that the administrator has approved, until they are here.
     fn approved_copy(&self) -> Option<Offer> {
-        let approved = self.store.board().member().approved()?;
+        let approved = self.store.point_state().member().approved()?;
         let is_it = |it: &Summary| it.digest() == approved;
         if self.store.staged().as_ref().is_some_and(is_it) || self.refused.contains(&approved) {
             return None;
         }
-        let peers = self.store.board().peers.borrow().clone();
+        let peers = self.store.point_state().peers.borrow().clone();
         let others = peers.all().filter_map(|(_, it)| Some(it.kept.clone()?.0));
         let copies = self.store.kept().into_iter().chain(others);
         let summary = copies.map(|it| it.summary).find(is_it)?;
@@ -290,7 +290,7 @@ impl Exchange {
 
     /// Whether the administrator, or an adoption in the log, vouches for a snapshot.
     fn is_vouched_for(&self, digest: Digest, summary: &Summary) -> bool {
-        let member = self.store.board().member();
+        let member = self.store.point_state().member();
         let is_adopted = |(copy, place): (_, RestartPlace)| {
             place == summary.point.into() && summary.as_copy().digest() == copy
         };
@@ -379,9 +379,9 @@ impl Exchange {
 
     fn sources(&self, snapshot: Digest) -> Vec<ReplicaId> {
         let holders = self.reports.holders(snapshot).map(|(peer, _)| peer);
-        let peers = self.store.board().peers.borrow();
-        let keepers = peers.all().filter_map(|(peer, stance)| {
-            (stance.kept.as_ref()?.0.summary.digest() == snapshot).then_some(peer)
+        let peers = self.store.point_state().peers.borrow();
+        let keepers = peers.all().filter_map(|(peer, report)| {
+            (report.kept.as_ref()?.0.summary.digest() == snapshot).then_some(peer)
         });
         let all = holders.chain(keepers);
         all.filter(|peer| !self.faulty.contains(peer)).collect()

@@ -8,7 +8,7 @@ use byzantine_proof::ReplicaId;
 use tokio::sync::watch;
 
 use super::{Ended, HorizonCommand, Transfer, TransferParts};
-use crate::storage::directory_snapshots::{DirectorySnapshots, Peers, Stance};
+use crate::storage::directory_snapshots::{DirectorySnapshots, Peers, PointReport};
 
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 253;
@@ -17,22 +17,22 @@ const PREFIX: u8 = 253;
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One replica's side of the exchange.
-pub(super) struct Stances {
+pub(super) struct PointReports {
     store: Arc<DirectorySnapshots>,
-    own: watch::Receiver<Stance>,
-    sent: Option<(Stance, Instant)>,
+    own: watch::Receiver<PointReport>,
+    sent: Option<(PointReport, Instant)>,
 }
 
-impl Stances {
+impl PointReports {
     /// `None` unless the app is a `Directory` app.
     pub(super) fn new(parts: &TransferParts) -> Option<Self> {
         let store = Arc::clone(parts.snapshots.directories()?);
-        let board = store.board();
-        board
+        let point_state = store.point_state();
+        point_state
             .peers
             .send_replace(Peers::of(&parts.membership, parts.replica));
         Some(Self {
-            own: board.stance.subscribe(),
+            own: point_state.own_report.subscribe(),
             store,
             sent: None,
         })
@@ -44,47 +44,51 @@ impl Stances {
     }
 
     fn due(&mut self) -> Option<Bytes> {
-        let stance = self.own.borrow().clone();
-        let peers = &self.store.board().peers;
+        let report = self.own.borrow().clone();
+        let peers = &self.store.point_state().peers;
         let is_asked = peers.borrow().all().any(|(_, it)| !it.is_idle());
         let (is_new, was_idle) = self.sent.as_ref().map_or((true, true), |(last, at)| {
-            let is_new = *last != stance || at.elapsed() >= REPEAT_INTERVAL;
+            let is_new = *last != report || at.elapsed() >= REPEAT_INTERVAL;
             (is_new, last.is_idle())
         });
-        if !is_new || (stance.is_idle() && was_idle && !is_asked) {
+        if !is_new || (report.is_idle() && was_idle && !is_asked) {
             return None;
         }
-        let message = encode(&stance);
-        self.sent = Some((stance, Instant::now()));
+        let message = encode(&report);
+        self.sent = Some((report, Instant::now()));
         Some(message)
     }
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Option<Stance> {
+pub(super) fn decode(bytes: &[u8]) -> Option<PointReport> {
     borsh::from_slice(bytes.strip_prefix(&[PREFIX])?).ok()
 }
 
-fn encode(stance: &Stance) -> Bytes {
-    Bytes::from(borsh::to_vec(&(PREFIX, stance)).expect("a message fits into memory"))
+fn encode(report: &PointReport) -> Bytes {
+    Bytes::from(borsh::to_vec(&(PREFIX, report)).expect("a message fits into memory"))
 }
 
 impl Transfer {
     /// Rule 35: nothing that a guest says is counted.
-    pub(super) async fn take_stance(&mut self, from: ReplicaId, said: Stance) -> Result<(), Ended> {
-        if let Some(stances) = &self.stances
+    pub(super) async fn take_point_report(
+        &mut self,
+        from: ReplicaId,
+        said: PointReport,
+    ) -> Result<(), Ended> {
+        if let Some(reports) = &self.point_reports
             && self.others.contains(&from)
             && said.is_valid(from, &self.parts.membership)
         {
-            let peers = &stances.store.board().peers;
+            let peers = &reports.store.point_state().peers;
             peers.send_modify(|it| it.insert(from, said));
         }
-        self.tell_stance().await
+        self.tell_point_report().await
     }
 
-    pub(super) async fn tell_stance(&mut self) -> Result<(), Ended> {
+    pub(super) async fn tell_point_report(&mut self) -> Result<(), Ended> {
         let is_member = self.parts.membership.member(self.parts.replica).is_some();
-        let stances = self.stances.as_mut().filter(|_| is_member);
-        if let Some(message) = stances.and_then(Stances::due) {
+        let reports = self.point_reports.as_mut().filter(|_| is_member);
+        if let Some(message) = reports.and_then(PointReports::due) {
             for peer in &self.others {
                 self.command_horizon(HorizonCommand::Send(*peer, message.clone()))
                     .await?;
@@ -94,11 +98,14 @@ impl Transfer {
     }
 
     /// A guest must know the skipped points to replay past them.
-    pub(super) async fn tell_guest_stance(&self, guest: ReplicaId) -> Result<(), Ended> {
-        let own = self.stances.as_ref().map(|it| it.own.borrow().clone());
+    pub(super) async fn tell_guest_point_report(&self, guest: ReplicaId) -> Result<(), Ended> {
+        let own = self
+            .point_reports
+            .as_ref()
+            .map(|it| it.own.borrow().clone());
         match own.filter(|it| !it.is_idle()) {
-            Some(stance) => {
-                self.command_horizon(HorizonCommand::Send(guest, encode(&stance)))
+            Some(report) => {
+                self.command_horizon(HorizonCommand::Send(guest, encode(&report)))
                     .await
             }
             None => Ok(()),
@@ -114,13 +121,18 @@ mod tests {
     const RELEASED: &str = include_str!("stances.hex");
 
     #[test]
-    fn the_stances_of_the_last_release_mean_the_same_and_have_the_same_bytes() {
+    fn the_reports_of_the_last_release_mean_the_same_and_have_the_same_bytes() {
         let mut lines = RELEASED.lines();
         while let Some((bytes, meaning)) = lines.next().zip(lines.next()) {
             let bytes = hex::decode(bytes).unwrap();
-            let stance = decode(&bytes).unwrap();
-            assert_eq!(encode(&stance), bytes);
-            assert_eq!(format!("{stance:?}"), meaning);
+            let report = decode(&bytes).unwrap();
+            assert_eq!(encode(&report), bytes);
+            // The file has the type names of that release.
+            let meaning = meaning.replace("SkipStance", "SkipReport");
+            assert_eq!(
+                format!("{report:?}"),
+                meaning.replace("Stance", "PointReport")
+            );
         }
         assert_eq!(RELEASED.lines().count(), 8);
     }

@@ -35,7 +35,7 @@ const MODELS: [(&str, Searches); 13] = [
     ("beginning", [beginning::small, beginning::large]),
     ("horizon", [horizon::small, horizon::large]),
     ("points", [points::small, points::large]),
-    ("wishes", [point_votes::small, point_votes::large]),
+    ("point-votes", [point_votes::small, point_votes::large]),
     ("skips", [skips::small, skips::large]),
     ("skip-votes", [skip_votes::small, skip_votes::large]),
     ("adoptions", [adoptions::small, adoptions::large]),

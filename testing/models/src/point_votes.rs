@@ -1,13 +1,14 @@
 //! Rules 81 and 82: a faulty member causes at most one point for each interval, and none for an app
 //! that is not crash-safe.
 //!
-//! It says every wish to the production [`Wisher`] of the correct members, whose clocks and progress
+//! It says every wish to the production [`PointVoter`] of the correct members, whose clocks and progress
 //! are arbitrary. It keeps all that they sign, and orders any of it at any time with a wish of its own.
 //! The production [`PointFinder`] judges the request.
 
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_recovery::{
-    LastPoint, PointFinder, PointRequest, REPAIR_INTERVAL_MS, RestartSchedule, Wish, Wisher,
+    LastPoint, PointFinder, PointRequest, PointVote, PointVoter, REPAIR_INTERVAL_MS,
+    RestartSchedule,
 };
 
 use crate::search::Model;
@@ -33,7 +34,7 @@ pub(crate) fn small() {
         (Clause::Interval, true, TOO_SOON),
         (Clause::NoFutureCall, false, NOT_CRASH_SAFE),
     ] {
-        let model = Wishes {
+        let model = PointVotes {
             calls: 4,
             is_crash_safe,
             without: Some(clause),
@@ -48,7 +49,7 @@ pub(crate) fn large() {
 
 fn hold(calls: u8) {
     for is_crash_safe in [false, true] {
-        holds(&Wishes {
+        holds(&PointVotes {
             calls,
             is_crash_safe,
             without: None,
@@ -57,7 +58,7 @@ fn hold(calls: u8) {
 }
 
 #[derive(Debug)]
-struct Wishes {
+struct PointVotes {
     calls: u8,
     is_crash_safe: bool,
     without: Option<Clause>,
@@ -100,7 +101,7 @@ enum Step {
     Request(Option<u8>),
 }
 
-impl Model for Wishes {
+impl Model for PointVotes {
     type State = State;
     type Step = Step;
 
@@ -145,12 +146,12 @@ impl Model for Wishes {
     }
 }
 
-impl Wishes {
+impl PointVotes {
     fn request(&self, state: &mut State, bit: Option<u8>) {
         state.calls += 1;
-        let own = Wish::demand(u64::from(state.calls));
-        let wishes = bit.map(wish).into_iter().chain([own]).collect::<Vec<_>>();
-        if !self.makes_point(state, wishes) {
+        let own = PointVote::demand(u64::from(state.calls));
+        let votes = bit.map(vote).into_iter().chain([own]).collect::<Vec<_>>();
+        if !self.makes_point(state, votes) {
             return;
         }
         let is_demanded = bit.is_some_and(|it| Some(it) == state.demanded);
@@ -166,17 +167,17 @@ impl Wishes {
     }
 
     /// Whether the last call, which carries these wishes, is followed by a point.
-    fn makes_point(&self, state: &State, wishes: Vec<Wish>) -> bool {
+    fn makes_point(&self, state: &State, votes: Vec<PointVote>) -> bool {
         let weak_quorum = WEAK_QUORUM - usize::from(!self.has(Clause::WeakQuorum));
         let (last, time) = (state.last_point(), u64::from(state.time) * HALF);
         if !self.has(Clause::NoFutureCall) {
-            return last.yields_to(&wishes, weak_quorum, time);
+            return last.yields_to(&votes, weak_quorum, time);
         }
         let mut finder = PointFinder::new(RestartSchedule::new(1000, None, 0));
         finder.count_from(last);
         let (calls, request) = (
             u64::from(state.calls),
-            PointRequest::Wishes(wishes, weak_quorum),
+            PointRequest::Wishes(votes, weak_quorum),
         );
         finder.observe((Sequence(1), UnixMillis(time), 1..calls + 1), |call| {
             let is_for_app = call == u64::from(state.last_app_call);
@@ -188,19 +189,19 @@ impl Wishes {
 
     /// All that a correct member may sign now. What a lagging one signs, it could have signed before.
     fn signable(&self, state: &State) -> u32 {
-        let mut wisher = Wisher::default();
-        wisher.last_point = state.last_point();
-        wisher.last_call = u64::from(state.last_app_call);
-        wisher.is_crash_safe = self.is_crash_safe || !self.has(Clause::CrashSafe);
-        let heard = (0..2 * CALLS).map(wish).collect::<Vec<_>>();
+        let mut voter = PointVoter::default();
+        voter.last_point = state.last_point();
+        voter.last_call = u64::from(state.last_app_call);
+        voter.is_crash_safe = self.is_crash_safe || !self.has(Clause::CrashSafe);
+        let heard = (0..2 * CALLS).map(vote).collect::<Vec<_>>();
         let mut signed = 0;
         for demanded in [None, state.demanded.map(u64::from)] {
-            for differs_at in (1..=wisher.last_call).map(Some).chain([None]) {
-                (wisher.demanded, wisher.differs_at) = (demanded, differs_at);
-                wisher.is_serving = differs_at.is_none();
-                let mut own = wisher.wish(&heard, u64::MAX);
+            for differs_at in (1..=voter.last_call).map(Some).chain([None]) {
+                (voter.demanded, voter.differs_at) = (demanded, differs_at);
+                voter.is_serving = differs_at.is_none();
+                let mut own = voter.vote(&heard, u64::MAX);
                 if !self.has(Clause::Interval) {
-                    own = own.map(|it| Wish::demand(it.covering()));
+                    own = own.map(|it| PointVote::demand(it.covering()));
                 }
                 let bit = heard.iter().position(|it| Some(*it) == own);
                 signed |= bit.map_or(0, |it| 1 << it);
@@ -222,10 +223,10 @@ impl State {
 }
 
 /// The demands have the low bits, and the repairs the high ones.
-fn wish(bit: u8) -> Wish {
+fn vote(bit: u8) -> PointVote {
     if bit < CALLS {
-        Wish::demand(u64::from(bit))
+        PointVote::demand(u64::from(bit))
     } else {
-        Wish::repair(u64::from(bit - CALLS))
+        PointVote::repair(u64::from(bit - CALLS))
     }
 }

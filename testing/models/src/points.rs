@@ -8,8 +8,8 @@ use std::ops::Range;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::{
-    LastPoint, PointCause, PointFinder, PointRequest, REPAIR_INTERVAL_MS, RestartPlace,
-    RestartSchedule, Wish,
+    LastPoint, PointCause, PointFinder, PointRequest, PointVote, REPAIR_INTERVAL_MS, RestartPlace,
+    RestartSchedule,
 };
 
 use crate::search::Model;
@@ -177,12 +177,12 @@ fn batches(log: Log) -> Vec<Batch> {
 
 fn request(log: Log, ordinal: u64) -> Option<PointRequest> {
     let (_, call) = log[usize::try_from(ordinal - 1).ok()?]?;
-    let wish = match call {
+    let vote = match call {
         Call::App => return None,
         Call::Adoption => return Some(PointRequest::Adoption(Digest::of(b"files"))),
-        Call::Demand => Wish::demand(ordinal - 1),
-        Call::Repair => Wish::repair(ordinal - 1),
-        Call::Hoarded => Wish::demand(1),
+        Call::Demand => PointVote::demand(ordinal - 1),
+        Call::Repair => PointVote::repair(ordinal - 1),
+        Call::Hoarded => PointVote::demand(1),
     };
-    Some(PointRequest::Wishes(vec![wish; 2], 2))
+    Some(PointRequest::Wishes(vec![vote; 2], 2))
 }

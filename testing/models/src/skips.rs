@@ -5,7 +5,7 @@
 //! *lineage*. Each member decides with the production [`Skips`], and may act on anything that another
 //! one has ever said.
 
-use byzantine_recovery::{SkipStance, Skips};
+use byzantine_recovery::{SkipReport, Skips};
 
 use crate::search::Model;
 use crate::{breaks, holds, report};
@@ -111,7 +111,7 @@ enum Lineage {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Member {
     stop: Stop,
-    stance: u8,
+    report: u8,
     /// A bit for each stance that it has ever had.
     said: u8,
     /// The lineage in which it executes calls.
@@ -164,7 +164,7 @@ impl Model for Splits {
     fn start(&self) -> State {
         let member = |stop| Member {
             stop,
-            stance: 0,
+            report: 0,
             said: if stop == Stop::Faulty { u8::MAX } else { 1 },
             runs: None,
             answered: None,
@@ -226,7 +226,7 @@ impl Splits {
     fn act(&self, mut state: State, who: usize, act: Act, heard: Heard) -> Option<State> {
         let old = Some(state.members[who]).filter(|it| it.is_running())?;
         let follows = |rule: &dyn Fn(&Skips<'_>) -> bool| self.hears(&state, who, heard, rule);
-        let (stance, runs) = match (act, old.stance) {
+        let (report, runs) = match (act, old.report) {
             (Act::Restart, 0) if old.may_restart() => (RESTARTED, Some(Lineage::Restarted)),
             (Act::GiveUp, 0) if old.stop != Stop::Succeeds => (SUPPORTS, None),
             (Act::Crash, SUPPORTS) if !self.has(Clause::DurableSupport) => (0, None),
@@ -240,9 +240,9 @@ impl Splits {
                 (SUPPORTS | RESTARTED, old.runs)
             }
             (Act::Resume, _) if old.is_held() && follows(&|it| it.is_refused(POINT)) => {
-                (old.stance, Some(Lineage::Restarted))
+                (old.report, Some(Lineage::Restarted))
             }
-            (Act::Skip, _) if old.stance != SKIPPED && follows(&|it| self.skips(old, it)) => {
+            (Act::Skip, _) if old.report != SKIPPED && follows(&|it| self.skips(old, it)) => {
                 (SKIPPED, Some(Lineage::Skipped))
             }
             (Act::Return, SKIPPED) if state.holders(who, heard) >= QUORUM => {
@@ -258,8 +258,8 @@ impl Splits {
             state.given_up[left as usize] = true;
         }
         let member = &mut state.members[who];
-        (member.stance, member.runs) = (stance, runs);
-        member.said |= 1 << stance;
+        (member.report, member.runs) = (report, runs);
+        member.said |= 1 << report;
         Some(state)
     }
 
@@ -272,10 +272,10 @@ impl Splits {
     }
 
     fn skips(&self, member: Member, others: &Skips<'_>) -> bool {
-        if member.stance & RESTARTED != 0 && self.has(Clause::FollowSkipsOnly) {
+        if member.report & RESTARTED != 0 && self.has(Clause::FollowSkipsOnly) {
             return others.is_skipped(POINT);
         }
-        others.is_agreed(POINT, (member.stance & SUPPORTS != 0).then_some(POINT))
+        others.is_agreed(POINT, (member.report & SUPPORTS != 0).then_some(POINT))
     }
 
     /// Whether a rule applies to any stances that a member may have from the three others.
@@ -291,9 +291,10 @@ impl Splits {
         } else {
             MEMBERS - QUORUM + 1
         };
-        let of = |step: usize| state.members[(who + step) % MEMBERS].stances(heard);
-        let [first, second, third] = [1, 2, 3].map(|it| of(it).map(stance).collect::<Vec<_>>());
-        let applies = |all: [&SkipStance; 3]| rule(&Skips::new(all, (WEAK_QUORUM, quorum)));
+        let of = |step: usize| state.members[(who + step) % MEMBERS].reports(heard);
+        let [first, second, third] =
+            [1, 2, 3].map(|it| of(it).map(skip_report).collect::<Vec<_>>());
+        let applies = |all: [&SkipReport; 3]| rule(&Skips::new(all, (WEAK_QUORUM, quorum)));
         let with_third = |one, two| third.iter().any(|three| applies([one, two, three]));
         (first.iter()).any(|one| second.iter().any(|two| with_third(one, two)))
     }
@@ -305,7 +306,7 @@ impl Splits {
                 return true;
             };
             let member = state.members[who];
-            let may_fail = act == Act::Restart && member.stop == Stop::Any && member.stance != 0;
+            let may_fail = act == Act::Restart && member.stop == Stop::Any && member.report != 0;
             let after = self.act(*state, who, act, Heard::Latest);
             may_fail || after.is_none_or(|it| it == *state)
         })
@@ -332,14 +333,14 @@ impl State {
 
     fn holders(&self, who: usize, heard: Heard) -> usize {
         let others = (1..MEMBERS).map(|step| self.members[(who + step) % MEMBERS]);
-        let holds = |it: &Member| it.stances(heard).any(|it| it & RESTARTED != 0);
+        let holds = |it: &Member| it.reports(heard).any(|it| it & RESTARTED != 0);
         others.filter(holds).count()
     }
 
     /// Whether f+1 others support the skip. It may not have heard of the third one's snapshot.
     fn seems_alone(&self, who: usize) -> bool {
         let others = (1..MEMBERS).map(|step| self.members[(who + step) % MEMBERS]);
-        others.filter(|it| it.stance == SUPPORTS).count() >= WEAK_QUORUM
+        others.filter(|it| it.report == SUPPORTS).count() >= WEAK_QUORUM
     }
 
     fn serves(&self) -> bool {
@@ -355,7 +356,7 @@ impl Member {
     }
 
     const fn is_held(self) -> bool {
-        self.stance == SUPPORTS | RESTARTED && self.runs.is_none()
+        self.report == SUPPORTS | RESTARTED && self.runs.is_none()
     }
 
     const fn may_restart(self) -> bool {
@@ -366,19 +367,19 @@ impl Member {
         }
     }
 
-    fn stances(self, heard: Heard) -> impl Iterator<Item = u8> {
+    fn reports(self, heard: Heard) -> impl Iterator<Item = u8> {
         let said = match heard {
             Heard::Anything => self.said,
-            Heard::Latest => 1 << self.stance,
+            Heard::Latest => 1 << self.report,
         };
         (0..8).filter(move |it| said >> it & 1 == 1)
     }
 }
 
-fn stance(bits: u8) -> SkipStance {
-    let mut stance = SkipStance::default();
-    stance.supports = (bits & SUPPORTS != 0).then_some(POINT);
-    stance.skipped = Vec::from_iter((bits & SKIPPED != 0).then_some((POINT, POINT)));
-    stance.restarted = if bits & RESTARTED == 0 { 0 } else { POINT };
-    stance
+fn skip_report(bits: u8) -> SkipReport {
+    let mut report = SkipReport::default();
+    report.supports = (bits & SUPPORTS != 0).then_some(POINT);
+    report.skipped = Vec::from_iter((bits & SKIPPED != 0).then_some((POINT, POINT)));
+    report.restarted = if bits & RESTARTED == 0 { 0 } else { POINT };
+    report
 }

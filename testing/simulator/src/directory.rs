@@ -320,8 +320,8 @@ impl Service {
             }
             self.events.push(MISPLACED);
         }
-        let wishes = statements.iter().filter_map(Statement::wish);
-        PointRequest::Wishes(wishes.collect(), self.weak_quorum)
+        let votes = statements.iter().filter_map(Statement::vote);
+        PointRequest::Wishes(votes.collect(), self.weak_quorum)
     }
 }
 

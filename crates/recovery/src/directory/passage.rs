@@ -50,8 +50,8 @@ impl View {
     }
 
     fn asks(&self, question: impl FnOnce(&Skips<'_>) -> bool) -> bool {
-        let stances = self.reports().map(|it| &it.skips);
-        let skips = |it: super::Seat| Skips::new(stances, (it.weak_quorum, it.quorum));
+        let reports = self.reports().map(|it| &it.skips);
+        let skips = |it: super::Seat| Skips::new(reports, (it.weak_quorum, it.quorum));
         self.seat.map(skips).is_some_and(|it| question(&it))
     }
 }

@@ -4,9 +4,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
 use crate::copies::KeptCopy;
-use crate::point_votes::Wish;
+use crate::point_votes::PointVote;
 use crate::restarts::RestartPlace;
-use crate::skips::SkipStance;
+use crate::skips::SkipReport;
 
 /// A member's place in its configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub enum Stop {
 #[non_exhaustive]
 pub enum Statement {
     /// It wants a restart point.
-    Wish(Wish),
+    Wish(PointVote),
     /// The service continues from kept files.
     Adoption {
         /// Names the files.
@@ -86,7 +86,7 @@ pub struct Report {
     /// Present once it was told to stop.
     pub stop: Option<Stop>,
     /// What it says about skipping restart points.
-    pub skips: SkipStance,
+    pub skips: SkipReport,
     /// What it has signed.
     pub statement: Option<Statement>,
     /// Its kept files, until its app serves again.
@@ -119,7 +119,7 @@ pub struct View {
     /// The last call of its newest certified snapshot.
     pub certified: Option<u64>,
     /// Its newest snapshot of any kind, and its skips.
-    pub skips: SkipStance,
+    pub skips: SkipReport,
     /// The approved copy, once all of it is here.
     pub staged: Option<Digest>,
     /// The call that its administrator wants in a snapshot.
@@ -169,9 +169,9 @@ impl Approval {
 
 impl Statement {
     /// The wish, if it is one.
-    pub const fn wish(&self) -> Option<Wish> {
+    pub const fn vote(&self) -> Option<PointVote> {
         match self {
-            Self::Wish(wish) => Some(*wish),
+            Self::Wish(vote) => Some(*vote),
             Self::Adoption { .. } => None,
         }
     }

@@ -4,7 +4,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::directory::{
     CheckStep, Condition, CopyStep, Event, Held, Member, Report, Seat, Statement, View,
 };
-use byzantine_recovery::{KeptCopy, LastPoint, Wish};
+use byzantine_recovery::{KeptCopy, LastPoint, PointVote};
 use byzantine_status::Remedy;
 
 fn copy(files: char) -> KeptCopy {
@@ -74,8 +74,8 @@ fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
     let mut serving = view("+++");
     serving.app = Condition::Serving;
     member.observe(Event::Ordered(LastPoint::new(4, 0), 5));
-    let wish = Statement::Wish(Wish::repair(5));
-    assert_eq!(member.report(&serving).statement, Some(wish));
+    let vote = Statement::Wish(PointVote::repair(5));
+    assert_eq!(member.report(&serving).statement, Some(vote));
     assert!(member.serve(Some(5), Some(5), false));
 }
 

@@ -255,7 +255,7 @@ impl Search {
         let mut report = replica
             .member()
             .report(&replica.view(scenario, self.log(state), &[]));
-        report.statement.take_if(|it| it.wish().is_some());
+        report.statement.take_if(|it| it.vote().is_some());
         let number = self.reports.iter().position(|it| *it == report);
         let number = number.unwrap_or_else(|| {
             self.reports.push(report);

@@ -5,7 +5,8 @@ use std::ops::Range;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::{
-    LastPoint, PointCause, PointFinder, PointRequest, REPAIR_INTERVAL_MS, RestartSchedule, Wish,
+    LastPoint, PointCause, PointFinder, PointRequest, PointVote, REPAIR_INTERVAL_MS,
+    RestartSchedule,
 };
 
 type Batch = (Sequence, UnixMillis, Range<u64>);
@@ -16,7 +17,7 @@ type Point = (u64, u64, u64, PointCause);
 /// Three sequences make an interval.
 const STEP: u64 = REPAIR_INTERVAL_MS / 3;
 
-const WISHES: PointCause = PointCause::Wishes;
+const VOTES: PointCause = PointCause::Wishes;
 const SCHEDULE: PointCause = PointCause::Schedule;
 
 /// Sequences with `|` between them, and a letter for each call. It is for the app (`.`), a `v`ote,
@@ -42,16 +43,16 @@ impl Log {
     }
 
     fn request(&self, call: u64) -> Option<PointRequest> {
-        let wish = match self.calls[usize::try_from(call).unwrap() - 1] {
+        let vote = match self.calls[usize::try_from(call).unwrap() - 1] {
             '.' => return None,
             'v' => return Some(PointRequest::Nothing),
             'a' => return Some(PointRequest::Adoption(Digest::of(b"files"))),
-            'd' => Wish::demand(call - 1),
-            'r' => Wish::repair(call - 1),
-            'o' => Wish::demand(1),
-            _ => Wish::demand(u64::MAX),
+            'd' => PointVote::demand(call - 1),
+            'r' => PointVote::repair(call - 1),
+            'o' => PointVote::demand(1),
+            _ => PointVote::demand(u64::MAX),
         };
-        Some(PointRequest::Wishes(vec![wish; 2], 2))
+        Some(PointRequest::Wishes(vec![vote; 2], 2))
     }
 
     fn show(&self, finder: &mut PointFinder, sequence: usize) {
@@ -96,13 +97,13 @@ fn adoption() -> PointCause {
 #[test]
 fn a_point_lies_directly_after_its_request_and_covers_only_whole_sequences() {
     let found = |text| points(finder(100, 100), text);
-    assert_eq!(found("..|.d"), [(4, 2, 2, WISHES)]);
-    assert_eq!(found("..|d."), [(3, 1, 2, WISHES)]);
-    assert_eq!(found(".d.d"), [(2, 0, 1, WISHES), (4, 1, 1, WISHES)]);
+    assert_eq!(found("..|.d"), [(4, 2, 2, VOTES)]);
+    assert_eq!(found("..|d."), [(3, 1, 2, VOTES)]);
+    assert_eq!(found(".d.d"), [(2, 0, 1, VOTES), (4, 1, 1, VOTES)]);
 }
 
 #[test]
-fn wishes_need_a_call_for_the_app_since_the_last_point_and_an_adoption_does_not() {
+fn votes_need_a_call_for_the_app_since_the_last_point_and_an_adoption_does_not() {
     assert_eq!(requested("vd|.d|vd|d|.|d"), [4, 9]);
     assert_eq!(
         points(finder(100, 100), "a|a"),
@@ -111,7 +112,7 @@ fn wishes_need_a_call_for_the_app_since_the_last_point_and_an_adoption_does_not(
 }
 
 #[test]
-fn a_wish_causes_one_point_at_most() {
+fn a_vote_causes_one_point_at_most() {
     assert_eq!(requested(".o|.o|.o"), [2]);
     assert_eq!(requested(".f|.f|.f"), [0; 0]);
 }
@@ -122,35 +123,35 @@ fn a_repair_waits_for_the_interval_after_a_point_of_any_kind() {
     assert_eq!(requested(".r|.d|.r|.r|.r"), [2, 4, 10]);
     assert_eq!(requested("a|.r|.r|.r"), [1, 7]);
     let found = points(finder(4, 9), "....||.r|r");
-    assert_eq!(found, [(4, 1, 1, SCHEDULE), (7, 4, 4, WISHES)]);
+    assert_eq!(found, [(4, 1, 1, SCHEDULE), (7, 4, 4, VOTES)]);
 }
 
 #[test]
 fn the_schedule_counts_from_a_requested_point() {
     assert_eq!(
         points(finder(3, 3), ".d|..|.."),
-        [(2, 1, 1, WISHES), (5, 2, 3, SCHEDULE)]
+        [(2, 1, 1, VOTES), (5, 2, 3, SCHEDULE)]
     );
     assert_eq!(
         points(finder(3, 9), ".d|..||.|"),
-        [(2, 1, 1, WISHES), (5, 4, 4, SCHEDULE)]
+        [(2, 1, 1, VOTES), (5, 4, 4, SCHEDULE)]
     );
 }
 
 #[test]
 fn of_two_points_after_one_call_the_requested_one_counts() {
-    assert_eq!(points(finder(3, 3), "..d|."), [(3, 1, 1, WISHES)]);
+    assert_eq!(points(finder(3, 3), "..d|."), [(3, 1, 1, VOTES)]);
     assert_eq!(points(finder(3, 9), "..a|"), [(3, 1, 1, adoption())]);
     assert_eq!(points(finder(3, 3), "..f|."), [(3, 1, 2, SCHEDULE)]);
 }
 
 #[test]
-fn a_scheduled_point_fulfils_the_wishes_of_a_later_request() {
+fn a_scheduled_point_fulfils_the_votes_of_a_later_request() {
     assert_eq!(points(finder(3, 3), "...d"), [(3, 0, 1, SCHEDULE)]);
     assert_eq!(points(finder(3, 9), "...||d"), [(3, 1, 1, SCHEDULE)]);
     assert_eq!(
         points(finder(3, 9), "...|d"),
-        [(4, 2, 2, WISHES)],
+        [(4, 2, 2, VOTES)],
         "the service was not idle"
     );
 }
@@ -160,7 +161,7 @@ fn no_request_counts_before_the_first_point_of_a_converted_app() {
     let mut converted = finder(100, 100);
     assert!(converted.begin_after(4) && !converted.begin_after(4));
     let found = points(converted, ".d|.a|.d");
-    assert_eq!(found, [(4, 2, 3, SCHEDULE), (6, 3, 3, WISHES)]);
+    assert_eq!(found, [(4, 2, 3, SCHEDULE), (6, 3, 3, VOTES)]);
 }
 
 #[test]
@@ -198,7 +199,7 @@ fn a_scheduled_point_is_withheld_until_the_calls_before_it_are_seen() {
 
 #[test]
 fn all_ways_to_learn_the_order_give_the_same_points() {
-    let (mut wished, mut scheduled) = (0, 0);
+    let (mut requested, mut scheduled) = (0, 0);
     for seed in 0..300 {
         let mut random = fastrand::Rng::with_seed(seed);
         let letters = "............|||||||vdrrofa".chars().collect::<Vec<_>>();
@@ -222,12 +223,12 @@ fn all_ways_to_learn_the_order_give_the_same_points() {
             restored.count_from(LastPoint::new(*ordinal, time * STEP));
             let kept = &log.batches[usize::try_from(*sequence).unwrap()..];
             assert_eq!(log.read(restored, kept), whole[index + 1..], "seed {seed}");
-            wished += usize::from(*cause == WISHES);
+            requested += usize::from(*cause == VOTES);
             scheduled += usize::from(*cause == SCHEDULE);
         }
     }
     assert!(
-        wished > 1000 && scheduled > 1000,
-        "{wished} and {scheduled}"
+        requested > 1000 && scheduled > 1000,
+        "{requested} and {scheduled}"
     );
 }

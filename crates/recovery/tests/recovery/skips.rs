@@ -1,32 +1,32 @@
 //! When the members skip a restart point, and when they no longer can.
 
-use byzantine_recovery::{SkipStance, Skips};
+use byzantine_recovery::{SkipReport, Skips};
 
 const POINT: u64 = 20;
 
-fn stance(supports: Option<u64>, restarted: u64, skipped: &[(u64, u64)]) -> SkipStance {
-    let mut stance = SkipStance::default();
-    (stance.supports, stance.restarted) = (supports, restarted);
-    stance.skipped = skipped.to_vec();
-    stance
+fn report(supports: Option<u64>, restarted: u64, skipped: &[(u64, u64)]) -> SkipReport {
+    let mut report = SkipReport::default();
+    (report.supports, report.restarted) = (supports, restarted);
+    report.skipped = skipped.to_vec();
+    report
 }
 
 /// A letter for each other member: it has `g`iven up, `s`kipped or `r`estarted, is `h`eld after it
 /// has given up and then restarted, or says nothing.
-fn stances(letters: &str) -> Vec<SkipStance> {
+fn reports(letters: &str) -> Vec<SkipReport> {
     let one = |letter| match letter {
-        'g' => stance(Some(POINT), 10, &[]),
-        's' => stance(None, 10, &[(POINT, POINT)]),
-        'r' => stance(None, POINT, &[]),
-        'h' => stance(Some(POINT), POINT, &[]),
-        _ => SkipStance::default(),
+        'g' => report(Some(POINT), 10, &[]),
+        's' => report(None, 10, &[(POINT, POINT)]),
+        'r' => report(None, POINT, &[]),
+        'h' => report(Some(POINT), POINT, &[]),
+        _ => SkipReport::default(),
     };
     letters.chars().map(one).collect()
 }
 
 /// Those of these groups of three others for which a rule applies.
 fn applying<'a>(groups: &[&'a str], rule: impl Fn(&Skips<'_>) -> bool) -> Vec<&'a str> {
-    let applies = |it: &&str| rule(&Skips::new(&stances(it), (2, 3)));
+    let applies = |it: &&str| rule(&Skips::new(&reports(it), (2, 3)));
     groups.iter().copied().filter(applies).collect()
 }
 
@@ -71,7 +71,7 @@ fn a_supporter_goes_on_from_its_snapshot_once_a_quorum_has_one() {
 
 #[test]
 fn a_later_snapshot_does_not_count_for_a_point_inside_a_skipped_run() {
-    let others = [(); 2].map(|()| stance(None, 90, &[(10, 30), (50, 50)]));
+    let others = [(); 2].map(|()| report(None, 90, &[(10, 30), (50, 50)]));
     let skips = Skips::new(&others, (2, 3));
     let decisions = |point| (skips.is_skipped(point), skips.is_refused(point));
     assert_eq!([10, 20, 30, 50].map(decisions), [(true, false); 4]);

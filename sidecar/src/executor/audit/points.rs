@@ -95,20 +95,20 @@ impl Points {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_recovery::Wish;
+    use byzantine_recovery::PointVote;
 
     use super::*;
 
     /// The calls of each log that [`log`] varies.
     const VARIED: u32 = 5;
 
-    fn call(ordinal: u64, sequence: u64, wish: Option<Wish>) -> Call {
+    fn call(ordinal: u64, sequence: u64, vote: Option<PointVote>) -> Call {
         Call {
             ordinal,
             sequence: Sequence(sequence),
             // Three sequences span the time between two repairs.
             time: UnixMillis(sequence * 50_000),
-            request: wish.map(|it| PointRequest::Wishes(vec![it; 2], 2)),
+            request: vote.map(|it| PointRequest::Wishes(vec![it; 2], 2)),
         }
     }
 
@@ -116,13 +116,13 @@ mod tests {
     fn log(mut number: u64) -> Vec<Call> {
         let mut calls = vec![call(1, 1, None)];
         for ordinal in 2..=u64::from(VARIED) + 1 {
-            let wish = match number % 3 {
+            let vote = match number % 3 {
                 0 => None,
-                1 => Some(Wish::demand(ordinal - 1)),
-                _ => Some(Wish::repair(ordinal - 1)),
+                1 => Some(PointVote::demand(ordinal - 1)),
+                _ => Some(PointVote::repair(ordinal - 1)),
             };
             let sequence = calls.last().unwrap().sequence.0 + number / 3 % 3;
-            calls.push(call(ordinal, sequence, wish));
+            calls.push(call(ordinal, sequence, vote));
             number /= 9;
         }
         calls
@@ -173,8 +173,8 @@ mod tests {
 
     #[test]
     fn the_schedule_counts_from_a_requested_point_even_if_that_was_skipped() {
-        let wish = |ordinal| (ordinal == 2).then_some(Wish::demand(1));
-        let log = (1..=8).map(|it| call(it, it, wish(it))).collect::<Vec<_>>();
+        let vote = |ordinal| (ordinal == 2).then_some(PointVote::demand(1));
+        let log = (1..=8).map(|it| call(it, it, vote(it))).collect::<Vec<_>>();
         for (skipped, expected) in [(vec![], vec![2, 6]), (vec![2..=2, 9..=9], vec![6])] {
             let mut points = Points::new(4, None);
             points.skip(&skipped);

@@ -73,7 +73,7 @@ impl Directory {
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         app.cancel_late_call();
         if std::mem::take(&mut self.has_differed) {
-            self.points.board().tell(directory::Event::Resumed);
+            self.points.point_state().tell(directory::Event::Resumed);
             tracker.snapshots.satisfied();
         }
         let conduct = tracker.snapshots.conduct();
@@ -127,7 +127,9 @@ impl Directory {
 
     fn note_difference(&mut self, call: u64) {
         (self.has_differed, self.is_muted) = (true, true);
-        self.points.board().tell(directory::Event::Halted(call));
+        self.points
+            .point_state()
+            .tell(directory::Event::Halted(call));
     }
 
     /// Leaves an app that the sidecar has stopped as one whose replay has differed at this call.
@@ -335,7 +337,8 @@ impl Directory {
     /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
     /// has differed if a later snapshot has arrived, or if it was only halted for its files.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
-        let is_due = |it| it <= Instant::now() && !self.points.board().member().awaits_adoption();
+        let is_due =
+            |it| it <= Instant::now() && !self.points.point_state().member().awaits_adoption();
         let starts_again = self.next_start.is_some_and(is_due);
         if matches!(tracker.state, AppState::Invalid { .. })
             && (self.rebuilds.take_due(Instant::now())

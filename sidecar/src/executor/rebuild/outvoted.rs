@@ -13,7 +13,7 @@ use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::ordinal;
 use crate::executor::replay::check::is_write;
-use crate::storage::conduct::ConductBoard;
+use crate::storage::conduct::SharedConduct;
 use crate::storage::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use crate::telemetry::unix_milliseconds;
 
@@ -77,7 +77,7 @@ impl Mark {
 }
 
 impl Rebuilder {
-    pub(in crate::executor) fn conduct(&self) -> &ConductBoard {
+    pub(in crate::executor) fn conduct(&self) -> &SharedConduct {
         self.tracker.snapshots.conduct()
     }
 

@@ -102,15 +102,15 @@ impl RestartPoints {
                 read.map(Ended::Reading).or(saved)
             }
         };
-        let (board, mut why) = (self.store.board(), None);
-        board.tell(Event::Stopped);
+        let (point_state, mut why) = (self.store.point_state(), None);
+        point_state.tell(Event::Stopped);
         loop {
             let (store, view) = (Arc::clone(&self.store), self.view().await);
-            let step = board.member().before_replacing(held, &view);
+            let step = point_state.member().before_replacing(held, &view);
             match step {
                 CopyStep::Replace(permit) => return Some(permit),
                 CopyStep::Verify => {
-                    board.tell(Event::Verified(
+                    point_state.tell(Event::Verified(
                         run_blocking(move || store.newest_verified()).await,
                     ));
                 }
@@ -123,7 +123,7 @@ impl RestartPoints {
                         tracing::warn!(target: LOG_TARGET, %error, "cannot keep a copy of the app's files");
                     }
                     why = error.as_ref().map(waiting_for_copy);
-                    board.tell(Event::Copied(why.is_none()));
+                    point_state.tell(Event::Copied(why.is_none()));
                 }
                 _ => {
                     health?.unhealthy(why.clone().unwrap_or_default());
@@ -206,7 +206,7 @@ impl RestartPoints {
     /// Whether the app, which has executed this call, must now be stopped for the administrator.
     pub(in crate::executor) fn take_offer(&self, app: &mut Caller, applied: u64) -> bool {
         let snapshot = self.newest().filter(|_| app.serving().has_served());
-        let mut member = self.store.board().member();
+        let mut member = self.store.point_state().member();
         member.take_offer() || snapshot.is_some_and(|it| member.take_pause(applied, it))
     }
 
@@ -230,7 +230,7 @@ impl RestartPoints {
     /// Whether nobody needs those files any more.
     pub(in crate::executor) fn may_resume(&self) -> bool {
         let view = self.store.view();
-        self.store.board().member().may_resume(&view)
+        self.store.point_state().member().may_resume(&view)
     }
 
     /// Compares the app's files with the kept ones, which have the same calls.
@@ -239,7 +239,7 @@ impl RestartPoints {
         self.compare_after = None;
         loop {
             let view = self.view().await;
-            let step = store.board().member().after_replaying(&view);
+            let step = store.point_state().member().after_replaying(&view);
             if let (CheckStep::Warn, Some(kept)) = (step, view.kept) {
                 let missed = differences::Event::Missed(kept.finished);
                 self.report.conduct().tell(missed);
@@ -254,7 +254,7 @@ impl RestartPoints {
                     let own = Arc::clone(&store);
                     let found = run_blocking(move || own.differences_from_kept()).await;
                     paths = found.map_or_else(|error| error.to_string(), |it| it.join(", "));
-                    store.board().tell(Event::Compared(paths.is_empty()));
+                    store.point_state().tell(Event::Compared(paths.is_empty()));
                 }
                 CheckStep::Wait => {
                     health.rebuilding("Waiting for the other replicas to name their kept files.");
@@ -278,7 +278,7 @@ impl RestartPoints {
                     ));
                 }
                 _ => {
-                    self.compare_after = store.board().member().compare_after(view.kept);
+                    self.compare_after = store.point_state().member().compare_after(view.kept);
                     return Checked::Passed;
                 }
             }
@@ -311,14 +311,14 @@ impl RestartPoints {
         let certified = kept.and_then(|_| self.store.certified_ordinal());
         if !self
             .store
-            .board()
+            .point_state()
             .member()
             .serve(kept, certified, has_differed)
         {
             return true;
         }
         self.store.release_kept();
-        let is_doubted = self.store.board().member().has_other_files();
+        let is_doubted = self.store.point_state().member().has_other_files();
         let is_other = |it: Offer| {
             let is_own =
                 |(call, digest)| it.summary.point.ordinal != call || it.summary.digest() == digest;
@@ -338,14 +338,14 @@ impl RestartPoints {
             Ok(()) => self.report.note_added(),
             Err(error) => self.report.note_trouble(&error.to_string()),
         }
-        let (ordinal, board) = (point.ordinal, self.store.board());
+        let (ordinal, point_state) = (point.ordinal, self.store.point_state());
         tracing::warn!(target: LOG_TARGET, %digest, ordinal, "the service continues from kept files");
-        board.tell(Event::Adopted(digest, point.into()));
+        point_state.tell(Event::Adopted(digest, point.into()));
     }
 
     /// Starts the app on the approved files, if that is due, and returns the instance. It gets no call.
     pub(in crate::executor) async fn try_files(&mut self, app: &mut Caller) -> Option<Instance> {
-        let (digest, place) = self.store.board().member().trial()?;
+        let (digest, place) = self.store.point_state().member().trial()?;
         let (files, point) = (
             self.store.staged().filter(|it| it.digest() == digest)?,
             place.into(),
@@ -356,7 +356,7 @@ impl RestartPoints {
         let source = (Arc::clone(&self.store), Summary { point, ..files });
         if let Err(error) = self.replace_files(app, (&unseen, 0), Some(source)).await {
             self.report.note_trouble(&error.to_string());
-            self.store.board().tell(Event::Tried(digest, false));
+            self.store.point_state().tell(Event::Tried(digest, false));
             return None;
         }
         app.inputs().start_at(Some(point));
@@ -364,7 +364,7 @@ impl RestartPoints {
         let prober = app.prober();
         let up = prober.wait_for_start(&instance, &unseen, Duration::ZERO);
         let is_up = tokio::time::timeout(app.late_timeout(), up).await == Ok(true);
-        self.store.board().tell(Event::Tried(digest, is_up));
+        self.store.point_state().tell(Event::Tried(digest, is_up));
         Some(app.instances().current().unwrap_or(instance))
     }
 }

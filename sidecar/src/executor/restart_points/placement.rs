@@ -175,7 +175,7 @@ impl Placement {
 
     fn post(&self) {
         let ordered = Event::Ordered(self.finder.last_point(), self.finder.last_app_call());
-        self.store.board().tell(ordered);
+        self.store.point_state().tell(ordered);
     }
 }
 

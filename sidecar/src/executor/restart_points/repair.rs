@@ -34,15 +34,15 @@ impl RestartPoints {
         let Some((_, own)) = self.captured.filter(|it| it.0 == point.ordinal) else {
             return true;
         };
-        let (board, began, mut is_fetching) = (self.report.conduct(), Instant::now(), false);
+        let (conduct, began, mut is_fetching) = (self.report.conduct(), Instant::now(), false);
         let has = |snapshot: Digest| {
             let offers = self.store.clean_offers();
             offers.iter().any(|it| it.summary.digest() == snapshot)
         };
-        let awaits_times = || board.is_split(point) && self.store.retiming().open_at().is_some();
+        let awaits_times = || conduct.is_split(point) && self.store.retiming().open_at().is_some();
         let mut choice = Choice::Wait(false);
         while has(own) {
-            choice = board.choose(began.elapsed());
+            choice = conduct.choose(began.elapsed());
             is_fetching |= matches!(choice, Choice::Take(..));
             match choice {
                 Choice::Take(snapshot, _) if has(snapshot) => break,
@@ -57,12 +57,12 @@ impl RestartPoints {
         let retimed = self.store.retiming().end().filter(|it| has(*it));
         let snapshot = match choice {
             Choice::Take(snapshot, _) if has(snapshot) => snapshot,
-            _ if board.is_certified(own) => own,
+            _ if conduct.is_certified(own) => own,
             _ => retimed.unwrap_or(own),
         };
         if is_fetching || retimed.is_some() {
             let store = Arc::clone(&self.store);
-            board.end_choice(snapshot);
+            conduct.end_choice(snapshot);
             run_blocking(move || store.continue_from(point, snapshot)).await;
         }
         if snapshot != own {
@@ -74,7 +74,7 @@ impl RestartPoints {
                     "the app continues from the files of other replicas"
                 );
             }
-            self.board().tell(directory::Event::Superseded);
+            self.point_state().tell(directory::Event::Superseded);
         }
         snapshot == own
     }

@@ -56,11 +56,11 @@ impl RestartPoints {
     /// Rule 83: a replica that has given up executes nothing behind the point until it knows the
     /// others' way.
     async fn agree(&self, point: RestartPoint, health: &Health) -> Passage {
-        let (board, began) = (self.store.board(), Instant::now());
+        let (point_state, began) = (self.store.point_state(), Instant::now());
         if self.has_given_up() {
             self.store.set_gave_up_at(Some(point.ordinal));
         }
-        let (mut peers, mut snapshots) = (board.peers.subscribe(), self.report.changes());
+        let (mut peers, mut snapshots) = (point_state.peers.subscribe(), self.report.changes());
         let passage = loop {
             let waited = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
             if let Some(passage) = self.store.view().passage(point.ordinal, waited) {
@@ -83,8 +83,8 @@ impl RestartPoints {
     /// Rule 83: a replica that has supported skipping a point starts its app there only once the
     /// others can no longer count on that support, or have done so.
     pub(super) async fn await_refusal(&self, point: u64, health: &Health) {
-        let board = self.store.board();
-        let (mut peers, began) = (board.peers.subscribe(), Instant::now());
+        let point_state = self.store.point_state();
+        let (mut peers, began) = (point_state.peers.subscribe(), Instant::now());
         while !self.store.view().may_start_at(point) {
             if began.elapsed() >= SILENT_WAIT {
                 health.rebuilding(Cause::AwaitsRestartPoint);
@@ -97,8 +97,15 @@ impl RestartPoints {
     /// Rule 83: whether the app was restarted at a point that the members have skipped.
     pub(in crate::executor) fn is_overruled(&self) -> bool {
         // This is asked before every call, and most services exchange no stances.
-        let has_stances = self.store.board().peers.borrow().all().next().is_some();
-        has_stances
+        let has_reports = self
+            .store
+            .point_state()
+            .peers
+            .borrow()
+            .all()
+            .next()
+            .is_some();
+        has_reports
             && self.started_in.is_some()
             && self.store.view().is_overruled(self.started_after)
     }

@@ -37,28 +37,28 @@ impl LastPointTaker {
     /// The sidecar was told to stop.
     pub(in crate::sidecar) fn begin(&self) {
         if self.store.last_shutdown() != Some(Shutdown::Unclean) {
-            let (view, board) = (self.view(), self.store.board());
-            board.member().begin_stop(&view);
-            board.news.send_replace(());
+            let (view, point_state) = (self.view(), self.store.point_state());
+            point_state.member().begin_stop(&view);
+            point_state.news.send_replace(());
         }
     }
 
     /// Its gateway has finished, and the signal came at this time.
     pub(in crate::sidecar) async fn finish(&self, signaled: Instant) {
-        let board = self.store.board();
+        let point_state = self.store.point_state();
         let patience = if self.is_in_pod {
             PATIENCE_IN_POD_MS
         } else {
             PATIENCE_MS
         };
-        let may_stop = |view: View| board.member().may_stop(&view, patience);
-        board.tell(Event::Drained);
+        let may_stop = |view: View| point_state.member().may_stop(&view, patience);
+        point_state.tell(Event::Drained);
         // Without the point, the next start only takes longer.
         while !may_stop(self.view()) && signaled.elapsed() < LIMIT {
-            board.news.send_replace(());
+            point_state.news.send_replace(());
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
-        board.tell(Event::Left);
+        point_state.tell(Event::Left);
     }
 
     fn view(&self) -> View {

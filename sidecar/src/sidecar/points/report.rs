@@ -12,7 +12,7 @@ use byzantine_status::{
 use super::PointMember;
 use crate::executor::AcknowledgedWrites;
 use crate::runtime::tasks::run_blocking;
-use crate::storage::directory_snapshots::{Peers, Stance};
+use crate::storage::directory_snapshots::{Peers, PointReport};
 
 pub(super) struct Reporter {
     /// The description of the kept files on disk, which `byz` reads while the service is stopped.
@@ -38,10 +38,10 @@ impl Reporter {
         &mut self,
         of: &PointMember,
         view: &View,
-        own: &Stance,
+        own: &PointReport,
         peers: &Peers,
     ) {
-        let mut status = status(&of.store.board().member(), view);
+        let mut status = status(&of.store.point_state().member(), view);
         (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
         status.vouches = view.needs_vouchers.then(|| of.conduct.conduct().vouches());
         status.newest = view.offered.map(|it| peer_snapshot(of.member.0, it));
@@ -52,14 +52,14 @@ impl Reporter {
             status.copies = others.chain(files).collect();
             status.copies.sort_by_key(|it| it.replica);
         }
-        of.store.board().set_status(status);
+        of.store.point_state().set_status(status);
     }
 
     async fn own_files(
         &mut self,
         of: &PointMember,
         view: &View,
-        own: &Stance,
+        own: &PointReport,
     ) -> Option<KeptFiles> {
         let mut files = kept_files(of.member, own)?;
         files.saved = view.kept?.is_saved && !(files.crash_safe && files.begun.is_some());
@@ -144,8 +144,8 @@ fn approval_status(digest: Digest, obstacle: Option<Obstacle>) -> FilesApprovalS
     status
 }
 
-fn kept_files(member: ReplicaId, stance: &Stance) -> Option<KeptFiles> {
-    let (kept, lacks) = stance.kept.as_ref()?;
+fn kept_files(member: ReplicaId, report: &PointReport) -> Option<KeptFiles> {
+    let (kept, lacks) = report.kept.as_ref()?;
     let mut files = KeptFiles::default();
     (files.replica, files.digest) = (member.0, kept.summary.digest().to_string());
     (files.bytes, files.lacks) = (kept.summary.bytes, *lacks);

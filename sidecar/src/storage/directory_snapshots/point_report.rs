@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::{Digest, Membership, ReplicaId};
-use byzantine_recovery::SkipStance;
+use byzantine_recovery::SkipReport;
 use byzantine_recovery::directory::{Condition, Report, Seat, Stop};
 
 use super::Kept;
@@ -18,12 +18,12 @@ const LIFETIME: Duration = Duration::from_secs(5);
 
 /// A member's [`Report`], with its signature and with what is needed to fetch its kept files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Stance {
+pub(crate) struct PointReport {
     pub(crate) app: Condition,
     /// The last call of its newest snapshot, and the digest.
     pub(crate) newest: Option<(u64, Digest)>,
     pub(crate) stop: Option<Stop>,
-    pub(crate) skips: SkipStance,
+    pub(crate) skips: SkipReport,
     pub(crate) signed: Option<Signed>,
     /// Its kept files, and the first acknowledged write that they lack.
     pub(crate) kept: Option<(Kept, Option<u64>)>,
@@ -34,10 +34,10 @@ pub(crate) struct Stance {
 pub(crate) struct Peers {
     /// Absent while no state transfer serves this store.
     pub(super) seat: Option<Seat>,
-    stances: BTreeMap<ReplicaId, (Stance, Instant)>,
+    reports: BTreeMap<ReplicaId, (PointReport, Instant)>,
 }
 
-impl Stance {
+impl PointReport {
     /// Whether it asks nothing of the others. Members exchange stances only while one does, so those
     /// of earlier releases rarely get any.
     pub(crate) fn is_idle(&self) -> bool {
@@ -75,18 +75,18 @@ impl Peers {
     pub(crate) fn of(members: &Membership, replica: ReplicaId) -> Self {
         Self {
             seat: Some(seat(members, replica)),
-            stances: BTreeMap::new(),
+            reports: BTreeMap::new(),
         }
     }
 
-    pub(crate) fn insert(&mut self, member: ReplicaId, stance: Stance) {
-        self.stances.insert(member, (stance, Instant::now()));
+    pub(crate) fn insert(&mut self, member: ReplicaId, report: PointReport) {
+        self.reports.insert(member, (report, Instant::now()));
     }
 
     /// The stances that still count.
-    pub(crate) fn all(&self) -> impl Iterator<Item = (ReplicaId, &Stance)> {
-        let recent = self.stances.iter();
+    pub(crate) fn all(&self) -> impl Iterator<Item = (ReplicaId, &PointReport)> {
+        let recent = self.reports.iter();
         let recent = recent.filter(|(_, (_, at))| at.elapsed() < LIFETIME);
-        recent.map(|(id, (stance, _))| (*id, stance))
+        recent.map(|(id, (report, _))| (*id, report))
     }
 }

@@ -1,7 +1,7 @@
 //! Holds the replica's [`Member`], which makes all decisions about a `Directory` app.
 //!
 //! The executor performs its steps on the app and its files. One task performs its duties and
-//! publishes its [`Stance`], which the state transfer exchanges with the peers.
+//! publishes its [`PointReport`], which the state transfer exchanges with the peers.
 
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -10,23 +10,23 @@ use byzantine_recovery::directory::{Event, Member, View};
 use byzantine_status::PointStatus;
 use tokio::sync::watch;
 
-use super::{DirectorySnapshots, Peers, Stance};
+use super::{DirectorySnapshots, Peers, PointReport};
 use crate::runtime::tasks::lock;
 
 /// The board of one replica.
 #[derive(Default)]
-pub(crate) struct Board {
+pub(crate) struct PointState {
     member: Mutex<Member>,
     /// The time up to which the member has been told.
     told_until: Mutex<Option<Instant>>,
     /// Changes when the member may have something else to report.
     pub(crate) news: watch::Sender<()>,
-    pub(crate) stance: watch::Sender<Stance>,
+    pub(crate) own_report: watch::Sender<PointReport>,
     pub(crate) peers: watch::Sender<Peers>,
     status: Mutex<Option<PointStatus>>,
 }
 
-impl Board {
+impl PointState {
     pub(crate) fn member(&self) -> MutexGuard<'_, Member> {
         let (mut member, now) = (lock(&self.member), Instant::now());
         let mut until = lock(&self.told_until);
@@ -62,7 +62,7 @@ impl DirectorySnapshots {
     pub(crate) fn view(&self) -> View {
         let mut view = View::default();
         {
-            let peers = self.board.peers.borrow();
+            let peers = self.point_state.peers.borrow();
             view.seat = peers.seat;
             view.peers = peers.all().map(|(id, it)| (id.0, it.report(id))).collect();
         }

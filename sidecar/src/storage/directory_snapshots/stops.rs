@@ -50,7 +50,7 @@ impl DirectorySnapshots {
         if let Err(error) = lock(&self.gave_up).set(point) {
             tracing::warn!(%error, "cannot record a failed stop");
         }
-        self.board.news.send_replace(());
+        self.point_state.news.send_replace(());
     }
 
     /// This replica cannot take its next snapshot. Until it does, it fetches the later ones that

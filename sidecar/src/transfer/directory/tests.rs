@@ -134,7 +134,7 @@ fn the_snapshot_of_a_single_peer_is_fetched_only_if_the_administrator_or_the_log
         let summary = group.replicas[0].store.newest_summary().unwrap();
         let store = Arc::clone(&group.replicas[LAST].store);
         let vouch = |summary: &Summary| {
-            let (mut member, mut view) = (store.board().member(), View::default());
+            let (mut member, mut view) = (store.point_state().member(), View::default());
             if is_adopted {
                 let copy = summary.as_copy().digest();
                 member.observe(Event::Adopted(copy, summary.point.into()));

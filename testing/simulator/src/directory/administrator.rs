@@ -62,7 +62,7 @@ impl Administrator {
         }
         // The worst moment for a correction is when an adoption has been signed.
         let mut signed = all.iter().filter_map(|it| it.report.said.statement);
-        let is_adopting = signed.any(|it| it.wish().is_none());
+        let is_adopting = signed.any(|it| it.vote().is_none());
         if !service.is_corrected && service.random.chance(if is_adopting { 60 } else { 4 }) {
             service.is_corrected = true;
             return Some(Instruction::Rebuild);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_recovery::Wish;
+use byzantine_recovery::PointVote;
 use byzantine_recovery::directory::{self as machine, Condition};
 
 use super::{Captured, FALSE_REQUEST, Files, Kept, Kind, Offer, Report, Service, Statement};
@@ -56,7 +56,7 @@ impl Liar {
         let last = service.last_call();
         let differs_at = service.last_app_call();
         let random = &mut service.random;
-        let wish = random.pick(&[Wish::repair(differs_at), Wish::demand(differs_at)]);
+        let vote = random.pick(&[PointVote::repair(differs_at), PointVote::demand(differs_at)]);
         let forge = |offer| Offer {
             digest: self.forged.digest,
             ..offer
@@ -68,7 +68,7 @@ impl Liar {
             is_saved: random.chance(900),
         };
         let mut said = machine::Report::default();
-        (said.app, said.statement) = (Condition::Serving, Some(Statement::Wish(wish)));
+        (said.app, said.statement) = (Condition::Serving, Some(Statement::Wish(vote)));
         said.newest = self.newest.map(|it| (it.point.ordinal(), forge(it).name()));
         Report {
             said,
@@ -98,7 +98,7 @@ impl Liar {
             .values()
             .filter_map(&mut choose)
             .collect::<Vec<_>>();
-        let own = match chosen.iter().find(|it| it.wish().is_none()).copied() {
+        let own = match chosen.iter().find(|it| it.vote().is_none()).copied() {
             Some(adoption) if random.chance(700) => {
                 let signers = self.hoard.values().filter(|it| it.contains(&adoption));
                 chosen = vec![adoption; signers.count()];
@@ -109,7 +109,7 @@ impl Liar {
                 finished: last,
                 after: last,
             },
-            _ => Statement::Wish(Wish::demand(last)),
+            _ => Statement::Wish(PointVote::demand(last)),
         };
         service.events.push(FALSE_REQUEST);
         Some([vec![own; self.members], chosen].concat())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_recovery::Wish;
+use byzantine_recovery::PointVote;
 use byzantine_recovery::differences::Holding;
 use byzantine_recovery::directory::{Condition, Statement};
 
@@ -25,7 +25,7 @@ pub struct Liar {
     side: Side,
     votes_per_mille: u32,
     wants_turn_per_mille: u32,
-    wishes: bool,
+    votes_for_points: bool,
 }
 
 impl Liar {
@@ -35,7 +35,7 @@ impl Liar {
             side: random.pick(&[Rarest, Rarest, Rarest, Listeners, Any, Neither]),
             votes_per_mille: random.pick(&[1000, 1000, 500, 0]),
             wants_turn_per_mille: random.pick(&[0, 0, 300, 1000]),
-            wishes: random.chance(600),
+            votes_for_points: random.chance(600),
         }
     }
 
@@ -74,9 +74,9 @@ impl Liar {
         }
         report.claim.votes = random.chance(self.votes_per_mille);
         report.claim.wants_turn = random.chance(self.wants_turn_per_mille);
-        let wish = Wish::repair(service.order.last_app_call());
+        let vote = PointVote::repair(service.order.last_app_call());
         report.said.app = Condition::Serving;
-        report.said.statement = self.wishes.then_some(Statement::Wish(wish));
+        report.said.statement = self.votes_for_points.then_some(Statement::Wish(vote));
         report
     }
 }

@@ -310,7 +310,7 @@ impl World {
         if service.plan.state == State::Directory {
             let time = wall_clock(self.now, node.skew).max(node.ledger.time());
             let request;
-            (report.said, request) = replica.wish(service, service.order.paced(time));
+            (report.said, request) = replica.vote_for_point(service, service.order.paced(time));
             let may_submit = self.now >= state.submits_at[slot] && service.random.chance(400);
             if let Some(statements) = request.filter(|_| may_submit) {
                 (self.trace).line(self.now, || format!("r{slot} requests {statements:?}"));

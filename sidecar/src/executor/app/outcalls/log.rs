@@ -12,7 +12,7 @@ use crate::message::outcall::OutcallRequest;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::blobs::BlobStore;
 use crate::storage::ledger::{History, LedgerError};
-use crate::submission::outcalls::{Known, OutcallBoard};
+use crate::submission::outcalls::{Known, OutcallExchange};
 
 /// How often an outcome is looked for without news. A state transfer extends the ledger by itself, and a
 /// damaged body is fetched again.
@@ -26,7 +26,7 @@ pub(in crate::executor) struct OutcallLog {
 
 #[derive(Clone)]
 pub(in crate::executor) enum Records {
-    Replica(Arc<OutcallBoard>, Arc<dyn History>),
+    Replica(Arc<OutcallExchange>, Arc<dyn History>),
     /// All records of the request.
     Given(Arc<[Request]>),
 }
@@ -46,15 +46,15 @@ impl OutcallLog {
         deadline: Instant,
         undecided: impl FnOnce(),
     ) -> Result<Outcome, Lost> {
-        let (board, history) = match &self.records {
-            Records::Replica(board, history) => (board, history),
+        let (exchange, history) = match &self.records {
+            Records::Replica(exchange, history) => (exchange, history),
             Records::Given(records) => {
                 return self.read(outcall, records).await.ok_or(Lost);
             }
         };
-        let (mut changed, mut undecided) = (board.subscribe(), Some(undecided));
+        let (mut changed, mut undecided) = (exchange.subscribe(), Some(undecided));
         loop {
-            if let Some(records) = decided(board, history, outcall).await?
+            if let Some(records) = decided(exchange, history, outcall).await?
                 && let Some(outcome) = self.read(outcall, &records).await
             {
                 return Ok(outcome);
@@ -63,7 +63,7 @@ impl OutcallLog {
                 undecided();
             }
             if Instant::now() >= deadline {
-                board.give_up(outcall, OutcallOutcome::Overdue);
+                exchange.give_up(outcall, OutcallOutcome::Overdue);
             }
             let _ = tokio::time::timeout(INTERVAL, changed.changed()).await;
         }
@@ -71,15 +71,15 @@ impl OutcallLog {
 
     /// Has the bytes of an outcall voted for.
     pub(super) fn ask(&self, outcall: Outcall, request: Arc<OutcallRequest>) {
-        if let Records::Replica(board, _) = &self.records {
-            board.ask(outcall, request);
+        if let Records::Replica(exchange, _) = &self.records {
+            exchange.ask(outcall, request);
         }
     }
 
     /// Why an outcall has no record, as far as this replica knows.
     pub(super) fn why_none(&self, outcall: Outcall) -> OutcallOutcome {
         let own = match &self.records {
-            Records::Replica(board, _) => board.given_up(outcall),
+            Records::Replica(exchange, _) => exchange.given_up(outcall),
             Records::Given(_) => None,
         };
         own.unwrap_or(OutcallOutcome::Overdue)
@@ -106,13 +106,13 @@ impl OutcallLog {
 
 /// The calls at the sequence that decides an outcall, once that has committed.
 async fn decided(
-    board: &OutcallBoard,
+    exchange: &OutcallExchange,
     history: &Arc<dyn History>,
     outcall: Outcall,
 ) -> Result<Option<Vec<Request>>, Lost> {
     let sequence = outcall.sequence();
     // In this order: a record is in the ledger before it leaves the board.
-    let known = match board.known(sequence) {
+    let known = match exchange.known(sequence) {
         Known::Record(record) => return Ok(Some(vec![record])),
         Known::Committed => Some(Vec::new()),
         Known::Nothing => None,

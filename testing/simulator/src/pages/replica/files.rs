@@ -28,7 +28,7 @@ impl Replica {
     }
 
     /// What it says about restart points, and the statements of a request for one if it has enough.
-    pub fn wish(
+    pub fn vote_for_point(
         &mut self,
         service: &Service,
         time: u64,
