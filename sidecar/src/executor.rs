@@ -4,8 +4,9 @@
 //! because the response was lost in a crash or came too late, is reported as lost and never
 //! guessed. The other replicas settle it, and an app whose state is in doubt is rebuilt first.
 //!
-//! `Caller` talks to the app, `Rebuilder` tracks and repairs its state with the help of `Replayer`,
-//! and `SnapshotSchedule` takes snapshots. Each owns its state and uses only those before it.
+//! `Caller` talks to the app, `Rebuilder` tracks the app's state and rebuilds it with the help of
+//! `Replayer`, and `SnapshotSchedule` takes snapshots. Each of them uses only those listed before
+//! it.
 
 mod acknowledged;
 mod app;
@@ -289,7 +290,8 @@ impl Executor {
         self
     }
 
-    /// Lets the executor count the votes for void calls, and publish its own stance.
+    /// Lets the executor count the votes for void calls, and publish the calls that this replica
+    /// would vote to void.
     #[must_use]
     pub(crate) fn voiding(
         mut self,

@@ -194,7 +194,7 @@ impl Member {
         if !view.can_request {
             return None;
         }
-        // A wish for a later call would count again after each point until then.
+        // A vote for a later call would count again after each point until then.
         let asked = view.demanded.filter(|it| *it <= self.last_call);
         // Rule 86: a snapshot saves the others' files before their replays can differ too.
         let doubted = view.kept.filter(|_| self.custody.has_other_files());

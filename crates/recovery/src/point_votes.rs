@@ -1,4 +1,4 @@
-//! Rules 81 and 82: when a member wishes for a restart point, and when wishes make one.
+//! Rules 81 and 82: when a member votes for a restart point, and when the votes make one.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 /// The agreed time, in milliseconds, that must lie between a restart point and a later one for a repair.
 pub const REPAIR_INTERVAL_MS: u64 = 120_000;
 
-/// A member's statement that it wants a restart point.
+/// A member's vote for a restart point.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct PointVote {
     covering: u64,
@@ -21,27 +21,28 @@ pub struct LastPoint {
     time: u64,
 }
 
-/// What a member knows when it decides on its wish.
+/// What a member knows when it decides on its vote.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct PointVoter {
-    /// The last restart point that its app has reached.
+    /// The last restart point that the member's app has reached.
     pub last_point: LastPoint,
     /// The last call that is meant for the app.
     pub last_call: u64,
-    /// The call that its administrator, or a stop of the whole service, wants in a snapshot.
+    /// The call that a snapshot must include, on an administrator's order or because the whole
+    /// service is stopping.
     pub demanded: Option<u64>,
-    /// The call at which its replay has differed.
+    /// The call at which the member's replay has differed.
     pub differs_at: Option<u64>,
-    /// Whether its app is up to date.
+    /// Whether the member's app is up to date.
     pub is_serving: bool,
-    /// Whether its settings declare the app crash-safe, so that no stop can fail.
+    /// Whether the member's settings declare the app crash-safe, so that no stop can fail.
     pub is_crash_safe: bool,
 }
 
 impl PointVote {
-    /// The wish of an administrator, or of a stop of the whole service, for a point at or after a
-    /// call.
+    /// A vote for a point at or after the call `covering`, on an administrator's order or because
+    /// the whole service is stopping.
     pub const fn demand(covering: u64) -> Self {
         Self {
             covering,
@@ -49,7 +50,7 @@ impl PointVote {
         }
     }
 
-    /// The restart point that a sidecar asks for to repair its own app.
+    /// A vote for a point at or after the call `covering`, to repair an app.
     pub const fn repair(covering: u64) -> Self {
         Self {
             covering,
@@ -57,7 +58,8 @@ impl PointVote {
         }
     }
 
-    /// Any point at or after this call fulfils it, so it can cause only one.
+    /// The call that the point must include. Any point at or after it satisfies the vote, so a vote
+    /// can cause only one point.
     pub const fn covering(self) -> u64 {
         self.covering
     }
@@ -75,17 +77,17 @@ impl fmt::Debug for PointVote {
 }
 
 impl LastPoint {
-    /// The point after this call, at this agreed time in milliseconds.
+    /// The point after the call `ordinal`, at the agreed `time` in milliseconds.
     pub const fn new(ordinal: u64, time: u64) -> Self {
         Self { ordinal, time }
     }
 
-    /// The last call before it.
+    /// The last call before the point.
     pub const fn ordinal(self) -> u64 {
         self.ordinal
     }
 
-    /// Rule 82: whether the wishes of distinct members make the next point at this agreed time.
+    /// Rule 82: whether these votes of distinct members make the next point at this agreed time.
     pub fn yields_to(self, votes: &[PointVote], weak_quorum: usize, time: u64) -> bool {
         let open = votes.iter().filter(|it| it.covering > self.ordinal);
         let counts = |it: &&PointVote| !it.is_repair || self.allows_repair(time);
@@ -98,7 +100,7 @@ impl LastPoint {
 }
 
 impl PointVoter {
-    /// Rule 81: its wish at this time, given those of the other members.
+    /// Rule 81: the member's vote at the time `now`, given the votes of the other members.
     pub fn vote(&self, others: &[PointVote], now: u64) -> Option<PointVote> {
         let last = self.last_point.ordinal;
         if let Some(covering) = self.demanded.filter(|it| *it > last) {

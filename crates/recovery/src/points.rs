@@ -14,7 +14,7 @@ use crate::restarts::{RestartPlace, RestartSchedule};
 pub enum PointRequest {
     /// It has the form of a member's request, and asks for no point.
     Nothing,
-    /// The wishes of distinct members, and f+1 in their configuration.
+    /// The votes of distinct members, and f+1 in their configuration.
     Wishes(Vec<PointVote>, usize),
     /// A quorum continues from the kept files with this digest.
     Adoption(Digest),
@@ -26,7 +26,7 @@ pub enum PointRequest {
 pub enum PointCause {
     /// The number of calls.
     Schedule,
-    /// The wishes of f+1 members.
+    /// The votes of f+1 members.
     Wishes,
     /// The kept files with this digest take the place of the app's.
     Adoption(Digest),
@@ -141,7 +141,7 @@ impl PointFinder {
                 Some(PointRequest::Wishes(mut votes, weak_quorum))
                     if self.last_app_call > self.last_point.ordinal() =>
                 {
-                    // A wish that this point would not fulfil could cause any number of them.
+                    // A vote that this point would not fulfil could cause any number of them.
                     votes.retain(|it| it.covering() <= ordinal);
                     if !self.last_point.yields_to(&votes, weak_quorum, time.0) {
                         continue;

@@ -33,7 +33,7 @@ impl SkipReport {
 }
 
 impl<'a> Skips<'a> {
-    /// The stances of the other members, with f+1 and q.
+    /// The reports of the other members, with f+1 and q.
     pub fn new(
         others: impl IntoIterator<Item = &'a SkipReport>,
         (weak_quorum, quorum): (usize, usize),
@@ -45,8 +45,9 @@ impl<'a> Skips<'a> {
         }
     }
 
-    /// Rule 83: whether a member without a snapshot at this point skips it. `supports` is its own wish.
-    /// Once f+1 have a snapshot it takes theirs, since they would not follow a single member.
+    /// Rule 83: whether a member without a snapshot at this point skips it. `supports` is the point
+    /// that the member itself wants to skip. Once f+1 members have a snapshot there, the member
+    /// takes theirs, because they would not follow a single member.
     pub fn is_agreed(&self, point: u64, supports: Option<u64>) -> bool {
         let supporters = self.supporters(point) + usize::from(supports == Some(point));
         (supporters >= self.quorum && self.holders(point) < self.weak_quorum)

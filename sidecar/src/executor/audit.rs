@@ -1,6 +1,7 @@
-//! Makes certified calls again for an auditor, exactly as a replica's executor made them.
+//! Calls an app for an audit by replay, exactly as a replica's executor called it.
 //!
-//! It decides nothing and repairs nothing. Its user starts and stops the app, and compares answers.
+//! This module never rebuilds the app. `byz audit` starts and stops the app, and compares the
+//! answers.
 
 mod handover;
 mod points;
@@ -40,7 +41,7 @@ use points::{Call, Points};
 
 pub use handover::HandedOver;
 
-/// The calls to one app, from its first start on.
+/// Replays certified calls on one app, from its first start on.
 pub struct Rerun {
     app: Caller,
     blobs: Arc<BlobStore>,
@@ -50,7 +51,7 @@ pub struct Rerun {
     /// The last call before the start of the running app.
     started_after: u64,
     instance: Option<Instance>,
-    /// With the instance that has started last.
+    /// The caller for the app's reader, and the reader instance that has started last.
     reader: Option<(Caller, Option<Instance>)>,
 }
 
@@ -60,7 +61,7 @@ impl Rerun {
         super::replay::check::is_write(item)
     }
 
-    /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.
+    /// Prepares the app's start: its time and randomness, and the files of a `Directory` app.
     pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
         Self::open_with(config, &Outbound::default(), behavior, chain)
     }
@@ -174,11 +175,11 @@ impl Rerun {
     /// Waits until the app, which has just been started, is healthy.
     ///
     /// # Errors
-    /// Why it was not within the app's timeout.
+    /// The app's last health message, if it was not healthy within its timeout.
     pub async fn started(&mut self) -> Result<(), String> {
         self.instance = Some(up(&self.app).await?);
         if let Some((reader, _)) = &mut self.reader {
-            // Each call sets what applies to it.
+            // `call` sets for each read whether the reader is kept separate.
             let started = reader.start_like(&self.app, false);
             started.map_err(|error| format!("cannot prepare its reader: {error}"))?;
         }
@@ -188,7 +189,7 @@ impl Rerun {
     /// Waits until the reader, which has just been started, is healthy.
     ///
     /// # Errors
-    /// Why it was not healthy within the app's timeout.
+    /// The reader's last health message, if it was not healthy within the app's timeout.
     pub async fn reader_started(&mut self) -> Result<(), String> {
         if let Some((reader, instance)) = &mut self.reader {
             *instance = Some(up(reader).await?);
@@ -196,8 +197,9 @@ impl Rerun {
         Ok(())
     }
 
-    /// If a restart point lies before this call: sets what the app finds while it shuts down. It must
-    /// then be stopped, and started again after [`Rerun::pass`]. Ask this for every call, in order.
+    /// Returns the restart point before `item`, if there is one, and sets the time and randomness
+    /// for the app's shutdown. The app must then be stopped, and started again after
+    /// [`Rerun::pass`]. Call this for every item, in order.
     pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
         let point = points.before(Call {
@@ -211,7 +213,8 @@ impl Rerun {
         Some(point)
     }
 
-    /// Leaves the files of the stopped app as a replica's are at this point.
+    /// Takes a snapshot of the stopped app's files at `point`, as a replica does, and prepares the
+    /// next start.
     pub fn pass(&mut self, point: RestartPoint) -> Result<(), SidecarError> {
         if let Some((store, points)) = &mut self.directory {
             store.capture(point)?;
@@ -223,15 +226,15 @@ impl Rerun {
         Ok(())
     }
 
-    /// Where the large body of a request must be while it is called.
+    /// The path at which a request's large body must be stored during its call.
     pub fn place_of(&self, body: &Blob) -> PathBuf {
         self.blobs.directory().join(body.digest.to_string())
     }
 
-    /// The answer that a replica with this app would have given.
+    /// Calls the app, and returns the answer that a replica with this app would have given.
     ///
     /// # Errors
-    /// Why the app gave none. It must not be called again.
+    /// Why the app gave no response. The app must not be called again.
     pub async fn call(
         &mut self,
         batch: &Execution,
@@ -262,7 +265,7 @@ impl Rerun {
         let answer = app.answer(item, &base, ordinal, result);
         app.finish_call().await;
         answer.or_else(|failure| {
-            // The app has executed the call and goes on. A certified 502 is compared with nothing.
+            // The app has executed the call and is still usable. A certified 502 is not compared.
             let position = batch.items.iter().position(|it| it.place == item.place);
             let goes_on = failure.is_lost_answer() || matches!(failure, CallFailure::OnReuse);
             let unchecked = position.filter(|it| goes_on && Expected::of(batch, *it).is_none());
@@ -277,7 +280,8 @@ impl Rerun {
         })
     }
 
-    /// The last answer with its content, unless that is too large to compare in memory.
+    /// Adds the content to the last call's answer. Returns `None` if the content is unreadable, or
+    /// too large to compare in memory.
     pub fn with_content(&self, mut answer: Answer) -> Option<Answer> {
         if let Some(blob) = answer.blob().filter(|_| answer.content.is_empty()) {
             let fits = blob.length <= BLOB_BYTES as u64;

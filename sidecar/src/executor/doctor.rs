@@ -1,7 +1,8 @@
-//! Calls one app outside any service, with the executor's connections, rules, time and randomness.
+//! Calls a single app for `byz doctor`, with the executor's connections, HTTP rules, time and
+//! randomness.
 //!
-//! `byz doctor` uses it to see what a replica of a new service would see. Its user starts and stops
-//! the app, and chooses the time and the seed of each call.
+//! The app belongs to no service, but behaves as on a replica of a new one. The doctor starts and
+//! stops the app, and chooses the time and the seed of each call.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -38,7 +39,8 @@ use crate::runtime::tasks::lock;
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::RestartPoint;
 
-/// The place of every answer, so that those of two apps differ only where their responses do.
+/// The place in the log that all answers share, so that two apps' answers differ only if their
+/// responses do.
 const PLACE: Place = Place {
     sequence: Sequence(1),
     index: 0,
@@ -46,13 +48,13 @@ const PLACE: Place = Place {
     until: UnixMillis(0),
 };
 
-/// How long an outcall waits for its 504, so that another can be seen to overlap with it.
+/// How long an outcall waits for its 504, so that a second, overlapping outcall can be detected.
 const OUTCALL_TIME: Duration = Duration::from_millis(50);
 
-/// The most outcalls that are noted between two looks.
+/// The most outcalls that are recorded between two calls of [`SoloApp::take_outcalls`].
 const NOTED_OUTCALLS: usize = 64;
 
-/// One start of an app.
+/// An app that runs outside any service, from one start on.
 pub struct SoloApp {
     caller: Caller,
     responder: Responder,
@@ -64,15 +66,16 @@ pub struct SoloApp {
     outcalls: Mutex<Vec<SoloOutcall>>,
 }
 
-/// An outcall that the app has made. Nothing was sent.
+/// An outcall that the app has made. It was not sent to the upstream.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SoloOutcall {
-    /// What a replica would vote for.
+    /// The request that a replica would vote for.
     pub request: OutcallRequest,
-    /// Whether it was made during a POST, PUT, PATCH or DELETE. It then got the 504, and else the 503.
+    /// Whether the outcall was made during a POST, PUT, PATCH or DELETE. If so, it got a 504, and
+    /// otherwise a 503.
     pub is_in_write: bool,
-    /// Whether the app made another before it had the response.
+    /// Whether the app made another outcall before this one had its response.
     pub overlaps: bool,
 }
 
@@ -80,11 +83,12 @@ pub struct SoloOutcall {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SoloResponse {
-    /// As the app sent it. The answer has another if the response cannot be certified.
+    /// The status that the app sent. The answer has a different one if the response cannot be
+    /// certified.
     pub status: StatusCode,
-    /// As the app sent them.
+    /// The headers that the app sent.
     pub headers: HeaderMap,
-    /// What a replica would vote for, with all of its content.
+    /// The answer that a replica would vote for, with all of its content.
     pub answer: Answer,
 }
 
@@ -109,7 +113,7 @@ pub enum SoloFailure {
 }
 
 impl SoloApp {
-    /// The HTTP rules of a new service. `dropped`: `spec.http.dropResponseHeaders`.
+    /// The HTTP rules of a new service, with `dropped` as its `spec.http.dropResponseHeaders`.
     pub fn rules(hosts: Hosts, max_body_bytes: usize, dropped: &[String]) -> Responder {
         let service = ServiceName::parse("app.default.local").expect("these are three labels");
         let rules = RequestRules::new(FieldNames::default(), max_body_bytes);
@@ -117,8 +121,8 @@ impl SoloApp {
         Responder::new(service, rules, dropped.iter().map(String::as_str))
     }
 
-    /// Lays out what the app starts with. Large responses pass through `directory`. If `outbound`
-    /// blocks replays, every call is one.
+    /// Prepares the app's time and randomness. Large responses are stored temporarily in
+    /// `directory`. If `outbound` blocks connections in replays, every call counts as a replay.
     ///
     /// # Errors
     /// If the secret cannot be read, or those files cannot be written.
@@ -170,7 +174,7 @@ impl SoloApp {
         Ok(self)
     }
 
-    /// The outcalls since the last look.
+    /// Returns the outcalls that the app has made since the last call of this function.
     pub fn take_outcalls(&self) -> Vec<SoloOutcall> {
         let refusals = self.ports.iter().flat_map(|it| it.take_refusals());
         let outside = refusals.filter_map(|it| it.request).map(|it| SoloOutcall {
@@ -183,7 +187,7 @@ impl SoloApp {
             .collect()
     }
 
-    /// Absent if the app has its own time and randomness.
+    /// The page that gives the app its time and randomness; `None` unless determinism is provided.
     pub const fn page(&self) -> Option<&Page> {
         self.caller.page()
     }
@@ -198,7 +202,7 @@ impl SoloApp {
         self.caller.idleness().await
     }
 
-    /// Orders a client's request as call number `ordinal`, at the agreed `time`.
+    /// Sends a client's request to the app as call number `ordinal`, at the agreed `time`.
     ///
     /// # Errors
     /// If there is no complete response.
@@ -214,7 +218,8 @@ impl SoloApp {
         let base = rules.check(&request).map_err(SoloFailure::Refused)?;
         let sent = stamp.request(self.caller.inputs(), rules, "", &request, body);
         let mut sent = sent.ok_or_else(malformed)?;
-        // There is no secret to keep, and recordings have tokens that were made from this value.
+        // The seed need not be secret here, and existing recordings contain tokens that were made
+        // from this value.
         let public = seed.to_string().parse().map_err(|_| malformed())?;
         sent.headers_mut().insert("byzantine-seed", public);
         let sent = Outgoing::in_memory(sent);
@@ -235,7 +240,7 @@ impl SoloApp {
         let (status, headers) = (received.response.status, received.response.headers.clone());
         let mut answer = (self.responder).answer_admitted(PLACE, &request, &base, received);
         if let Some(blob) = answer.blob().filter(|_| answer.content.is_empty()) {
-            // Without its content, it is still compared by its digest.
+            // If the content cannot be read, the answer is still compared by its digest.
             answer.content = self.blobs.read(&blob).unwrap_or_default();
             let none = (Sequence(0), Sequence(0));
             let _ = self.blobs.sweep(&BTreeSet::new(), none, |_| false);
@@ -276,7 +281,7 @@ impl SoloApp {
         self.caller.prepare_stop(point).await;
     }
 
-    /// Sets what the app finds when it starts at a restart point.
+    /// Sets the time and randomness for the app's start at a restart point.
     pub fn start_at(&mut self, point: RestartPoint) {
         self.caller.inputs().start_at(Some(point));
     }
@@ -312,7 +317,7 @@ async fn fail_outcalls(
     loop {
         let asked = desk.next().await;
         waiting.inspect(|it| it.set_waiting(true));
-        // As it would be if the app responded without waiting for it.
+        // Record the outcall now, in case the app responds without waiting for it.
         let position = {
             let mut noted = lock(noted);
             noted.truncate(NOTED_OUTCALLS - 1);

@@ -1,7 +1,8 @@
-//! Brings the app to the state that the next call expects: every earlier call executed once.
+//! Rebuilds the app when necessary, so that it has executed every earlier call exactly once before
+//! it gets the next one.
 //!
-//! [`Rebuilder`] decides when the app needs repair, and the [`Strategy`] of its state type repairs it.
-//! Both work on the [`Tracker`].
+//! [`Rebuilder`] decides when the app must be rebuilt, and the [`Strategy`] of its state type does
+//! the work. Both keep what they know about the app in the [`Tracker`].
 
 pub(super) mod backoff;
 pub(super) mod data_marks;
@@ -59,13 +60,14 @@ const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 const CATCHING_UP: &str = "The replica is waiting for an earlier write that exceeds app.timeout. \
                            The app is restarted if that lasts; see its log for the cause.";
 
-/// Tracks which calls the app has executed, and repairs its state.
+/// Tracks which calls the app has executed, and rebuilds the app if its state is wrong or unknown.
 pub(super) struct Rebuilder {
     tracker: Tracker,
     strategy: Strategy,
     doubts: Doubts,
     health_checked: Instant,
-    /// Whether the batch of the latest late call came from peers with its certificate.
+    /// Whether the latest call that exceeded `app.timeout` is in a batch that was fetched from
+    /// peers, already certified.
     was_late_call_fetched: bool,
 }
 
@@ -87,13 +89,14 @@ impl Rebuilder {
         }
     }
 
-    /// From now on the sidecar stops and starts the app itself.
+    /// Selects the strategy for a `Directory` app, which the sidecar stops and starts itself.
     pub(super) fn set_restart_points(&mut self, points: RestartPoints) {
         self.strategy = Strategy::Directory(Box::new(Directory::new(points)));
         self.tracker.restarter = Restarter::Sidecar;
     }
 
-    /// They are stopped with the app.
+    /// Registers the readers of a `Directory` app, so that they are stopped whenever its main
+    /// process is.
     pub(super) fn set_readers(&mut self, readers: Readers) {
         if let Strategy::Directory(directory) = &mut self.strategy {
             *directory.points().readers() = Some(readers);
@@ -107,15 +110,17 @@ impl Rebuilder {
         }
     }
 
-    /// The main process is about to get a call, while readers may be running.
+    /// Makes sure that no reader holds a lock or an open transaction. Call this before the main
+    /// process gets a call.
     pub(super) async fn before_write(&mut self) {
         if let Some(readers) = self.readers() {
             readers.before_write().await;
         }
     }
 
-    /// The result of the main process's last call, unless that has left files which readers cannot read
-    /// until the next write. It then counts as a crash, which a rebuild undoes.
+    /// Returns `result`, unless the main process has dropped the connection and left a hot journal,
+    /// which keeps readers from the database until the next write. The call then counts as a crash,
+    /// and a rebuild undoes it.
     ///
     /// A call with a response is never undone. A proxy in the app may respond before or after its worker
     /// has died, so only some replicas would undo what that worker had committed.
@@ -143,24 +148,24 @@ impl Rebuilder {
         self.tracker.replayer.set_read_paths(paths);
     }
 
-    /// Replays may now reach up to this batch.
+    /// Sets the batch that is being executed, which is the last one that a replay may reach.
     pub(super) const fn set_executing(&mut self, sequence: Sequence) {
         self.tracker.executing = sequence;
     }
 
-    /// This batch has committed, and may tell where the next restart point lies.
+    /// Passes a committed batch to the search for the next restart point.
     pub(super) fn observe(&mut self, execution: &Execution) {
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.points().observe(execution);
         }
     }
 
-    /// The app is ready only once it has executed this call.
+    /// Sets the last call that the app must have executed to be ready.
     pub(super) const fn set_due(&mut self, ordinal: u64) {
         self.tracker.due = ordinal;
     }
 
-    /// A new batch has arrived, so those of the journal are all here.
+    /// Ends the startup. Call this for a new batch, which follows all batches from the journal.
     pub(super) const fn end_startup(&mut self) {
         self.tracker.starting = false;
     }
@@ -177,7 +182,8 @@ impl Rebuilder {
         self.tracker.state.set_applied(instance, ordinal);
     }
 
-    /// The app has responded to this write with a 5xx, and may not have stored it.
+    /// Records that the app has responded to the write `ordinal` with a 5xx, and may not have
+    /// stored it.
     pub(super) fn note_failed_write(&mut self, ordinal: u64) {
         if let Strategy::Durable(durable) = &mut self.strategy {
             durable.restorer().marks().set_last_failed(ordinal);
@@ -198,7 +204,7 @@ impl Rebuilder {
         self.tracker.state.skip(ordinal);
     }
 
-    /// The app's state must be determined again before the next call.
+    /// Marks the app's state as unknown, so that it is determined again before the next call.
     pub(super) fn forget_state(&mut self) {
         self.tracker.forget_state();
     }
@@ -207,7 +213,7 @@ impl Rebuilder {
         self.tracker.is_unknown()
     }
 
-    /// Whether the app gets no calls until it is repaired.
+    /// Whether the app gets no calls until it is rebuilt.
     pub(super) const fn is_halted(&self) -> bool {
         matches!(self.tracker.state, AppState::Invalid { .. })
     }
@@ -242,7 +248,7 @@ impl Rebuilder {
         if matches!(failure, CallFailure::TimedOut)
             && matches!(app.after_timeout(Instant::now()).await, CallFailure::Hung)
         {
-            // It was one of several reads at once. A replay sends them one by one.
+            // The call was one of several concurrent reads. A replay sends them one by one.
             return self.tracker.restart_hung(app, instance).await;
         }
         let timed_out = matches!(failure, CallFailure::Late | CallFailure::TimedOut);
@@ -257,20 +263,22 @@ impl Rebuilder {
         }
     }
 
-    /// A call of the present batch has become the late call.
+    /// Records that a call of the current batch has exceeded `app.timeout` and is still running.
     pub(super) fn note_late_call(&mut self) {
         self.was_late_call_fetched = self.tracker.replayer.was_fetched(self.tracker.executing);
     }
 
-    /// Rule 61: whether a replica that catches up goes on without its blocked app. The ledger stays
-    /// near the executor, and so would not get to a vote that voids the blocking call.
+    /// Rule 61: whether a replica that is catching up continues without its app, which a write
+    /// blocks. The ledger advances only a little beyond the executor, so if the executor waited,
+    /// the replica would never fetch a vote that voids the write.
     fn leaves_app_behind(&self, app: &Caller) -> bool {
         self.was_late_call_fetched
             && app.has_unfinished_write()
             && self.tracker.replayer.was_fetched(self.tracker.executing)
     }
 
-    /// Waits for the late call, if there is one, and records its effect on the app's state.
+    /// Waits for a call that has exceeded `app.timeout`, if there is one, and records its effect on
+    /// the app's state.
     async fn settle_late_call(&mut self, app: &mut Caller) {
         let Some(late) = self.tracker.await_late_call(app).await else {
             return;
@@ -285,7 +293,7 @@ impl Rebuilder {
                     "the app did not finish a call that exceeded app.timeout"
                 );
                 if matches!(failure, CallFailure::Unfinished(_)) {
-                    // Only a replay would send it again, and leave the same files.
+                    // Replays must skip the call, because it would leave the same hot journal.
                     self.tracker.replayer.observe(Event::Abandoned(ordinal));
                 }
                 let harmless = matches!(failure, CallFailure::Late);
@@ -333,7 +341,8 @@ impl Rebuilder {
                         return Some(instance);
                     }
                     if applied >= ordinal {
-                        // An earlier sidecar process executed it, and the answer was lost with it.
+                        // An earlier sidecar process executed the call, and did not save the
+                        // answer.
                         if self.tracker.restarter == Restarter::Platform {
                             self.tracker.refuse_if_foreign(instance, applied, ordinal);
                         }
@@ -351,8 +360,9 @@ impl Rebuilder {
         }
     }
 
-    /// The last call that may directly follow the one that [`Rebuilder::bring_to`] was just asked for,
-    /// before any of their outcomes is noted. Only an app that a crash rebuilds gets such calls.
+    /// The last call that may be sent in one pass with the call that was just passed to
+    /// [`Rebuilder::bring_to`], before any outcome is recorded. Returns 0 unless the app is rebuilt
+    /// by replay after a crash.
     pub(super) fn last_unnoted_call(&self, app: &Caller) -> u64 {
         if !app.kind().is_replayed() || self.tracker.replayer.has_unconfirmed() {
             return 0;
@@ -366,7 +376,8 @@ impl Rebuilder {
         points.map_or(u64::MAX, RestartPoints::last_call)
     }
 
-    /// The instance that can take the call `ordinal` of a new batch as it is, without any repair.
+    /// Returns the running instance if it can execute the call `ordinal` of a new batch at once,
+    /// without a replay or a restart.
     pub(super) fn ready(&self, app: &Caller, batch: Sequence, ordinal: u64) -> Option<Instance> {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return None;
@@ -382,13 +393,13 @@ impl Rebuilder {
         present.filter(|_| batch > self.tracker.executing && is_next && is_free)
     }
 
-    /// At startup: everything that was ever executed.
+    /// Brings the app up to the last call in the history. Call this at startup.
     pub(super) async fn bring_up_to_date(&mut self, app: &mut Caller) {
         self.reconcile(app, u64::MAX).await;
     }
 
-    /// While no batch waits: replays what the app lacks and passes the restart points that it has
-    /// reached, so that it is ready before the next batch.
+    /// Replays the calls that the app lacks and passes the restart points that it has reached, so
+    /// that it is ready for the next batch. Call this while no batch is waiting.
     pub(super) async fn catch_up(&mut self, app: &mut Caller) {
         let mut changed = std::mem::take(&mut self.tracker.starting);
         if let Some((instance, applied)) = self.tracker.lag(app)
@@ -462,15 +473,16 @@ impl Rebuilder {
         self.tracker.check_for_hang(app).await;
     }
 
-    /// This replica's answer in batch `sequence` was not the certified one.
+    /// Discards the app's state because this replica was outvoted in batch `sequence`.
     pub(super) async fn diverged(&mut self, app: &mut Caller, sequence: Sequence) {
         self.strategy
             .outvoted(&mut self.tracker, app, sequence)
             .await;
     }
 
-    /// Gives up a state that lacks a write which the others have acknowledged. A lost answer is
-    /// never outvoted, so nothing else would notice before a later response is wrong.
+    /// Discards the app's state if it lacks a write that the other replicas have acknowledged. This
+    /// replica gave no answer to that write and so was not outvoted; without this check, the gap
+    /// would show only in a later wrong response.
     async fn review_skipped(&mut self, app: &mut Caller) {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return;
@@ -489,7 +501,8 @@ impl Rebuilder {
         }
     }
 
-    /// The executor is about to wait.
+    /// Records the state of a `Memory` app for the next sidecar process. Call this before the
+    /// executor waits for a batch.
     pub(super) fn begin_idle(&mut self, app: &Caller) -> io::Result<()> {
         match &mut self.strategy {
             Strategy::Memory(memory) => memory.begin_idle(&self.tracker, app),
@@ -497,7 +510,7 @@ impl Rebuilder {
         }
     }
 
-    /// The app's state is about to change.
+    /// Clears the record of [`Self::begin_idle`]. Call this before the app's state changes.
     pub(super) fn end_idle(&mut self) -> io::Result<()> {
         match &mut self.strategy {
             Strategy::Memory(memory) => memory.end_idle(),
@@ -508,7 +521,7 @@ impl Rebuilder {
     async fn reconcile(&mut self, app: &mut Caller, end: u64) {
         self.strategy.reconcile(&mut self.tracker, app, end).await;
         self.discard_void_write(app).await;
-        // An app that lacked no call has had no replay.
+        // Replays check for void writes, but an app that lacked no call has had no replay.
         self.check_for_void_write(app, Ok(())).await;
     }
 
@@ -525,7 +538,8 @@ impl Rebuilder {
         self.last_call_before_restart() < ordinal
     }
 
-    /// Acts on what the other replicas and the administrator have decided meanwhile.
+    /// Applies to a `Directory` app what has become due since the last call: a skipped restart
+    /// point, a delayed rebuild, or an administrator's order to keep or try files.
     async fn review_directory(&mut self, app: &mut Caller) {
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.follow_skips(&mut self.tracker, app).await;

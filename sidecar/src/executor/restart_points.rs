@@ -1,8 +1,8 @@
 //! Stops a `Directory` app, takes or restores a snapshot of its files, and starts it again.
 //!
-//! A process holds caches and random numbers drawn in advance, so one that was restarted alone would
-//! differ from the others. Every replica therefore restarts its app after the same calls, and a
-//! replay begins at such a point with the same time and key.
+//! A process holds caches and random numbers that it has drawn in advance, so an app that restarted
+//! on one replica alone would differ from the others. Every replica therefore restarts its app
+//! after the same calls, and a replay begins at such a restart point with the same time and key.
 
 mod command;
 mod conversion;
@@ -57,9 +57,9 @@ const RESTORE_PAUSE: Duration = Duration::from_secs(2);
 /// Why the app must be rebuilt after a stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::executor) enum StopFailure {
-    /// It ended by itself, perhaps because of its last call.
+    /// The app exited by itself, perhaps because of its last call.
     Crashed,
-    /// It was stopped, but left no usable files, or did not start again.
+    /// The app was stopped, but left no usable files or did not start again.
     Unusable,
 }
 
@@ -72,22 +72,24 @@ pub(crate) struct RestartPoints {
     store: Arc<DirectorySnapshots>,
     report: Arc<Snapshots>,
     telemetry: Arc<Telemetry>,
-    /// Counts from the start of the running app, or from the last point that it has skipped since.
+    /// Finds the next restart point, counting from the running app's start or from the last skipped
+    /// point after it.
     placement: Placement,
     /// The last call before the start of the running app.
     started_after: u64,
-    /// The sequence of the point at which it started.
+    /// The sequence of the restart point at which the running app started.
     started_in: Option<Sequence>,
     /// Whether a write that differs stops a replay.
     is_replay_strict: bool,
-    /// The call after which the running app's files are compared with the kept ones.
+    /// The call after which the running app's files are compared with the kept files.
     compare_after: Option<u64>,
     /// The last call and the digest of the last snapshot that this replica took itself.
     captured: Option<(u64, Digest)>,
 }
 
-/// Selects the random numbers of a stop after this call. A handover may directly follow an idle
-/// point, and must not repeat that one's.
+/// The ordinal that selects the random numbers for a stop after `call`. A handover may directly
+/// follow a restart point after the same call (`is_repeated`), and must not reuse the numbers of
+/// that stop.
 pub(in crate::executor) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
     if is_repeated { u64::MAX - call } else { call }
 }
@@ -129,13 +131,13 @@ impl RestartPoints {
         })
     }
 
-    /// They run only while the main process does.
+    /// The app's readers, which run only while its main process does.
     pub(in crate::executor) const fn readers(&mut self) -> &mut Option<Readers> {
         &mut self.readers
     }
 
-    /// A reader's lock could keep the app from tidying its files as it stops, and its open files
-    /// would outlive a restore.
+    /// Stops the readers. Otherwise a reader's lock could keep the app from cleaning up its files
+    /// as it stops, and a reader would keep files open that a restore replaces.
     async fn stop_readers(&mut self) {
         if let Some(readers) = &mut self.readers {
             readers.stop().await;
@@ -154,20 +156,22 @@ impl RestartPoints {
         last.min(self.compare_after.unwrap_or(last))
     }
 
-    /// Rule 86: whether the files of an app with so many calls must be compared before its next one.
+    /// Rule 86: whether the app's files must be compared with the kept files before the call after
+    /// `applied`.
     pub(in crate::executor) fn is_check_due(&self, applied: u64) -> bool {
         self.compare_after.is_some_and(|it| it <= applied)
     }
 
-    /// Whether the running app may be sent this call, if the batch that begins with it commits.
+    /// Whether the running app may be sent `call`, the first call of `batch`, without a restart or
+    /// a comparison of its files.
     pub(in crate::executor) fn admits(&self, batch: Sequence, call: u64) -> bool {
         self.placement.schedule().admits(batch, call)
             && self.placement.finder().is_clear_through(call - 1)
             && !self.is_check_due(call - 1)
     }
 
-    /// Whether the end of this sequence, after so many calls, lies between the running app's start
-    /// and its next restart point.
+    /// Whether the end of `sequence`, with `calls` calls executed, lies between the running app's
+    /// start and its next restart point.
     pub(in crate::executor) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
         let has_started = calls > self.started_after || Some(sequence) > self.started_in;
         has_started
@@ -187,7 +191,7 @@ impl RestartPoints {
         }
     }
 
-    /// Whether an idle app with so many calls may have reached its next restart point.
+    /// Whether an idle app whose last call is `applied` may have reached its next restart point.
     pub(in crate::executor) fn may_have_reached(&self, applied: u64) -> bool {
         self.placement.may_have_reached(applied)
     }
@@ -200,7 +204,8 @@ impl RestartPoints {
         Ok(found.map(|(place, cause)| (place.into(), cause)))
     }
 
-    /// Rule 75: the calls up to this one ran in a single process, and every replay must repeat that.
+    /// Rule 75: puts the first restart point after `call`. The earlier calls ran in a single
+    /// process, so every replay must run them in one too.
     pub(in crate::executor) fn convert_after(&mut self, call: u64) {
         self.placement.begin_after(call);
     }
@@ -214,7 +219,8 @@ impl RestartPoints {
         self.store.point_state()
     }
 
-    /// Whether a snapshot beyond the app's start has arrived. Until then it asks for one.
+    /// Whether there is a snapshot later than the running app's start. If not, asks the peers for
+    /// one.
     pub(in crate::executor) fn has_later_snapshot(&self) -> bool {
         let has_one = self.newest() > Some(self.started_after);
         if !has_one {
@@ -292,7 +298,7 @@ impl RestartPoints {
         Ok(instance)
     }
 
-    /// Tells the store that no restart point lies between the previous one and this call.
+    /// Tells the store that no restart point lies between the previous one and `point`.
     fn note_interval(&self, point: u64) {
         let previous = self.placement.schedule().origin();
         self.store.note_interval(previous.saturating_add(1)..point);
@@ -359,7 +365,7 @@ impl RestartPoints {
                 return Err(StopFailure::Unusable);
             }
         };
-        // An app that has served no call may stop cleanly although it otherwise never does.
+        // An app that has served no call may stop cleanly even if it otherwise never does.
         let has_served = point.ordinal > self.started_after;
         let is_typical = shutdown == Shutdown::Unclean || (has_served && ending == Ending::Orderly);
         if is_typical && occasion != Occasion::Migration {
@@ -373,9 +379,10 @@ impl RestartPoints {
         !self.stops.is_crash_safe() && self.store.has_unclean_origin()
     }
 
-    /// Replaces the app by one that starts from the newest snapshot, or from the first base.
-    /// Returns it, with the last call that it has executed. `due` is the last call in the ledger.
-    /// If the app keeps failing to start while there are kept files, the error is its last instance.
+    /// Kills the app, restores the newest snapshot or else the base (the app's initial files), and
+    /// starts the app again. `due` is the last call in the ledger. Returns the new instance and the
+    /// last call in the restored files. If the app keeps failing to start while there are kept
+    /// files, its last instance is returned as the error.
     pub(in crate::executor) async fn restore(
         &mut self,
         app: &mut Caller,
@@ -401,7 +408,8 @@ impl RestartPoints {
         }
     }
 
-    /// Rule 48: a version that began with a snapshot never starts from the first base.
+    /// Rule 48: waits for a snapshot if this app version began with one. Such a version must never
+    /// start from the base.
     async fn await_floor(&self, health: &Health) {
         let Some(floor) = self.report.floor() else {
             return;
@@ -440,7 +448,8 @@ impl RestartPoints {
         }
     }
 
-    /// Counts towards the next point from this one, which the app has passed.
+    /// Records that the app has passed `point`, and counts towards the next restart point from
+    /// there.
     fn count_from(&mut self, point: Option<RestartPoint>) {
         self.placement.count_from(point);
         let passed = point.map_or(0, |it| it.ordinal);
@@ -449,7 +458,8 @@ impl RestartPoints {
         }
     }
 
-    /// If the app exits instead, the error is what counts as its instance until the next start.
+    /// Starts the app at `point` and waits until it is healthy. If the app exits instead, the error
+    /// is the instance that is current until the next start.
     async fn start(
         &mut self,
         stopped: Stopped,
@@ -464,7 +474,8 @@ impl RestartPoints {
         self.count_from(point);
         self.point_state().tell(Event::Started(self.started_after));
         let mut kept = self.store.kept_copy();
-        // A page that differs outvotes nearly every app, and says nothing against its files.
+        // A single response that varies outvotes nearly every app, and does not show that the files
+        // are wrong.
         if let Some(copy) = kept.as_mut().filter(|_| self.report.conduct().is_active()) {
             copy.is_outvoted = false;
         }

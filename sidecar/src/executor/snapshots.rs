@@ -1,7 +1,7 @@
 //! Decides when a snapshot of the app's state is due, and takes it.
 //!
-//! Replicas can compare snapshots only if they are of the same state, so they are taken at fixed
-//! multiples of an interval, between two calls. Writing to disk continues beside the next calls.
+//! Replicas can compare only snapshots of the same state, so all take them at fixed multiples of an
+//! interval, between two calls. A snapshot is synced to disk while the next calls run.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
 /// compaction, and replaying a few intervals is cheap.
 pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
 
-/// When snapshots are taken.
+/// Decides when the snapshots of a `Memory` or `Durable` app are taken.
 pub(super) struct SnapshotSchedule {
     snapshots: Arc<Snapshots>,
     disk: Arc<DiskMonitor>,
@@ -52,7 +52,8 @@ impl SnapshotSchedule {
         self.last_called = last;
     }
 
-    /// No snapshot is due for the batches of another version.
+    /// Skips the batches up to `sequence`, which belong to another app version and need no
+    /// snapshot.
     pub(super) fn skip_to(&mut self, sequence: Sequence) {
         self.last_called = self.last_called.max(sequence);
     }
@@ -104,7 +105,7 @@ impl SnapshotSchedule {
         let Some(applied) = rebuilder.applied().filter(|applied| applied + 1 == next) else {
             return;
         };
-        // Bringing the app here may have fetched it.
+        // `bring_to` may have fetched this snapshot from a peer.
         if self.snapshots.is_verified_at(sequence) {
             return;
         }

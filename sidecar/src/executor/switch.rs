@@ -40,7 +40,8 @@ pub(crate) struct Switching {
     versions: Arc<Versions>,
     ledger: Arc<Ledger>,
     attempts: watch::Sender<Option<Attempt>>,
-    /// The last role of the service's version, and when its work is due; `None` once it is done.
+    /// The last role for which `hand_over_if_asked` has run, and when it must run again; `None`
+    /// once its work is done.
     last_role: Option<(Role, Option<Instant>)>,
 }
 

@@ -1,7 +1,8 @@
-//! Runs unordered reads between batches, each when the app has executed exactly its calls.
+//! Runs unordered reads between batches. Each read runs when the app has executed exactly the calls
+//! that precede it.
 //!
-//! A read changes nothing, here or in the app. One that fails is reported without an answer, and
-//! its gateway orders it.
+//! An unordered read changes neither the executor's state nor the app's. If it fails, it is
+//! reported without an answer, and its gateway submits it as an ordered request.
 
 use std::pin::pin;
 
@@ -20,7 +21,8 @@ use super::rebuild::Readiness;
 use crate::message::response::{AppBody, Received};
 use crate::submission::reads::AppRead;
 
-/// The reads that the app has not been given yet. The core limits their number.
+/// The unordered reads that have not been sent to the app yet. The consensus core limits their
+/// number.
 #[derive(Default)]
 pub(super) struct ReadQueue {
     arrivals: Option<mpsc::Receiver<AppRead>>,
@@ -52,8 +54,8 @@ impl Executor {
         self
     }
 
-    /// Rules 50 and 51: runs the reads that are here and whose turn it is. Those that arrive
-    /// meanwhile wait, so that reads cannot starve batches.
+    /// Rules 50 and 51: runs the queued reads for which the app is in the right state. Reads that
+    /// arrive meanwhile wait for the next round, so that they cannot starve batches.
     pub(super) async fn serve_unordered_reads(&mut self) {
         for read in self.unordered_reads.take_all() {
             let (sequence, switching) = (read.call.place.sequence, self.switching.as_ref());
@@ -73,8 +75,8 @@ impl Executor {
         }
     }
 
-    /// A read that misses its deadline is given up, but the app gets nothing else until it has
-    /// finished that read or exceeded `app.timeout`.
+    /// Runs one read. If it misses its deadline, it is reported without an answer, but the app gets
+    /// no other request until it has responded or exceeded `app.timeout`.
     async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
         self.app.client().wait_until_closed().await;
         self.app.mark(Work::UnorderedRead(read.call.place.sequence));
@@ -109,7 +111,7 @@ impl Executor {
                 READ_RESPONSE_BYTES,
             )
             .await?;
-        // A small coded body can decode to a large one.
+        // A small compressed body can decode to a large one.
         if response.body == AppBody::TooLarge || responder.codings(&response.headers).is_some() {
             return None;
         }

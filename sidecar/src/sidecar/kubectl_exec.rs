@@ -1,12 +1,12 @@
-//! Keeps a command of `kubectl exec` alive until `byz` has its result.
+//! Keeps a command that `kubectl exec` has started alive until `byz` has received its result.
 //!
-//! Kubernetes may drop the output that is in transit when a command exits, and its exit status too.
-//! So the result is part of the output, and the command then waits for the end of its input, by which
-//! `byz` confirms the receipt.
+//! When a command exits, Kubernetes may drop its exit status and any output that is in transit. The
+//! command therefore writes its result to its output, and then waits for `byz` to confirm the
+//! receipt by closing the command's input.
 //!
-//! [`run`] does that for another subcommand. Its input and its output are frames: a length in four
-//! big-endian bytes, and so many bytes. An empty frame ends either. The output continues with a byte
-//! that is 0 after a success, and a frame with what the subcommand wrote to standard error.
+//! [`run`] wraps another subcommand in this way. Both input and output are frames: a length in four
+//! big-endian bytes, followed by that many bytes. An empty frame ends the stream. After that, the
+//! output has one byte, which is 0 on success, and a frame with the subcommand's standard error.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -15,13 +15,13 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-/// How long the last bytes may be in transit.
+/// How long a command waits for `byz` to confirm the receipt of its output.
 const RECEIPT_LIMIT: Duration = Duration::from_mins(10);
 
 /// The longest frame of the output.
 const FRAME_BYTES: usize = 1 << 16;
 
-/// The end of standard input.
+/// Signals the end of standard input, by which `byz` confirms that it has received the output.
 pub(super) struct Receipt(mpsc::Receiver<()>);
 
 impl Receipt {
@@ -39,12 +39,12 @@ impl Receipt {
     }
 
     pub(super) fn wait(self) {
-        // Without one, `byz` has gone.
+        // A timeout means that `byz` has disconnected.
         let _ = self.0.recv_timeout(RECEIPT_LIMIT);
     }
 }
 
-/// Runs this program with `arguments`, and reports how it has ended.
+/// Runs this program with `arguments`, and writes its output and result as frames.
 pub(super) fn run(arguments: &[OsString]) -> io::Result<()> {
     let mut command = Command::new("/proc/self/exe");
     command.args(arguments).stdin(Stdio::piped());
@@ -52,7 +52,8 @@ pub(super) fn run(arguments: &[OsString]) -> io::Result<()> {
     let mut child = command.spawn()?;
     let sink = child.stdin.take().expect("it is piped");
     let source = child.stdout.take().expect("it is piped");
-    // The subcommand reports an input that is incomplete, and why it has stopped reading.
+    // An error is ignored here, because the subcommand itself reports incomplete input, or why it
+    // has stopped reading.
     let receipt = Receipt::after(move |input| drop(unframe(input, sink)))?;
     let ending = thread::Builder::new().spawn(move || child.wait_with_output())?;
     let mut output = io::stdout().lock();

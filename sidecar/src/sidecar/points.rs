@@ -1,4 +1,4 @@
-//! Rules 81 to 86: performs the member's duties, publishes its stance, and submits its requests.
+//! Rules 81 to 86: performs the member's duties, publishes its point report, and submits its requests.
 
 mod last_point;
 mod report;
@@ -31,7 +31,7 @@ pub(super) use last_point::LastPointTaker;
 /// Between two looks at the administrator's files.
 const PERIOD: Duration = Duration::from_millis(250);
 
-/// The least time between two stances, however fast a peer changes its own.
+/// The least time between two point reports, however fast a peer changes its own.
 const LEAST_PERIOD: Duration = Duration::from_millis(5);
 
 /// Each member leaves a request to those with lower numbers for this long.

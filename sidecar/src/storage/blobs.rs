@@ -457,7 +457,8 @@ impl BlobStore {
         self.compact_packs()
     }
 
-    /// The ledger names these no more, durably.
+    /// Removes the bodies with these digests, except those that are still needed or pinned. Call
+    /// this only after the ledger has durably dropped its references to them.
     pub fn release(&self, digests: &[Digest]) -> io::Result<()> {
         let mut state = lock(&self.state);
         for digest in digests {

@@ -18,7 +18,7 @@ use crate::runtime::tasks::lock;
 /// How long a claim counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);
 
-/// The board of one app version.
+/// The [`Conduct`] of one app version, shared by the driver, the state transfer and the executor.
 pub(crate) struct SharedConduct {
     conduct: Mutex<Conduct>,
     state: Mutex<State>,

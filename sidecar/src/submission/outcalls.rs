@@ -20,7 +20,7 @@ pub(crate) struct OutcallExchange {
 
 #[derive(Default)]
 struct State {
-    /// Every batch up to here is in the ledger, or was shown to the board.
+    /// Every batch up to here is in the ledger, or was shown to the exchange.
     committed: Sequence,
     /// The committed records that the ledger lacks.
     records: BTreeMap<Sequence, Request>,
@@ -33,7 +33,7 @@ struct State {
     driver: Option<Waker>,
 }
 
-/// What the board knows about a sequence. The ledger may know more.
+/// What the exchange knows about a sequence. The ledger may know more.
 pub(crate) enum Known {
     Nothing,
     Record(Request),
@@ -147,7 +147,7 @@ impl OutcallExchange {
             if let Some(value) = found(&mut lock(&self.state)) {
                 return value;
             }
-            // The board has the sender.
+            // The exchange has the sender.
             let _ = changed.changed().await;
         }
     }

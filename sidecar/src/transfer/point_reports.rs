@@ -1,4 +1,5 @@
-//! Carries what the members of a `Directory` service say about restart points, skips and kept files.
+//! Exchanges point reports between the members of a `Directory` service. They cover restart points,
+//! skips and kept files.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use crate::storage::directory_snapshots::{DirectorySnapshots, Peers, PointReport
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 253;
 
-/// How often an unchanged stance is repeated, since it expires and a link may have lost it.
+/// How often an unchanged report is sent again, because reports expire and a link may lose one.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One replica's side of the exchange.
@@ -38,7 +39,7 @@ impl PointReports {
         })
     }
 
-    /// Waits until this replica's stance has changed. `None` at once if it has none.
+    /// Waits until this replica's report changes. Returns `None` at once if `this` is `None`.
     pub(super) async fn changed(this: Option<&mut Self>) -> Option<()> {
         this?.own.changed().await.ok()
     }
@@ -69,7 +70,8 @@ fn encode(report: &PointReport) -> Bytes {
 }
 
 impl Transfer {
-    /// Rule 35: nothing that a guest says is counted.
+    /// Stores a member's report, and sends this replica's own if that is due. Rule 35: a guest's
+    /// report is ignored.
     pub(super) async fn take_point_report(
         &mut self,
         from: ReplicaId,
@@ -97,7 +99,8 @@ impl Transfer {
         Ok(())
     }
 
-    /// A guest must know the skipped points to replay past them.
+    /// Sends this replica's report to a guest, which must know the skipped restart points to replay
+    /// past them.
     pub(super) async fn tell_guest_point_report(&self, guest: ReplicaId) -> Result<(), Ended> {
         let own = self
             .point_reports
@@ -117,7 +120,8 @@ impl Transfer {
 mod tests {
     use super::*;
 
-    /// Stances as release 0.3.0 encodes them, each followed by its meaning. They have every variant.
+    /// Point reports as release 0.3.0 encodes them, each followed by its `Debug` output. Together
+    /// they contain every variant.
     const RELEASED: &str = include_str!("stances.hex");
 
     #[test]

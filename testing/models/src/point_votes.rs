@@ -1,8 +1,8 @@
 //! Rules 81 and 82: a faulty member causes at most one point for each interval, and none for an app
 //! that is not crash-safe.
 //!
-//! It says every wish to the production [`PointVoter`] of the correct members, whose clocks and progress
-//! are arbitrary. It keeps all that they sign, and orders any of it at any time with a wish of its own.
+//! It sends every vote to the production [`PointVoter`] of the correct members, whose clocks and progress
+//! are arbitrary. It keeps all that they sign, and orders any of it at any time with a vote of its own.
 //! The production [`PointFinder`] judges the request.
 
 use byzantine_consensus::{Sequence, UnixMillis};
@@ -18,7 +18,7 @@ const WEAK_QUORUM: usize = 2;
 /// Time passes in steps of half an interval.
 const HALF: u64 = REPAIR_INTERVAL_MS / 2;
 const LAST_TIME: u8 = 4;
-/// Wishes name a call below this one. The last of them lies beyond every log.
+/// Votes name a call below this one. The last of them lies beyond every log.
 const CALLS: u8 = 8;
 
 const TOO_SOON: &str = "a point that no administrator wants follows another within the interval";
@@ -66,13 +66,13 @@ struct PointVotes {
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Clause {
-    /// A point needs the wishes of f+1 members.
+    /// A point needs the votes of f+1 members.
     WeakQuorum,
-    /// A sidecar wishes for a point by itself only if the app is crash-safe.
+    /// A sidecar votes for a point by itself only if the app is crash-safe.
     CrashSafe,
-    /// The agreed time limits such wishes, and not only the clock of the member that signs one.
+    /// The agreed time limits such votes, and not only the clock of the member that signs one.
     Interval,
-    /// A wish for a call after its request does not count.
+    /// A vote for a call after its request does not count.
     NoFutureCall,
 }
 
@@ -86,7 +86,7 @@ struct State {
     /// The call that an administrator has asked for, once, and whether that has caused its point.
     demanded: Option<u8>,
     is_demand_used: bool,
-    /// A bit for each wish that a correct member has signed.
+    /// A bit for each vote that a correct member has signed.
     signed: u32,
     broken: Option<&'static str>,
 }
@@ -97,7 +97,7 @@ enum Step {
     Wait,
     ScheduledPoint,
     Demand(u8),
-    /// The faulty member orders its own wish, and the one that has this bit.
+    /// The faulty member orders its own vote, and the one that has this bit.
     Request(Option<u8>),
 }
 
@@ -166,7 +166,7 @@ impl PointVotes {
         state.last_point = (state.calls, state.time);
     }
 
-    /// Whether the last call, which carries these wishes, is followed by a point.
+    /// Whether the last call, which carries these votes, is followed by a point.
     fn makes_point(&self, state: &State, votes: Vec<PointVote>) -> bool {
         let weak_quorum = WEAK_QUORUM - usize::from(!self.has(Clause::WeakQuorum));
         let (last, time) = (state.last_point(), u64::from(state.time) * HALF);

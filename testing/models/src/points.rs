@@ -53,10 +53,10 @@ struct Logs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Call {
     App,
-    /// f+1 wishes for the call before it.
+    /// f+1 votes for the call before it.
     Demand,
     Repair,
-    /// f+1 wishes for the first call.
+    /// f+1 votes for the first call.
     Hoarded,
     Adoption,
 }

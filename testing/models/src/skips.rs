@@ -15,7 +15,7 @@ const WEAK_QUORUM: usize = 2;
 const QUORUM: usize = 3;
 const POINT: u64 = 1;
 
-/// The bits of a stance.
+/// The bits of a report.
 const SUPPORTS: u8 = 1;
 const SKIPPED: u8 = 2;
 const RESTARTED: u8 = 4;
@@ -112,7 +112,7 @@ enum Lineage {
 struct Member {
     stop: Stop,
     report: u8,
-    /// A bit for each stance that it has ever had.
+    /// A bit for each report that it has ever had.
     said: u8,
     /// The lineage in which it executes calls.
     runs: Option<Lineage>,
@@ -278,7 +278,7 @@ impl Splits {
         others.is_agreed(POINT, (member.report & SUPPORTS != 0).then_some(POINT))
     }
 
-    /// Whether a rule applies to any stances that a member may have from the three others.
+    /// Whether a rule applies to any reports that a member may have from the three others.
     fn hears(
         &self,
         state: &State,

@@ -47,7 +47,7 @@ pub enum Stop {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 #[non_exhaustive]
 pub enum Statement {
-    /// It wants a restart point.
+    /// The member votes for a restart point.
     Wish(PointVote),
     /// The service continues from kept files.
     Adoption {
@@ -168,7 +168,7 @@ impl Approval {
 }
 
 impl Statement {
-    /// The wish, if it is one.
+    /// The point vote, if this statement is one.
     pub const fn vote(&self) -> Option<PointVote> {
         match self {
             Self::Wish(vote) => Some(*vote),

@@ -1,4 +1,4 @@
-//! When a member wishes for a restart point, and when wishes make one.
+//! When a member votes for a restart point, and when the votes make one.
 
 use byzantine_recovery::{LastPoint, PointVote, PointVoter, REPAIR_INTERVAL_MS};
 

@@ -21,7 +21,7 @@ const VOTES: PointCause = PointCause::Wishes;
 const SCHEDULE: PointCause = PointCause::Schedule;
 
 /// Sequences with `|` between them, and a letter for each call. It is for the app (`.`), a `v`ote,
-/// an `a`doption, or has f+1 wishes: `d`emands or `r`epairs for the call before it, `o`ld demands for
+/// an `a`doption, or has f+1 votes: `d`emands or `r`epairs for the call before it, `o`ld demands for
 /// the first call, or demands for a `f`uture one.
 struct Log {
     calls: Vec<char>,

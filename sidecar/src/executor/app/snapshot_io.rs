@@ -1,4 +1,4 @@
-//! The app's whole state, out of it and into it, in pieces: it may be larger than memory.
+//! Streams snapshots from and to the app's `snapshotPath`. A snapshot may be larger than memory.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -18,13 +18,13 @@ use crate::executor::app::instance::Callee;
 use crate::message::response::stated_digest;
 use crate::storage::snapshots::{SnapshotError, SnapshotWriter};
 
-/// How long the app may take to give or take its whole state.
+/// The time limit for the download or upload of a snapshot.
 const BULK_TIME: Duration = Duration::from_mins(10);
 
 /// Bytes read from a file at a time.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// Why a snapshot was not made or taken.
+/// Why the download or upload of a snapshot has failed.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::executor) enum BulkFailure {
     #[error(transparent)]
@@ -36,7 +36,7 @@ pub(in crate::executor) enum BulkFailure {
 }
 
 impl AppClient {
-    /// Asks this instance of the app for its state.
+    /// Downloads a snapshot from the app into `writer`.
     pub(in crate::executor) async fn download(
         &self,
         path: &str,
@@ -58,7 +58,7 @@ impl AppClient {
         timed.unwrap_or(Err(CallFailure::TimedOut.into()))
     }
 
-    /// Gives this instance of the app a state; tells what it says its state is then.
+    /// Uploads a snapshot to the app. Returns the state digest in the response, if it has one.
     pub(in crate::executor) async fn upload(
         &self,
         path: &str,
@@ -72,7 +72,7 @@ impl AppClient {
         let exchange = async {
             let response = self.exchange_bulk(request, callee).await?;
             let state = stated_digest(response.headers());
-            // What it says is of no interest; that it has said it is.
+            // The body is ignored, but its end shows that the app has finished.
             let mut body = response.into_body();
             while let Some(frame) = body.frame().await {
                 frame.map_err(CallFailure::Broken)?;
@@ -90,7 +90,7 @@ impl AppClient {
         if let Ok(host) = self.host().parse() {
             request.headers_mut().insert(header::HOST, host);
         }
-        // As behind every body.
+        // The connection is not reused, as after any request with a body.
         let close = HeaderValue::from_static("close");
         request.headers_mut().insert(header::CONNECTION, close);
         request
@@ -120,7 +120,8 @@ impl AppClient {
     }
 }
 
-/// A file as a body. Reading a piece that was just checked comes from memory.
+/// A request body that streams a file. Its reads block only briefly: the file was just verified, so
+/// it is in the page cache.
 struct FileBody {
     file: File,
     left: u64,

@@ -1,4 +1,4 @@
-//! Repeats a switch by snapshot for an auditor, in the steps that the replicas took.
+//! Repeats a switch by snapshot in an audit by replay, with the same steps as the replicas.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -39,7 +39,8 @@ impl Rerun {
         Some(point)
     }
 
-    /// Sets what a `Directory` app finds while it shuts down at a pause, and returns that place.
+    /// Sets the time and randomness for a `Directory` app's shutdown at a pause, and returns the
+    /// pause as a restart point.
     pub fn stop_at(&mut self, pause: &Pause) -> RestartPoint {
         let point = self.point_of(pause);
         let is_idle = self.directory.as_ref().is_some_and(|it| !it.1.is_exact());
@@ -56,11 +57,11 @@ impl Rerun {
         point
     }
 
-    /// Takes the old version's snapshot, in the empty directory `place`. A `Directory` app, whose
-    /// `settings` these are, must have been stopped.
+    /// Takes the old version's snapshot, in the empty directory `place`. For a `Directory` app,
+    /// pass its `settings`, and stop it first.
     ///
     /// # Errors
-    /// Why there is none.
+    /// Why no snapshot could be taken.
     pub async fn hand_over(
         &mut self,
         pause: &Pause,
@@ -80,8 +81,8 @@ impl Rerun {
         Ok(HandedOver { store, point })
     }
 
-    /// Gives a new `Directory` app the old version's files. It must then be started, stopped at the
-    /// pause, and started again after [`Rerun::pass`].
+    /// Gives a new version of a `Directory` app the old version's files. The app must then be
+    /// started, stopped at the pause, and started again after [`Rerun::pass`].
     ///
     /// # Errors
     /// Why the files could not be copied.
@@ -95,10 +96,11 @@ impl Rerun {
         Ok(())
     }
 
-    /// Gives any other new app, which is running, the old version's snapshot and then its own.
+    /// Uploads the old version's snapshot to a running `Memory` or `Durable` app of the new
+    /// version. Then takes a snapshot of the result, and uploads that too.
     ///
     /// # Errors
-    /// Why it refused one of them.
+    /// Why an upload or the new snapshot has failed.
     pub async fn load(&mut self, old: HandedOver) -> Result<(), String> {
         let (HandedOver { store, point }, instance) = (old, self.running()?);
         self.app.inputs().migrate_now(point.time);

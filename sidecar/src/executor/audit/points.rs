@@ -1,4 +1,5 @@
-//! Finds restart points for an auditor, who sees one call at a time where a replica sees batches.
+//! Finds the restart points in an audit by replay, which sees one call at a time where a replica
+//! sees whole batches.
 
 use std::ops::RangeInclusive;
 
@@ -13,7 +14,7 @@ pub(super) struct Call {
     pub(super) ordinal: u64,
     pub(super) sequence: Sequence,
     pub(super) time: UnixMillis,
-    /// `None` if it is meant for the app.
+    /// `None` if the call is meant for the app.
     pub(super) request: Option<PointRequest>,
 }
 
@@ -22,7 +23,8 @@ pub(super) struct Points {
     finder: PointFinder,
     /// The points at which the replicas did not restart the app.
     skipped: Vec<RangeInclusive<u64>>,
-    /// It may lie behind the next point, from which it must then be counted again.
+    /// The latest call. If it follows the next restart point, it must be counted again from that
+    /// point.
     latest: Option<Call>,
 }
 
@@ -49,7 +51,8 @@ impl Points {
         self.finder.schedule().is_exact()
     }
 
-    /// The point at which the app restarts directly before this call. It must be shown every call.
+    /// The point at which the app restarts directly before `call`, if any. Every call must be
+    /// passed to this function, in order.
     pub(super) fn before(&mut self, call: Call) -> Option<RestartPoint> {
         let (ordinal, sequence) = (call.ordinal, call.sequence);
         self.latest = Some(call);
@@ -68,7 +71,7 @@ impl Points {
         self.restart_before(next)
     }
 
-    /// Counts towards the next point from this one.
+    /// Counts towards the next restart point from `point`.
     pub(super) fn count_from(&mut self, point: RestartPoint) {
         self.finder
             .count_from(LastPoint::new(point.ordinal, point.time));
@@ -138,7 +141,8 @@ mod tests {
         log.iter().filter_map(restart).collect()
     }
 
-    /// A replica reads whole batches, from each point on. No call shows a point at the log's end.
+    /// The restart points that a replica finds, which reads whole batches. A point at the end of
+    /// the log is left out, because an audit finds a point only at the next call.
     fn replicated(every: u64, at_most: Option<u64>, log: &[Call]) -> Vec<RestartPoint> {
         let mut finder = PointFinder::new(RestartSchedule::new(every, at_most, 0));
         let (mut points, end) = (Vec::new(), log.last().unwrap().ordinal);

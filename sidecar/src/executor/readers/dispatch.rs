@@ -1,4 +1,4 @@
-//! When the executor leaves calls to the readers, and when it looks after them.
+//! Sends a batch's declared reads to the readers, and maintains the readers between batches.
 
 use byzantine_consensus::{Execution, ExecutionItem, Outcome};
 
@@ -8,11 +8,12 @@ use crate::executor::Executor;
 use crate::executor::app::stamp::ordinal;
 use crate::executor::determinism::Occasion;
 
-/// The most reads whose outcomes are noted together. Their long contents are in the store by then.
+/// The most reads whose outcomes are recorded together. Large response bodies are in the blob store
+/// by then, not in memory.
 const MAX_READS: usize = 64;
 
 impl Executor {
-    /// Runs the declared reads on readers. This must follow the rules and the restart points.
+    /// Lets readers run the declared reads. Call this after `following` and `with_restart_points`.
     pub(crate) fn with_readers(
         mut self,
         parts: Option<ReaderParts<'_>>,
@@ -24,7 +25,7 @@ impl Executor {
         Ok(self)
     }
 
-    /// Runs the calls for readers with which `items` begin, up to the next restart point.
+    /// Runs the leading `items` that are meant for readers, up to the next restart point.
     pub(in crate::executor) async fn perform_on_readers(
         &mut self,
         batch: &Execution,
@@ -65,7 +66,8 @@ impl Executor {
         outcomes
     }
 
-    /// Has the readers ready before the next read comes.
+    /// Starts or replaces readers while the executor is idle, so that they are ready for the next
+    /// read.
     pub(in crate::executor) async fn tend_readers(&mut self) {
         self.review_readers().await;
         if self.rebuilder.readers().is_some()

@@ -1,5 +1,5 @@
-//! When an app that was outvoted is rebuilt. One that keeps diverging would otherwise replay its
-//! history without pause.
+//! Delays repeated rebuilds of an outvoted app. Without a delay, an app that keeps diverging would
+//! replay its history continuously.
 
 use std::time::{Duration, Instant};
 
@@ -10,16 +10,16 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
 const LONGEST_PAUSE: Duration = Duration::from_mins(5);
 
-/// After this long in agreement, the next rebuild counts as the first.
+/// Once the app has agreed with the other replicas for this long, the backoff is reset.
 const FORGET_AFTER: Duration = Duration::from_mins(10);
 
-/// The rebuilds of one replica's app, for whoever starts them.
+/// The exponential backoff between the rebuilds of one replica's app.
 #[derive(Debug)]
 pub struct RebuildBackoff {
     backoff: Backoff,
-    /// When the rebuild that is waiting may begin.
+    /// When the scheduled rebuild may begin.
     due: Option<Instant>,
-    /// The end of the last rebuild: the time that a replay takes is not time in agreement.
+    /// When the last rebuild ended. The duration of a replay does not count towards `FORGET_AFTER`.
     agrees_since: Option<Instant>,
 }
 
@@ -34,14 +34,14 @@ impl Default for RebuildBackoff {
 }
 
 impl RebuildBackoff {
-    /// The app is up to date and in use, so no rebuild is waiting.
+    /// Records that the app is up to date and in use, and cancels any scheduled rebuild.
     pub fn agrees(&mut self, now: Instant) {
         self.due = None;
         self.agrees_since = self.agrees_since.or(Some(now));
     }
 
-    /// The app was outvoted. Returns the pause before its rebuild, or `None` if one is waiting
-    /// already.
+    /// Schedules the rebuild of an outvoted app. Returns the pause before it, or `None` if a
+    /// rebuild is already scheduled.
     pub fn schedule(&mut self, now: Instant) -> Option<Duration> {
         if self.due.is_some() {
             return None;
@@ -56,7 +56,7 @@ impl RebuildBackoff {
         Some(pause)
     }
 
-    /// Whether the waiting rebuild is to begin now. True once for each.
+    /// Returns true, once, when the scheduled rebuild is due.
     pub fn take_due(&mut self, now: Instant) -> bool {
         self.due.take_if(|due| *due <= now).is_some()
     }

@@ -1,5 +1,5 @@
-//! What is known against the app's data. A `Durable` app's data outlives the sidecar, so for it
-//! the marks are files.
+//! Records why the app's data cannot be trusted: a divergence, an unfinished restore or a failed
+//! write. A `Durable` app's data outlives the sidecar process, so its marks are stored in files.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -24,7 +24,7 @@ pub(in crate::executor) enum Source {
 
 #[derive(Debug, Default)]
 pub(in crate::executor) struct DataMarks {
-    /// Present for a `Durable` app.
+    /// The directory of the marks' files. Only a `Durable` app has one.
     directory: Option<PathBuf>,
     diverged_at: Option<u64>,
     /// Whether the last change to `diverged_at` could not be written.
@@ -35,7 +35,7 @@ pub(in crate::executor) struct DataMarks {
 }
 
 impl DataMarks {
-    /// A file that cannot be read counts against the data.
+    /// Loads the marks. If the mark of a divergence or a restore is unreadable, it counts as set.
     pub(in crate::executor) fn open(directory: &Path, kind: StateKind) -> Self {
         if kind != StateKind::Durable {
             return Self::default();
@@ -59,12 +59,12 @@ impl DataMarks {
         }
     }
 
-    /// A handle that marks the same data while the executor waits for the app.
+    /// Returns a handle that can record a divergence while the executor is waiting for the app.
     pub(in crate::executor) fn early_mark(&self) -> EarlyMark {
         EarlyMark(self.directory.as_ref().map(|it| it.join(DIVERGED)))
     }
 
-    /// An app that has executed this call has a wrong state.
+    /// The first call at which the app has diverged. Data that includes this call is wrong.
     pub(in crate::executor) const fn diverged_at(&self) -> Option<u64> {
         self.diverged_at
     }
@@ -84,7 +84,7 @@ impl DataMarks {
         }
     }
 
-    /// Whether the next process will know that the app has diverged.
+    /// Whether a divergence is recorded on disk, where the next sidecar process finds it.
     pub(in crate::executor) const fn has_recorded_divergence(&self) -> bool {
         self.diverged_at.is_some() && !self.is_divergence_unrecorded
     }
@@ -100,7 +100,8 @@ impl DataMarks {
         self.last_failed
     }
 
-    /// If the record is lost, a replay sends that write again, which may cost a rebuild.
+    /// Records the last write that got a 5xx. If the record is lost, a replay sends that write
+    /// again, which may cost a rebuild.
     pub(in crate::executor) fn set_last_failed(&mut self, call: u64) {
         self.last_failed = call;
         if let Err(error) = self.write(LAST_FAILED, &call.to_string()) {
@@ -108,12 +109,12 @@ impl DataMarks {
         }
     }
 
-    /// The failed writes that would succeed in a rebuild, and so make the data wrong.
+    /// The writes that failed originally but succeed in a replay. A rebuild must omit them.
     pub(in crate::executor) const fn failed_writes(&self) -> &BTreeSet<u64> {
         &self.failed_writes
     }
 
-    /// Returns whether the next process will know it too.
+    /// Adds a write to [`Self::failed_writes`]. Returns true if the list was stored.
     pub(in crate::executor) fn add_failed_write(&mut self, call: u64) -> bool {
         self.failed_writes.insert(call);
         let lines: Vec<_> = self.failed_writes.iter().map(u64::to_string).collect();
@@ -124,13 +125,14 @@ impl DataMarks {
         written.is_ok()
     }
 
-    /// Whether the app may hold a false snapshot, or part of one. Nothing that it reports counts
-    /// until another restore has replaced its whole state.
+    /// Whether the app may hold a faulty peer's snapshot, or part of a snapshot. The state that the
+    /// app reports is ignored until another restore has completed.
     pub(in crate::executor) const fn is_restoring(&self) -> bool {
         self.restoring.is_some()
     }
 
-    /// Must succeed before the app gets the first byte of a snapshot.
+    /// Records that a restore begins. This must succeed before the app gets the first byte of the
+    /// snapshot.
     pub(in crate::executor) fn begin_restore(&mut self, source: Source) -> io::Result<()> {
         if self.restoring < Some(source) {
             let text = match source {
@@ -149,7 +151,8 @@ impl DataMarks {
         }
     }
 
-    /// The app reports that it has no data. A false snapshot can make it say so too.
+    /// Clears the marks that do not apply to an app without data. The mark of a restore from a
+    /// single peer stays, because a forged snapshot can make the app report that it has no data.
     pub(in crate::executor) fn note_empty(&mut self) {
         if std::mem::take(&mut self.last_failed) > 0 {
             self.remove(LAST_FAILED);
@@ -166,7 +169,7 @@ impl DataMarks {
         })
     }
 
-    /// A file that stays costs another rebuild after the next restart.
+    /// Removes a mark's file. A failure costs another rebuild after the sidecar's next restart.
     fn remove(&self, name: &str) {
         let Some(directory) = &self.directory else {
             return;
@@ -178,13 +181,15 @@ impl DataMarks {
     }
 }
 
-/// Records a divergence as soon as the driver reports it. The executor gets to it only between
-/// batches, which can be minutes later, and the next process would not learn of it again.
+/// Records a divergence as soon as the driver reports it. The executor handles the report only
+/// between batches, possibly minutes later, and the report is not repeated after a restart of the
+/// sidecar.
 #[derive(Clone)]
 pub(in crate::executor) struct EarlyMark(Option<PathBuf>);
 
 impl EarlyMark {
-    /// The mark is empty, which counts against all data, until the executor names the call.
+    /// Writes an empty mark when `diverged` changes. An empty mark invalidates all of the app's
+    /// data until the executor writes the call's ordinal into it.
     pub(in crate::executor) async fn follow(
         self,
         mut diverged: watch::Receiver<Option<Sequence>>,

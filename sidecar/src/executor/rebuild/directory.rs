@@ -1,7 +1,8 @@
-//! Recovery of a `Directory` app, which the sidecar stops and starts itself.
+//! Rebuilds a `Directory` app, which the sidecar stops and starts itself.
 //!
-//! Its files are trusted only between the start that the sidecar asked for and the next restart
-//! point. After anything unexpected they are restored from a snapshot, and the later calls replayed.
+//! The app's files are trusted only from a start that the sidecar asked for until the next restart
+//! point. After a crash or a divergence, the files are restored from a snapshot and the later calls
+//! are replayed.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +25,8 @@ use crate::storage::directory_snapshots::RestartPoint;
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::directory";
 
-/// How long an app that does not start is left alone, so that its kept files can be adopted.
+/// The pause before an app that has failed to start is tried again. Its kept files can be adopted
+/// meanwhile.
 const START_PAUSE: Duration = Duration::from_secs(10);
 
 const DOES_NOT_START: &str = "The app exits at each start on its restored files, so its replay cannot \
@@ -36,15 +38,16 @@ const OFFERED: &str = "The app was stopped in order by `byz recover --from-files
 pub(super) struct Directory {
     points: RestartPoints,
     rebuilds: RebuildBackoff,
-    /// How often the app has returned to a certified snapshot since its last rebuild.
+    /// How often the app has fallen back to a certified snapshot since its last successful rebuild.
     fallbacks: u32,
-    /// Whether the running replay has asked for a snapshot in place of a body.
+    /// Whether the running replay has asked the peers for a snapshot because a request's body is
+    /// missing.
     wants_snapshot: bool,
     /// Whether the last replay has differed.
     has_differed: bool,
     /// Whether a replay has differed since the app served last.
     is_muted: bool,
-    /// When an app that has not started is tried again.
+    /// When to try again to start an app that has failed to start.
     next_start: Option<Instant>,
 }
 
@@ -132,7 +135,8 @@ impl Directory {
             .tell(directory::Event::Halted(call));
     }
 
-    /// Leaves an app that the sidecar has stopped as one whose replay has differed at this call.
+    /// Halts an app that the sidecar has stopped, and treats it as if its replay had differed at
+    /// `call`.
     fn halt_stopped(
         &mut self,
         of: (&mut Tracker, &Caller),
@@ -143,11 +147,12 @@ impl Directory {
         let (tracker, app) = of;
         tracker.replayer.observe(Event::Stopped);
         self.note_difference(call);
-        // Its end has begun a new instance, which would otherwise be rebuilt.
+        // The stop has changed the current instance. Halt that one, or it would be rebuilt.
         tracker.halt(app.instances().current().unwrap_or(last), why.into());
     }
 
-    /// Rule 86: compares the app's files with the kept ones, and returns whether that was due.
+    /// Rule 86: compares the app's files with the kept files if that is due. Returns true if it
+    /// was.
     async fn check_files(&mut self, tracker: &mut Tracker, app: &Caller) -> bool {
         let (instance, applied) = match &tracker.state {
             AppState::Current { instance, applied } if self.points.is_check_due(*applied) => {
@@ -162,7 +167,7 @@ impl Directory {
                 tracker.forget_state();
             }
             Checked::Held(why) => {
-                // A snapshot of this replay would pass for a later one.
+                // A snapshot from this replay would be mistaken for a later one, and end the halt.
                 self.points.discard_uncertified().await;
                 self.halt_stopped((tracker, app), instance, applied, why);
             }
@@ -170,8 +175,8 @@ impl Directory {
         true
     }
 
-    /// Passes the restart point before the next call, or finds out that there is none. That call has
-    /// been ordered.
+    /// Passes the restart point before the app's next call, if there is one. The next call must
+    /// already be ordered.
     pub(super) async fn pass_restart_point(
         &mut self,
         tracker: &mut Tracker,
@@ -217,7 +222,8 @@ impl Directory {
         }
     }
 
-    /// `applied` is beyond the point only by calls that left no trace in the app.
+    /// Passes a restart point by an adoption, a skip or a restart. `applied` exceeds the point's
+    /// ordinal only by calls that have not changed the app.
     async fn pass(
         &mut self,
         tracker: &mut Tracker,
@@ -243,7 +249,7 @@ impl Directory {
         match passed {
             Ok(instance) if self.points.keeps_files(point, &tracker.health).await => {
                 tracker.state.set_applied(instance, applied);
-                // A pause begins before the next call.
+                // An administrator's pause must begin before the next call.
                 self.offer_files(tracker, app).await;
             }
             _ => tracker.forget_state(),
@@ -289,7 +295,8 @@ impl Directory {
         }
     }
 
-    /// No replay leads to this call. Waits for a snapshot that has it, from this sequence on.
+    /// Waits for a snapshot that includes `call`, which no replay can reach. Asks the peers for one
+    /// at or after `sequence`.
     async fn await_snapshot(&mut self, tracker: &mut Tracker, call: u64, sequence: Sequence) {
         let mut changes = tracker.snapshots.changes();
         while self.points.newest() < Some(call) {
@@ -304,7 +311,8 @@ impl Directory {
         tracker.forget_state();
     }
 
-    /// This replica was outvoted. Nobody knows since when its files have been wrong.
+    /// Schedules the rebuild of an outvoted app. Its files may have been wrong since any earlier
+    /// call, so all uncertified snapshots are discarded.
     ///
     /// Until the rebuild is due, the app gets no calls and this replica's answers are lost.
     pub(super) async fn discard(
@@ -334,8 +342,9 @@ impl Directory {
         self.end_pause_if_due(tracker);
     }
 
-    /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
-    /// has differed if a later snapshot has arrived, or if it was only halted for its files.
+    /// Lets the rebuild of a halted app begin if its backoff or `START_PAUSE` has passed. An app
+    /// whose replay has differed is rebuilt once a later snapshot has arrived, and an app that was
+    /// halted to keep its files once they are no longer needed.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
         let is_due =
             |it| it <= Instant::now() && !self.points.point_state().member().awaits_adoption();
@@ -350,7 +359,7 @@ impl Directory {
         }
     }
 
-    /// Rule 83: gives up an app that was restarted at a point which the members skip.
+    /// Rule 83: discards the app's state if it was restarted at a point that the members skip.
     pub(super) async fn follow_skips(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         if !tracker.is_unknown() && self.points.is_overruled() {
             tracing::warn!(target: LOG_TARGET, "the other replicas skip the last restart point; rebuilding the app");
@@ -360,7 +369,8 @@ impl Directory {
         }
     }
 
-    /// Rule 84: takes note of an app that lacks no call.
+    /// Rule 84: records that the app serves, if it has executed every call. Has the app rebuilt if
+    /// the other replicas have certified different files.
     pub(super) fn note_if_serving(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
         let Some(applied) = tracker.applied().filter(is_up_to_date) else {
@@ -390,7 +400,8 @@ impl Directory {
         }
     }
 
-    /// Rule 85: tries the app on the files that the administrator has approved, if its replay differs.
+    /// Rule 85: if the app's replay has differed, starts the app on the files that the
+    /// administrator has approved, as a trial.
     pub(super) async fn try_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         if self.has_differed
             && matches!(tracker.state, AppState::Invalid { .. })
@@ -400,10 +411,11 @@ impl Directory {
         }
     }
 
-    /// After a replay mismatch: whether an uncertified snapshot may be the cause, so that a replay
-    /// from an earlier one is worth trying.
+    /// Discards the uncertified snapshots after a replay mismatch. Returns true if one of them may
+    /// have been the cause, so that a replay from an earlier snapshot is worth trying.
     async fn falls_back(&mut self) -> bool {
-        // After the first time, such snapshots are those of the replay that has differed.
+        // After the first fallback, any uncertified snapshot comes from the replay that has
+        // differed.
         let discarded = self.points.discard_uncertified().await && self.fallbacks == 0;
         self.fallbacks += u32::from(discarded);
         discarded

@@ -1,5 +1,5 @@
-//! Recovery of a `Durable` app. It reports what it has applied and continues there, after a
-//! snapshot if it has lost its data.
+//! Rebuilds a `Durable` app. The app reports the last call that it has applied, and the replay
+//! continues from there. An app that has lost its data is first restored from a snapshot.
 
 use byzantine_recovery::differences;
 use byzantine_recovery::replay::Event;
@@ -46,7 +46,7 @@ impl Durable {
             return tracker.halt(instance, detail.into());
         }
         if self.restorer.marks().diverged_at().is_some() {
-            // The process that wrote the mark may have got no further.
+            // The sidecar may have stopped after it wrote the mark and before this step.
             self.restorer.distrust_snapshots(tracker);
         }
         let marks = self.restorer.marks();
@@ -77,7 +77,7 @@ impl Durable {
         }
     }
 
-    /// Data that has this call, or a later one, is wrong.
+    /// Marks the app's data as wrong if it includes the call `ordinal` or a later one.
     pub(super) fn discard_from(&mut self, tracker: &mut Tracker, ordinal: u64) {
         self.restorer.marks().set_diverged(ordinal);
         self.restorer.distrust_snapshots(tracker);

@@ -1,8 +1,8 @@
-//! Which calls an idle `Memory` app has executed, kept for the next sidecar process.
+//! Records the last call that an idle `Memory` app has executed, for the next sidecar process.
 //!
-//! The record exists only while no call is in flight, so a sidecar that finds one continues with
-//! the running app instead of having it rebuilt. It is not synced: a power failure also ends the
-//! app instance that it names.
+//! The record exists only while no call is in flight, so a sidecar that finds one can continue with
+//! the running app instead of rebuilding it. The file is not synced, because a power failure also
+//! ends the app instance that the record names.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -14,7 +14,7 @@ use byzantine_proof::Digest;
 use crate::executor::app::instance::Instance;
 use crate::storage::disk_space::is_full;
 
-/// The last call, then a digest of that number and the instance.
+/// The ordinal of the last call, followed by a digest of that ordinal and the instance's name.
 type Record = [u8; 40];
 
 /// The record of a busy app.
@@ -23,17 +23,17 @@ const CLEARED: Record = [0; 40];
 pub(in crate::executor) struct IdleRecord {
     path: PathBuf,
     file: Option<File>,
-    /// What the file holds.
+    /// The current content of the file.
     stored: Record,
 }
 
 impl IdleRecord {
-    /// A missing or unreadable file only leads to a rebuild.
+    /// Loads the record. A missing or unreadable file is no error, and leads to a rebuild.
     pub(in crate::executor) fn open(path: PathBuf) -> Self {
         let mut stored = CLEARED;
         let read = File::open(&path).and_then(|file| file.read_exact_at(&mut stored, 0));
         if read.is_err_and(|error| error.kind() != io::ErrorKind::NotFound) {
-            // Not valid, and not cleared either: it is overwritten before the first call.
+            // This is neither a valid record nor `CLEARED`, so `clear` overwrites the file.
             stored = [u8::MAX; 40];
         }
         let file = None;
@@ -50,12 +50,12 @@ impl IdleRecord {
         self.write(encode(instance, applied).unwrap_or(CLEARED))
     }
 
-    /// Must succeed before the app gets a call.
+    /// Clears the record. This must succeed before the app gets a call.
     pub(in crate::executor) fn clear(&mut self) -> io::Result<()> {
         self.write(CLEARED)
     }
 
-    /// On a full disk the file is removed, which clears the record.
+    /// Stores the record. If the disk is full, removes the file instead, which clears the record.
     fn write(&mut self, record: Record) -> io::Result<()> {
         match self.overwrite(record) {
             Err(error) if is_full(&error) => {
@@ -84,7 +84,7 @@ impl IdleRecord {
     }
 }
 
-/// Only a named instance can be recognized by another process.
+/// Returns `None` for an instance without a name, which another sidecar process cannot recognize.
 fn encode(instance: &Instance, applied: u64) -> Option<Record> {
     let Instance::Named(name) = instance else {
         return None;

@@ -1,5 +1,5 @@
-//! Recovery of a `Memory` app. It is rebuilt in a fresh process, from a snapshot or its initial
-//! state, by replaying the later calls. A process whose state is in doubt is never used again.
+//! Rebuilds a `Memory` app in a new process: restores a snapshot, if there is one, and replays the
+//! later calls. A process whose state is in doubt is never used again.
 
 use std::io;
 
@@ -23,7 +23,7 @@ pub(super) struct Memory {
     idle: IdleRecord,
     /// Whether the next instance that is found must be restarted before its use.
     distrusts_instance: bool,
-    /// The last instance that is recorded as having had every call.
+    /// The last instance for which the served record was written.
     served: Option<Instance>,
 }
 
@@ -71,7 +71,8 @@ impl Memory {
         self.restorer.rebuild(tracker, app, &instance, end).await;
     }
 
-    /// The state of this instance is wrong. Returns false if the next process might resume it.
+    /// Requests a restart of `instance`, whose state is wrong. Returns false if the idle record
+    /// could not be cleared, so that the next sidecar process might continue with this instance.
     pub(super) fn discard(
         &mut self,
         tracker: &mut Tracker,
@@ -83,7 +84,7 @@ impl Memory {
         self.idle.clear().is_ok()
     }
 
-    /// The executor is about to wait. Records the app's state if it is known and complete.
+    /// Writes the idle record if the app has executed every call, and clears it otherwise.
     pub(super) fn begin_idle(&mut self, tracker: &Tracker, app: &Caller) -> io::Result<()> {
         match &tracker.state {
             AppState::Current { instance, applied }
@@ -109,7 +110,7 @@ impl Memory {
         }
     }
 
-    /// The app's state is about to change.
+    /// Clears the idle record. Call this before the app's state changes.
     pub(super) fn end_idle(&mut self) -> io::Result<()> {
         self.idle.clear()
     }

@@ -1,4 +1,5 @@
-//! Rules 89 and 93: records that an app which keeps voting was outvoted, and gives it up in its turn.
+//! Rules 89 and 93: records that the app was outvoted. The app keeps voting, and an opposed
+//! `Memory` or `Durable` app is rebuilt when its replica's turn comes.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -20,23 +21,24 @@ use crate::telemetry::unix_milliseconds;
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::outvoted";
 
-/// Within this time the members void a write that a quorum of them has done without.
+/// How long the members get to void a write that a quorum of them has skipped.
 const TIME_TO_VOID: Duration = Duration::from_secs(10);
 
-/// What is known against the state of a running app.
+/// The evidence that the running app's state is wrong.
 pub(in crate::executor) struct Doubts {
-    /// A `Directory` app has its record of serving instead.
+    /// Set if the app was outvoted. For a `Directory` app, this is stored in its serving record
+    /// instead.
     outvoted: Mark,
-    /// The app has answered a write with a 5xx, and f+1 members have not.
+    /// Set if the app has answered a write with a 5xx, and f+1 members have not.
     failed: Mark,
-    /// Since when it has done without a write that is not void.
+    /// Since when the app has lacked a write that is not void.
     lacks_since: Option<Instant>,
     /// The app's responses to inherited writes, by batch and call, until the ledger has the batch.
     inherited: VecDeque<(Sequence, Vec<(u64, Answer)>)>,
 }
 
 impl Doubts {
-    /// Reads the marks that lie beside this file.
+    /// Loads the marks from the directory that contains the file `beside`.
     pub(in crate::executor) fn open(beside: &Path) -> Self {
         Self {
             outvoted: Mark::open(beside.with_file_name(OUTVOTED)),
@@ -47,7 +49,7 @@ impl Doubts {
     }
 }
 
-/// An empty file for the next process.
+/// A flag that is stored as an empty file, so that it survives a restart of the sidecar.
 struct Mark {
     file: PathBuf,
     is_set: bool,
@@ -59,7 +61,7 @@ impl Mark {
         Self { file, is_set }
     }
 
-    /// Returns whether that is a change.
+    /// Sets the flag in memory. Returns true if its value has changed.
     const fn set(&mut self, is_set: bool) -> bool {
         std::mem::replace(&mut self.is_set, is_set) != is_set
     }
@@ -81,7 +83,8 @@ impl Rebuilder {
         self.tracker.snapshots.conduct()
     }
 
-    /// The ledger ends with this call at startup.
+    /// Applies the marks that an earlier sidecar process has stored. `last_call` is the last call
+    /// in the ledger at startup.
     pub(in crate::executor) fn recall_outvoted(&self, last_call: u64) {
         if self.doubts.outvoted.is_set {
             self.conduct().tell(Event::Restarted(last_call.max(1)));
@@ -91,7 +94,8 @@ impl Rebuilder {
         }
     }
 
-    /// The positions and ordinals of this batch's writes that the member has inherited.
+    /// The positions and ordinals of the batch's inherited writes: those that were ordered before
+    /// this sidecar process first ran an uncertified batch (rule 89).
     pub(in crate::executor) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
         if !self.conduct().is_active() || matches!(self.strategy, Strategy::Stateless) {
             return Vec::new();
@@ -117,8 +121,9 @@ impl Rebuilder {
         }
     }
 
-    /// Rule 89: gives up an app that was outvoted on an inherited write. The driver cannot tell that:
-    /// a guest's ends with its configuration, perhaps before the app has run the last batches.
+    /// Rule 89: discards the app's state if it was outvoted on an inherited write. The driver
+    /// cannot detect that, because a guest's driver ends with its configuration, possibly before
+    /// the app has run the last batches.
     async fn check_inherited(&mut self, app: &mut Caller) {
         while let Some((batch, answers)) = self.doubts.inherited.front() {
             let batch = *batch;
@@ -132,14 +137,15 @@ impl Rebuilder {
         }
     }
 
-    /// Acts on how the app's responses have compared, between two batches.
+    /// Records whether the app was outvoted, and rebuilds an opposed app whose turn has come. Call
+    /// this between two batches.
     pub(in crate::executor) async fn review_conduct(&mut self, app: &mut Caller) {
         self.check_inherited(app).await;
         let (is_outvoted, is_opposed) = {
             let conduct = self.conduct().conduct();
             (conduct.is_outvoted(), conduct.opposed().is_some())
         };
-        // The record of files that are being rebuilt is not about the app that was outvoted.
+        // During a rebuild, the serving record describes the new files, not the outvoted app.
         let is_due = self.strategy.points().is_none()
             || (self.applied().is_some() && app.serving().has_served());
         if !is_due {
@@ -164,7 +170,8 @@ impl Rebuilder {
         }
     }
 
-    /// Rule 93. The rebuild sends the calls that the app has done without, as other apps may have them.
+    /// Rule 93: rebuilds an opposed app if it is this member's turn. The rebuild also sends the
+    /// calls that the app has skipped, because other replicas' apps may have executed them.
     async fn rebuild_in_turn(&mut self, app: &mut Caller) {
         let AppState::Current { instance, .. } = &self.tracker.state else {
             return;

@@ -1,5 +1,5 @@
-//! Replacing an app that hangs or fails in a replay, and noticing one that has exited. None of it
-//! touches its data.
+//! Restarts an app that hangs or fails in a replay, and detects an app that has exited. Nothing
+//! here changes the app's data.
 
 use std::time::{Duration, Instant};
 
@@ -36,7 +36,8 @@ const RESTART_WAIT: Duration = Duration::from_mins(1);
 const HANG_CHECK: Duration = Duration::from_secs(10);
 
 impl Tracker {
-    /// The instance that the platform has started, once it is up. `None` if it hangs instead.
+    /// Waits until the instance that the kubelet or `byz run` has started is up. Returns `None` if
+    /// it hangs.
     pub(super) async fn next_instance(&mut self, app: &mut Caller) -> Option<Instance> {
         let instance = self.wait_until_up(app).await?;
         self.note_exit(app);
@@ -44,8 +45,9 @@ impl Tracker {
         Some(instance)
     }
 
-    /// Waits for the late call, if there is one, and reports meanwhile that it blocks the app.
-    /// `None` also if the app is restarted instead, because a void call blocks it.
+    /// Waits for a call that has exceeded `app.timeout`, and meanwhile reports the app as blocked.
+    /// Returns `None` if there is no such call, or if a void call blocks the app, which is then
+    /// restarted.
     pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
         let report = || self.health.set_blocked(true);
         let waited = self.replayer.finish_late_call(app, report).await?;
@@ -59,7 +61,8 @@ impl Tracker {
         }
     }
 
-    /// After a call that did not reach the app.
+    /// Handles a call that did not reach the app: waits until the app is up, or has it rebuilt if
+    /// the sidecar starts it.
     pub(super) async fn wait_after(&mut self, app: &mut Caller, failure: &CallFailure) {
         if self.restarter == Restarter::Sidecar {
             return self.forget_state();
@@ -69,7 +72,7 @@ impl Tracker {
         self.wait_until_up(app).await;
     }
 
-    /// An error that no snapshot cures.
+    /// Handles a replay error that restoring a snapshot cannot resolve.
     pub(super) async fn handle_replay_error(
         &mut self,
         app: &mut Caller,
@@ -127,8 +130,8 @@ impl Tracker {
         }
     }
 
-    /// After a failed probe: restarts an instance that has worked before and has hung for as long
-    /// as a call may take. Returns whether it did.
+    /// Handles a failed probe. Restarts an instance that has worked before and has now hung for as
+    /// long as a call may take. Returns true if it requested a restart.
     pub(super) async fn check_for_hang(&mut self, app: &mut Caller) -> bool {
         let has_worked = |it: &Instance| {
             matches!(&self.state, AppState::Current { instance, .. } if instance == it)
@@ -157,8 +160,9 @@ impl Tracker {
         self.restart(app, instance, HUNG).await;
     }
 
-    /// This instance may or may not have executed a call, through no fault of that call. All replicas
-    /// may be in that state at once, so later calls wait instead of losing their answers.
+    /// Handles a failure that the call did not cause, after which `instance` may or may not have
+    /// executed the call. This can happen on all replicas at once, so later calls wait for the
+    /// rebuild instead of losing their answers.
     pub(super) async fn doubt(&mut self, app: &mut Caller, instance: Instance, why: &CallFailure) {
         if app.kind().is_replayed() {
             let detail = match why {
@@ -171,7 +175,8 @@ impl Tracker {
         }
     }
 
-    /// A replay has differed: tries another without failed writes, or else stays unready.
+    /// Handles a replay that has differed: tries another one without the failed writes, or else
+    /// halts the app.
     async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, last: Detail) {
         let Err(text) = self
             .replayer
@@ -183,7 +188,8 @@ impl Tracker {
         if self.trial.is_some() {
             self.state = AppState::Invalid { instance: old };
         } else {
-            // The planner may return the difference of an earlier try, which is no write to void.
+            // The planner may return the difference of an earlier attempt, which names no write to
+            // void.
             self.halt(old, if text == last.text { last } else { text.into() });
         }
     }

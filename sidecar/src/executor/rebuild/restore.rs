@@ -88,7 +88,8 @@ impl Restorer {
             } else if !self.restore(tracker, app, instance, step.ordinal).await {
                 continue;
             }
-            // Every usable snapshot meets the floor, and a replay finds out what is still pruned.
+            // No usable snapshot precedes the version's first one, and the replay detects pruned
+            // calls.
             progress = Progress::default();
         }
     }
@@ -134,7 +135,8 @@ impl Restorer {
         }
     }
 
-    /// A replica halts only when the replays from a snapshot and from the origin have both differed.
+    /// Handles a replay error. The replica halts only when the replays from a snapshot and from the
+    /// version's initial state have both differed.
     async fn handle_error(
         &mut self,
         tracker: &mut Tracker,
@@ -162,7 +164,8 @@ impl Restorer {
         }
     }
 
-    /// The snapshots in the order in which to try them for the call `ordinal`.
+    /// The snapshots in the order in which to try them, for a state that must include the call
+    /// `ordinal`.
     fn choices(&self, tracker: &Tracker, ordinal: u64) -> Vec<Stored> {
         let mut all = tracker.snapshots.newest_first();
         let floor = tracker.snapshots.floor();
@@ -173,8 +176,8 @@ impl Restorer {
         all
     }
 
-    /// If a write that had failed has succeeded in the replay, the data is wrong from there on, and
-    /// the next rebuild omits that write. Returns whether that is so.
+    /// Returns true if a write that had failed originally has succeeded in the replay. The data is
+    /// then marked as wrong from that write on, and the next rebuild omits the write.
     fn gives_up_failed_write(&mut self, tracker: &mut Tracker) -> bool {
         let culprit = tracker.replayer.plan(Planner::take_culprit);
         let Some(call) = culprit.filter(|it| self.marks.add_failed_write(*it)) else {
@@ -189,22 +192,24 @@ impl Restorer {
         true
     }
 
-    /// This write explains the last mismatch, so the data counts as diverged instead.
+    /// Marks the data as diverged from the write `call` on, which has caused the last replay's
+    /// mismatch.
     pub(super) fn give_up_from(&mut self, tracker: &mut Tracker, call: u64) {
         self.marks.set_diverged(call);
         self.supersede_stored_mismatch(tracker);
         tracker.forget_state();
     }
 
-    /// Removes the record of the last mismatch, unless it is all that keeps the data out of use.
+    /// Removes the stored record of the last mismatch, but only if the divergence is stored
+    /// instead. One of the two must keep the data out of use.
     pub(super) fn supersede_stored_mismatch(&self, tracker: &Tracker) {
         if self.marks.has_recorded_divergence() {
             tracker.replayer.forget_stored_mismatch();
         }
     }
 
-    /// Restores a snapshot that has the call `ordinal`. Tries again, and asks the peers for one
-    /// from `sequence` on, until that succeeds or the app's state must be determined again.
+    /// Restores a snapshot that includes the call `ordinal`. Retries, and asks the peers for a
+    /// snapshot at or after `sequence`, until that succeeds or the app's state becomes unknown.
     async fn await_snapshot(
         &mut self,
         tracker: &mut Tracker,
@@ -236,7 +241,8 @@ impl Restorer {
         }
     }
 
-    /// Restores the newest snapshot that has the call `ordinal` and that the app loads, if any.
+    /// Restores the first of [`Self::choices`] that includes the call `ordinal` and that the app
+    /// accepts. Returns false if there is none.
     async fn restore(
         &mut self,
         tracker: &mut Tracker,
@@ -283,7 +289,9 @@ impl Restorer {
         false
     }
 
-    /// A certified state vouches for a single peer's snapshot even if it has a void write.
+    /// Returns true if a single peer's snapshot contains no void write, and discards it if it does.
+    /// Its certified state digest cannot show that, because the state was certified before the
+    /// write became void.
     async fn lacks_void_writes(tracker: &mut Tracker, stored: &Stored) -> bool {
         let had = tracker.replayer.had_approved_void(
             stored.manifest.sequence,

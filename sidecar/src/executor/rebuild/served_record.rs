@@ -1,21 +1,23 @@
-//! Tells `byz run` that the running `Memory` app has had every call, so that its files are worth more
-//! than those of a replay that ended early.
+//! Records that the running `Memory` app has executed every call. `byz run` reads the record to
+//! tell this app's files from those of a replay that ended early.
 //!
-//! `byz run` empties the record before each start of the app. Nobody else creates it.
+//! `byz run` creates the record, and empties it before each start of the app. The sidecar never
+//! creates it.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-/// The record's name, beside the instance file.
+/// The name of the record's file, which is in the same directory as the instance file.
 pub const SERVED_RECORD: &str = "instance.served";
 
-/// Its content if responses differed in the app's replay.
+/// The record's content if responses differed in the app's replay.
 pub const SERVED_AFTER_DIFFERENCES: &str = "differed\n";
 
 const SERVED: &str = "equal\n";
 
-/// The first entry stands: a later sidecar process knows nothing of this app's replay.
+/// Writes the record if it exists and is empty. It is never overwritten, because a later sidecar
+/// process does not know whether this app's replay differed.
 pub(super) fn record(instance_file: &Path, has_differences: bool) -> io::Result<()> {
     let path = instance_file.with_file_name(SERVED_RECORD);
     let mut file = match OpenOptions::new().write(true).open(path) {

@@ -1,4 +1,4 @@
-//! Chooses the way of recovery that belongs to the app's state type.
+//! Selects how the app is rebuilt, according to its state type.
 
 use std::ops::Range;
 
@@ -42,7 +42,8 @@ impl Strategy {
         }
     }
 
-    /// From any state to `Current`, with the calls before `end` executed, or to `Invalid`.
+    /// Determines the app's state and executes the calls before `end` that it lacks. On success the
+    /// state is `Current`; if the app cannot be used, it is `Invalid`.
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         tracker.withdraw_restart_request();
         tracker.note_exit(app);
@@ -77,7 +78,7 @@ impl Strategy {
         restorer.replay(tracker, app, instance, calls).await;
     }
 
-    /// This replica's answer in this batch was not the certified one.
+    /// Discards the app's state because this replica was outvoted in `batch`.
     pub(super) async fn outvoted(
         &mut self,
         tracker: &mut Tracker,
@@ -89,7 +90,7 @@ impl Strategy {
         self.discard(tracker, app, instance, first).await;
     }
 
-    /// The state is wrong from the call `first` on: that of this instance, and any stored data.
+    /// Discards the state of `instance`, and any stored data that includes the call `first`.
     pub(super) async fn discard(
         &mut self,
         tracker: &mut Tracker,
@@ -108,7 +109,8 @@ impl Strategy {
             }
             (Self::Durable(durable), _) => {
                 durable.discard_from(tracker, first);
-                // The app stores no read, so its data may end before that call, and stay.
+                // The app does not store reads, so its data may end before `first` and remain
+                // valid.
                 first.saturating_sub(1)
             }
             _ => u64::MAX,

@@ -1,4 +1,5 @@
-//! Recovery of an app version that begins in the middle of the log, or hands over its state there.
+//! The rebuilder's part in a switch: stops the old version of the app for the handover, and starts
+//! the new version from the old one's state.
 
 use std::sync::Arc;
 
@@ -37,13 +38,14 @@ impl Rebuilder {
         self.tracker.executing
     }
 
-    /// The history has reached this batch and this call, which the app may lack.
+    /// Records that the history has reached this batch and this call, which the app may not have
+    /// executed yet.
     pub(in crate::executor) fn advance(&mut self, sequence: Sequence, call: u64) {
         self.tracker.executing = self.tracker.executing.max(sequence);
         self.tracker.due = self.tracker.due.max(call);
     }
 
-    /// The running instance and its last call, if it lacks no call and works on none.
+    /// The running instance and its last call, if it has executed every call and none is in flight.
     pub(in crate::executor) fn up_to_date(&self, app: &Caller) -> Option<(Instance, u64)> {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return None;
@@ -53,7 +55,8 @@ impl Rebuilder {
             .then(|| (instance.clone(), *applied))
     }
 
-    /// Rule 44: while this is on, every differing write ends the replay.
+    /// Rule 44: sets whether every write with a different response ends the replay, as it must for
+    /// a new version.
     pub(in crate::executor) fn check_as_new_version(&mut self, on: bool) {
         self.tracker.replayer.plan(|it| it.set_new_version(on));
     }
@@ -63,7 +66,8 @@ impl Rebuilder {
         self.tracker.mismatch.clone()
     }
 
-    /// The running `Memory` app may have started with another key than a rebuild needs.
+    /// Has the running `Memory` app restarted before its use, because it may have started with
+    /// another key than a rebuild needs.
     pub(in crate::executor) const fn distrust_running_instance(&mut self) {
         if let Strategy::Memory(memory) = &mut self.strategy {
             memory.distrust_running_instance();
@@ -121,7 +125,8 @@ impl Rebuilder {
             .await
     }
 
-    /// A `Directory` app that was a `Memory` app has its first restart point after this call.
+    /// Puts the first restart point after `call`, for an app that was converted from `Memory` to
+    /// `Directory`.
     pub(in crate::executor) fn convert_after(&mut self, call: u64) {
         if let Strategy::Directory(directory) = &mut self.strategy {
             directory.points().convert_after(call);
@@ -148,7 +153,7 @@ impl Rebuilder {
             .await
     }
 
-    /// Starts a `Directory` app from that snapshot.
+    /// Starts a `Directory` app from the snapshot that [`Self::migrate_files`] has taken.
     pub(in crate::executor) async fn start_migrated(
         &mut self,
         app: &mut Caller,

@@ -1,4 +1,4 @@
-//! What recovery knows about an app of any state type, and what it reports about it.
+//! Tracks which calls the app has executed and reports its health, for all state types.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,7 +18,8 @@ use crate::storage::snapshots::{Floor, Snapshots};
 use crate::submission::Diverged;
 use crate::telemetry::detail::Detail;
 
-/// An app that is further ahead has the data of another service.
+/// How many calls an app may be ahead of the history. An app that is further ahead is taken to have
+/// the data of another service.
 pub(super) const MAX_AHEAD: u64 = 64 * 1024;
 
 /// Who starts the app again.
@@ -29,7 +30,7 @@ pub(super) enum Restarter {
     Sidecar,
 }
 
-/// The state that all strategies share. It calls none of them.
+/// The state that all strategies share. The tracker never calls a strategy.
 pub(super) struct Tracker {
     pub(super) state: AppState,
     pub(super) health: Health,
@@ -44,15 +45,18 @@ pub(super) struct Tracker {
     pub(super) starting: bool,
     /// Why a replay last stopped at a differing write.
     pub(super) mismatch: Option<String>,
-    /// Set while the strategy can answer a halt by a rebuild from another starting point.
+    /// Whether a replay that differs can be retried from another starting point. A halt is then not
+    /// reported.
     pub(super) has_other_start: bool,
-    /// An instance that may have executed a void write, and that write. Its strategy discards it.
+    /// An instance that may have executed a void write, and the write's ordinal. The strategy then
+    /// discards the instance.
     pub(super) void_write: Option<(Instance, u64)>,
-    /// A write that the next rebuild skips. Its strategy gives up the state that has it.
+    /// A write that the next rebuild skips. The strategy first discards the state that includes it.
     pub(super) trial: Option<u64>,
-    /// Since when an instance has reacted to no probe.
+    /// An instance that responds to no probe, and since when.
     pub(super) hung_since: Option<(Instance, Instant)>,
-    /// A divergence before this batch concerned an earlier instance of the app.
+    /// The batch at which the last rebuild began. A divergence before it concerns an earlier
+    /// instance.
     rebuilt_from: Sequence,
 }
 
@@ -88,7 +92,7 @@ impl Tracker {
         matches!(self.state, AppState::Unknown)
     }
 
-    /// A new instance has the calls up to `applied`, and nothing of its predecessors.
+    /// Begins to track a new instance that has executed the calls up to `applied`.
     pub(super) fn begin_rebuild(&mut self, instance: Instance, applied: u64) {
         self.rebuilt_from = self.executing;
         self.replayer.start_over(&mut self.health);
@@ -122,7 +126,8 @@ impl Tracker {
         }
     }
 
-    /// Rule 48: the floor, unless the app has executed a later call.
+    /// Rule 48: the snapshot with which this app version began, unless the app has executed a later
+    /// call.
     pub(super) fn unmet_floor(&self) -> Option<Floor> {
         let floor = self.snapshots.floor()?;
         floor.is_unmet(self.applied()?).then_some(floor)
@@ -147,7 +152,7 @@ impl Tracker {
         };
         self.replayer.run(replay).await?;
         if let (AppState::Current { applied, .. }, true) = (&mut self.state, end < u64::MAX) {
-            // Numbers without a call to send count as executed.
+            // Ordinals that have no call to send count as executed.
             *applied = (*applied).max(end - 1);
         }
         Ok(())
@@ -161,7 +166,7 @@ impl Tracker {
             .publish(detail, |it| it.diverged = Some(Diverged::Memory));
     }
 
-    /// The requested restart has happened, and must not be repeated.
+    /// Withdraws the request for a restart once it has happened, so that it is not repeated.
     pub(super) fn withdraw_restart_request(&self) {
         if matches!(self.state, AppState::Invalid { .. }) {
             self.health
@@ -169,8 +174,9 @@ impl Tracker {
         }
     }
 
-    /// The replay did not reproduce the certified history. Restarting the same app would not help,
-    /// so no restart is requested; another instance gets another replay.
+    /// Stops using an instance whose replay did not reproduce the certified history. No restart is
+    /// requested, because the same app would differ again. If another instance appears, it gets a
+    /// new replay.
     pub(super) fn halt(&mut self, instance: Instance, detail: Detail) {
         self.mismatch = Some(detail.text.clone());
         self.state = AppState::Invalid { instance };
@@ -181,7 +187,7 @@ impl Tracker {
         self.health.publish(detail, |it| it.replay_mismatch = true);
     }
 
-    /// The state in which the last replay differed has been given up.
+    /// Forgets the last replay's mismatch, after the state that differed was discarded.
     pub(super) fn forget_mismatch(&mut self) {
         self.mismatch = None;
         self.replayer.start_over(&mut self.health);

@@ -1,4 +1,4 @@
-//! Whether the app is in the state that an unordered read asks for.
+//! Decides whether the app is in the state at which an unordered read must be executed.
 
 use std::cmp::Ordering;
 
@@ -10,19 +10,20 @@ use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
 use crate::executor::app::instance::Instance;
 
-/// Where the app stands, relative to a read.
+/// How the app's state compares with the state that an unordered read needs.
 pub(in crate::executor) enum Readiness {
     /// This instance has executed exactly the calls before the read.
     At(Instance),
-    /// It lacks some of them.
+    /// The app has not yet executed all calls before the read.
     Behind,
-    /// It has executed more, or its state is in doubt.
+    /// The app has executed later calls, or its state is in doubt.
     Unusable,
 }
 
 impl Rebuilder {
-    /// Rule 51: a read never repairs the app. A `Directory` app passes its restart point first, since
-    /// the restart may change what it responds.
+    /// Rule 51: compares the app's state with the state after `calls` calls, and never rebuilds the
+    /// app. A `Directory` app must first pass a restart point that is due, because the restart may
+    /// change its responses.
     pub(in crate::executor) fn readiness(
         &self,
         app: &Caller,

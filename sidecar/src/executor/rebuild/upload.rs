@@ -1,4 +1,4 @@
-//! Restores an app from a snapshot.
+//! Uploads a snapshot to a `Memory` or `Durable` app, and checks that the app has restored it.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ impl Failure {
     }
 }
 
-/// Gives the app a snapshot, and checks what it reports afterwards.
+/// Uploads a snapshot, and checks the state digest and the last call that the app then reports.
 pub(in crate::executor) async fn upload(
     snapshots: &Arc<Snapshots>,
     stored: &Stored,
@@ -61,7 +61,7 @@ pub(in crate::executor) async fn upload(
     Ok(())
 }
 
-/// A durable app must report the snapshot's last call as applied.
+/// Checks that a `Durable` app reports the snapshot's last call as applied.
 async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
     if app.kind() != StateKind::Durable {
         return Ok(());

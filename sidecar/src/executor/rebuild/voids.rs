@@ -1,4 +1,5 @@
-//! Rule 61: what happens to an app when a call becomes void, or other replicas vote for that.
+//! Rule 61: rebuilds the app without a call that has become void, or that other replicas vote to
+//! void.
 
 use byzantine_consensus::Execution;
 use byzantine_recovery::replay::Event;
@@ -23,7 +24,8 @@ impl Rebuilder {
         self.tracker.replayer.follow_votes(voids);
     }
 
-    /// Rule 61: counts the votes of a batch before it runs, and gives up a state that has a void write.
+    /// Rule 61: counts the void votes in a batch before it runs, and discards the app's state if it
+    /// includes a void write.
     pub(in crate::executor) async fn count_votes(&mut self, app: &mut Caller, batch: &Execution) {
         if app.kind() != StateKind::None {
             let counted = self.tracker.replayer.count_votes(batch).await;
@@ -31,12 +33,12 @@ impl Rebuilder {
         }
     }
 
-    /// Rule 61: whether only a replay, which skips the void ones, may send the calls of this batch.
+    /// Rule 61: whether the batch's calls must be left to a replay, which skips the void ones.
     pub(in crate::executor) fn leaves_to_replay(&self, batch: &Execution) -> bool {
         self.tracker.replayer.precedes_decision(batch)
     }
 
-    /// Gives up a state that has a void write, or for which the votes could not be `counted`.
+    /// Discards the app's state if it includes a void write, or if `counted` is an error.
     pub(super) async fn check_for_void_write(
         &mut self,
         app: &mut Caller,
@@ -72,7 +74,7 @@ impl Rebuilder {
         }
     }
 
-    /// Gives up the state in which a void write was found, if there is one.
+    /// Discards the state in which a void write was found, if there is one.
     pub(super) async fn discard_void_write(&mut self, app: &mut Caller) {
         let Some((instance, ordinal)) = self.tracker.void_write.take() else {
             return;
@@ -126,7 +128,8 @@ impl Rebuilder {
         }
     }
 
-    /// Tells the voter which calls the app has done without, or cannot get past.
+    /// Publishes the calls that this replica would vote to void: those that the app has skipped,
+    /// and the one that stops its replay.
     pub(in crate::executor) async fn publish_void_view(&mut self, app: &Caller) {
         let is_up_to_date = app.kind() != StateKind::None && self.up_to_date(app).is_some();
         let stopped = matches!(self.tracker.state, AppState::Invalid { .. });

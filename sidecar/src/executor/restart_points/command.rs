@@ -1,4 +1,4 @@
-//! Rule 94: one run of an administrator's command on the files of the stopped app.
+//! Rule 94: runs the command of `byz exec` once on the files of the stopped app.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,19 +10,20 @@ use crate::executor::app::caller::Caller;
 use crate::executor::app::health::Health;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Summary};
 
-/// What a run consists of.
+/// The parameters of one run of a command.
 pub(in crate::executor) struct Run<'a> {
     pub(in crate::executor) command: &'a Command,
-    /// That of the version which it leads to.
+    /// The label of the app version that results from the command.
     pub(in crate::executor) label: &'a str,
-    /// The files that it starts from.
+    /// The snapshot on which the command runs, and its store.
     pub(in crate::executor) files: (Arc<DirectorySnapshots>, Summary),
     pub(in crate::executor) limit: Duration,
 }
 
 impl RestartPoints {
-    /// Returns when no process of the command is left. It runs on restored files, which never pass
-    /// for those of an app that served, so no copy or replay has its changes.
+    /// Runs the command, and returns when all of its processes have ended. It runs on restored
+    /// files, which are never recorded as those of a serving app, so its changes reach neither the
+    /// kept files nor a replay.
     pub(in crate::executor) async fn run_command(
         &mut self,
         run: &Run<'_>,
@@ -44,7 +45,7 @@ impl RestartPoints {
             .command_files
             .run(stopped, run.command, run.limit)
             .await;
-        // The supervisor connects again when it has ended them all.
+        // The supervisor connects again once it has ended all processes of the command.
         drop(self.kill().await);
         result.map_err(|error| format!("The command could not be started: {error}."))
     }

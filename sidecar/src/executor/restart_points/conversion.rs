@@ -1,4 +1,5 @@
-//! The restart by which the trial of a conversion finds out what the app keeps in its files.
+//! Restarts the app during the trial of a conversion from `Memory` to `Directory`, to find out
+//! whether its files hold its state.
 
 use std::sync::Arc;
 use std::time::Duration;

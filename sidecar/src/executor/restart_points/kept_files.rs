@@ -1,4 +1,6 @@
-//! Rules 84 to 86: performs the steps by which the member keeps, replaces and compares the app's files.
+//! Rules 84 to 86: keeps a copy of the app's files before a restore, compares a replay's files with
+//! that copy, and adopts kept files. The replica's `Member` decides; this module performs its
+//! steps.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,19 +25,20 @@ use crate::storage::serving_record::{Extent, Held};
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::keeping";
 
-/// Between two looks at what the peers say about their kept files.
+/// The interval at which the peers' reports about their kept files are polled.
 const CHECK_PAUSE: Duration = Duration::from_millis(100);
 
 /// Why the app's files are copied.
 #[derive(Clone, Copy)]
 pub(super) enum Purpose<'a> {
-    /// They are about to be replaced. The ledger ends with this call.
+    /// A restore is about to replace the files. The number is the last call in the ledger.
     Rebuild(&'a Health, u64),
-    /// The next version takes their place, and has them in a snapshot too.
+    /// The next app version's files are about to replace them. That version also gets them as a
+    /// snapshot.
     Handover,
 }
 
-/// What has come of comparing a replay's files with the kept ones.
+/// The result of comparing a replay's files with the kept files.
 pub(in crate::executor) enum Checked {
     Passed,
     Rebuild,
@@ -43,7 +46,7 @@ pub(in crate::executor) enum Checked {
     Held(String),
 }
 
-/// Why a restore waits, and what ends that.
+/// The message for a restore that waits because the app's files cannot be copied.
 fn waiting_for_copy(error: &SnapshotError) -> String {
     let (what, step) = match error {
         SnapshotError::File { source, .. } if is_full(source) => (
@@ -74,8 +77,9 @@ impl RestartPoints {
         view
     }
 
-    /// Copies the files of the stopped app if the member asks for that, and returns its permission
-    /// to replace them. A handover does not wait for one.
+    /// Copies the files of the stopped app if the member requires it, and returns the member's
+    /// permit to replace them. If the copy fails, a rebuild waits and retries, and a handover
+    /// returns `None`.
     pub(super) async fn keep_files(
         &self,
         app: &mut Caller,
@@ -151,7 +155,8 @@ impl RestartPoints {
         run_blocking(keep).await
     }
 
-    /// Replaces the files of the stopped app by a snapshot of some store, or by the newest one.
+    /// Replaces the files of the stopped app with the snapshot `source`, or else with the newest
+    /// snapshot.
     pub(super) async fn replace_files(
         &self,
         app: &mut Caller,
@@ -164,7 +169,7 @@ impl RestartPoints {
             self.await_floor(health).await;
         }
         let is_uncopied = app.serving().has_served() && self.store.kept().is_none();
-        // Files that are half restored must never pass for those of a serving app.
+        // Partly restored files must never be mistaken for those of a serving app.
         while let Err(error) = app.serving().begin_restore()
             && app.serving().has_served()
         {
@@ -189,8 +194,8 @@ impl RestartPoints {
         Ok(replaced.point)
     }
 
-    /// Lets the app shut down for the next version, whose files take the place of its own. False if
-    /// its files must not be used.
+    /// Stops the app and keeps its files before the next version replaces them. Returns false if
+    /// the files must not be used.
     pub(in crate::executor) async fn hand_over(
         &mut self,
         at: RestartPoint,
@@ -203,14 +208,15 @@ impl RestartPoints {
         true
     }
 
-    /// Whether the app, which has executed this call, must now be stopped for the administrator.
+    /// Whether the administrator has asked for the files of the app, whose last call is `applied`,
+    /// so that it must be stopped now.
     pub(in crate::executor) fn take_offer(&self, app: &mut Caller, applied: u64) -> bool {
         let snapshot = self.newest().filter(|_| app.serving().has_served());
         let mut member = self.store.point_state().member();
         member.take_offer() || snapshot.is_some_and(|it| member.take_pause(applied, it))
     }
 
-    /// Stops the app in order after this call, and keeps its files for the administrator.
+    /// Stops the app cleanly at `at`, or else kills it, and keeps its files for the administrator.
     pub(in crate::executor) async fn offer_files(
         &mut self,
         mut at: RestartPoint,
@@ -227,13 +233,14 @@ impl RestartPoints {
             .await;
     }
 
-    /// Whether nobody needs those files any more.
+    /// Whether an app that [`Self::offer_files`] has stopped may run again, because its files are
+    /// no longer needed.
     pub(in crate::executor) fn may_resume(&self) -> bool {
         let view = self.store.view();
         self.store.point_state().member().may_resume(&view)
     }
 
-    /// Compares the app's files with the kept ones, which have the same calls.
+    /// Compares the app's files with the kept files, after a replay has reached the same call.
     pub(in crate::executor) async fn check_files(&mut self, health: &Health) -> Checked {
         let (store, mut paths) = (Arc::clone(&self.store), String::new());
         self.compare_after = None;
@@ -285,8 +292,9 @@ impl RestartPoints {
         }
     }
 
-    /// The app has every call that is known here, up to `applied`. False if it must be rebuilt,
-    /// because its replay gave other files than it had, and than a quorum has.
+    /// Records that the app serves, with every known call up to `applied` executed. Returns false
+    /// if it must be rebuilt, because its replay gave files that differ both from the kept files
+    /// and from a certified snapshot.
     pub(in crate::executor) fn note_serving(
         &self,
         app: &mut Caller,
@@ -294,7 +302,7 @@ impl RestartPoints {
         applied: u64,
     ) -> bool {
         let kept = self.store.kept().map(|it| it.extent.finished);
-        // Until the app has passed the copy, a later call may still differ.
+        // Until the replay has passed the last call of the kept files, it may still differ.
         if kept > Some(applied) || self.compare_after.is_some() {
             return true;
         }
@@ -331,7 +339,8 @@ impl RestartPoints {
         !is_wrong
     }
 
-    /// The members have adopted these files at this point. Without them here, they are fetched.
+    /// Makes the kept files with `digest` the snapshot at `point`, as the members have agreed. If
+    /// this replica lacks them, they are fetched.
     pub(in crate::executor) fn adopt(&self, digest: Digest, point: RestartPoint) {
         self.store.save_unchosen(point.ordinal, digest);
         match self.store.adopt(point, digest) {
@@ -343,7 +352,8 @@ impl RestartPoints {
         point_state.tell(Event::Adopted(digest, point.into()));
     }
 
-    /// Starts the app on the approved files, if that is due, and returns the instance. It gets no call.
+    /// Starts the app on the approved files if a trial is due, and returns the instance, which gets
+    /// no calls.
     pub(in crate::executor) async fn try_files(&mut self, app: &mut Caller) -> Option<Instance> {
         let (digest, place) = self.store.point_state().member().trial()?;
         let (files, point) = (
@@ -351,7 +361,7 @@ impl RestartPoints {
             place.into(),
         );
         let stopped = self.kill().await;
-        // The replica's health remains that of a replay which has differed.
+        // The trial must not change the published health, which reports the differing replay.
         let unseen = Health::new(watch::Sender::default());
         let source = (Arc::clone(&self.store), Summary { point, ..files });
         if let Err(error) = self.replace_files(app, (&unseen, 0), Some(source)).await {

@@ -1,5 +1,5 @@
-//! The first two starts of a new version of a `Directory` app: one to migrate the old version's
-//! files, and one from the snapshot of the result.
+//! Starts a new version of a `Directory` app twice: first to migrate the old version's files, and
+//! then from a snapshot of the result.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::executor::app::instance::Instance;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Summary};
 
-/// How often a new version may exit before it has failed.
+/// How often a new version may exit during its start before it counts as failed.
 pub(in crate::executor) const MAX_STARTS: usize = 3;
 
 impl RestartPoints {
@@ -58,7 +58,8 @@ impl RestartPoints {
         ))
     }
 
-    /// Starts the app from the newest snapshot. Returns it, with the last call in the snapshot.
+    /// Starts the app from the newest snapshot. Returns the instance and the last call in the
+    /// snapshot.
     pub(in crate::executor) async fn start_migrated(
         &mut self,
         app: &mut Caller,

@@ -1,5 +1,5 @@
-//! Shows the finder of restart points the committed order: batches as they execute, and the history
-//! where those do not suffice.
+//! Finds the next restart point. Feeds committed batches to the [`PointFinder`] as they execute,
+//! and reads from the history any that it has missed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,8 @@ const READ_AT_ONCE: usize = 256;
 /// Sequences read from the history at a time if their requests are read too, as in a replay.
 const READ_BATCHES: usize = 8;
 
-/// Knows where the running app's next restart point lies, as far as the order tells.
+/// Tracks where the running app's next restart point lies, as far as the committed batches
+/// determine it.
 pub(crate) struct Placement {
     finder: PointFinder,
     history: Arc<dyn History>,
@@ -41,7 +42,8 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    /// Tells `due` when the primary should propose an empty batch.
+    /// Creates the placement, which publishes on `due` when the primary should propose an empty
+    /// batch.
     pub(crate) fn new(
         config: &StateDirectory,
         (history, chain): (Arc<dyn History>, watch::Receiver<Chain>),
@@ -67,7 +69,7 @@ impl Placement {
         self.finder.schedule()
     }
 
-    /// Counts towards the next point from this one, or from the start of the log.
+    /// Counts towards the next restart point from `point`, or from the start of the log.
     pub(super) fn count_from(&mut self, point: Option<RestartPoint>) {
         let last = point.map(|it| LastPoint::new(it.ordinal, it.time));
         self.finder.count_from(last.unwrap_or_default());
@@ -86,7 +88,8 @@ impl Placement {
         self.post();
     }
 
-    /// Rule 85: the adoption in a batch, which concerns an app wherever its replay has stopped.
+    /// Rule 85: the adoption of kept files in `batch`, if it has one. An adoption applies even if
+    /// the app's replay has stopped at an earlier call.
     pub(super) fn adoption_in(&self, batch: &Execution) -> Option<(Digest, RestartPoint)> {
         let mut requests = batch
             .items
@@ -108,13 +111,14 @@ impl Placement {
         has_requested_points(self.chain.borrow().at(point.sequence.0))
     }
 
-    /// Whether every member responds to this one's stance. None does during a switch.
+    /// Whether the other members answer this replica's point report with their own. They do not
+    /// during a switch.
     pub(super) fn do_peers_report(&self) -> bool {
         let chain = self.chain.borrow();
         has_requested_points(chain.current()) && chain.current().switch().is_none()
     }
 
-    /// Whether an idle app with so many calls may have reached its next point.
+    /// Whether an idle app whose last call is `applied` may have reached its next restart point.
     pub(super) fn may_have_reached(&self, applied: u64) -> bool {
         let (schedule, certified) = (self.schedule(), self.history.last_certified());
         let is_known = schedule.needed_sequence().is_none_or(|it| it <= certified);
@@ -137,7 +141,7 @@ impl Placement {
         Ok(self.finder.point())
     }
 
-    /// Whether a call after this one has been ordered. An unreadable history has none.
+    /// Whether a call after `call` has been ordered. Returns false if the history cannot be read.
     pub(super) async fn has_call_after(&self, call: u64) -> bool {
         let history = Arc::clone(&self.history);
         let later = move || history.call_ranges(history.batch_of_call(call + 1)?, READ_AT_ONCE);
@@ -151,7 +155,8 @@ impl Placement {
         run_blocking(first).await.is_some()
     }
 
-    /// The agreed time of a call, or else of the last one that the ledger has; 0 if it has none.
+    /// The agreed time of `call`, or of the last certified batch if the ledger lacks that call.
+    /// Returns 0 if neither can be read.
     pub(super) async fn time_of(&self, call: u64) -> u64 {
         let history = Arc::clone(&self.history);
         let read = move || {
@@ -190,7 +195,7 @@ fn show(finder: &mut PointFinder, batch: &Execution, chain: &Chain) {
     });
 }
 
-/// Shows it the calls up to the next point.
+/// Feeds `finder` the calls from the history, up to the next restart point.
 fn read_requests(
     history: &dyn History,
     chain: &watch::Receiver<Chain>,
@@ -212,7 +217,8 @@ fn read_requests(
     Ok(())
 }
 
-/// Shows it the sequences without calls that may follow those.
+/// Feeds `finder` the sequences that follow those calls. A sequence without calls can place a
+/// restart point.
 fn read_on(history: &dyn History, mut finder: PointFinder) -> Result<PointFinder, LedgerError> {
     let mut next: Option<Sequence> = finder.schedule().needed_sequence();
     while let Some(first) = next.take().filter(|_| finder.point().is_none()) {

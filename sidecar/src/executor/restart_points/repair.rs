@@ -1,4 +1,5 @@
-//! Rule 91: compares the app's files with the other members' at a restart point, before its next call.
+//! Rule 91: repairs a `Directory` app at a restart point. Before the app's next call, its snapshot
+//! is compared with those of the other members, and replaced if theirs prevails.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use crate::storage::directory_snapshots::RestartPoint;
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::choosing";
 
-/// Between two looks at what the members report.
+/// The interval at which the members' reports are polled.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// How long the next call waits for a snapshot with common modification times.
@@ -24,8 +25,8 @@ const TIMES_WAIT: Duration = Duration::from_secs(5);
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
 impl RestartPoints {
-    /// Whether the app continues from the snapshot that it has just left at this point. Otherwise the
-    /// newest snapshot is another one, from which it must be rebuilt.
+    /// Returns true if the app continues from its own snapshot at `point`. Otherwise another
+    /// snapshot is now the newest, and the app must be rebuilt from it.
     pub(in crate::executor) async fn keeps_files(
         &self,
         point: RestartPoint,
@@ -53,7 +54,7 @@ impl RestartPoints {
             }
             tokio::time::sleep(PAUSE).await;
         }
-        // The peers may count on a snapshot that this replica has offered.
+        // The peers may rely on a snapshot with common times that this replica has offered.
         let retimed = self.store.retiming().end().filter(|it| has(*it));
         let snapshot = match choice {
             Choice::Take(snapshot, _) if has(snapshot) => snapshot,
@@ -79,13 +80,14 @@ impl RestartPoints {
         snapshot == own
     }
 
-    /// The app's files are those of the newest snapshot, which is at this point, or of the base.
+    /// Records that the app's files were restored from the newest snapshot, which is at `point`, or
+    /// from the base.
     pub(super) fn note_restored(&self, point: Option<RestartPoint>) {
         let restored = self
             .store
             .newest_summary()
             .filter(|it| Some(it.point) == point);
-        // A process that was killed during a choice may have left both snapshots.
+        // A sidecar that was killed while it chose between two snapshots may have left both.
         if let Some(it) = restored
             .as_ref()
             .filter(|_| self.report.conduct().is_active())

@@ -1,6 +1,8 @@
-//! Passes restart points without a restart, for an app whose files cannot be relied on.
+//! Skips restart points for an app that does not stop cleanly, and whose files may therefore lack
+//! writes.
 //!
-//! Only the running process has every write then. No snapshot is taken, and the whole history stays.
+//! Only the running process of such an app has every write. No snapshot is taken, and the history
+//! is not pruned.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,11 +17,11 @@ use crate::storage::directory_snapshots::{RestartPoint, Topic};
 
 const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points::skipping";
 
-/// After failed stops at so many points in a row, or at fewer that span as many calls, the app is not
-/// stopped any more: each attempt costs a replay of all calls since the last snapshot.
+/// After failed stops at this many restart points in a row, or at fewer that span as many calls,
+/// the app is no longer stopped. Each attempt costs a replay of all calls since the last snapshot.
 const TRIED_POINTS: u64 = 4;
 
-/// A shorter wait is not reported.
+/// How long a replica waits for the other members before its health reports the wait.
 const SILENT_WAIT: Duration = Duration::from_secs(2);
 
 impl RestartPoints {
@@ -53,8 +55,8 @@ impl RestartPoints {
         Passage::Skipped
     }
 
-    /// Rule 83: a replica that has given up executes nothing behind the point until it knows the
-    /// others' way.
+    /// Rule 83: waits until it is decided whether the members skip `point`. A replica that has
+    /// given up stopping its app executes no later call until then.
     async fn agree(&self, point: RestartPoint, health: &Health) -> Passage {
         let (point_state, began) = (self.store.point_state(), Instant::now());
         if self.has_given_up() {
@@ -80,8 +82,8 @@ impl RestartPoints {
         passage
     }
 
-    /// Rule 83: a replica that has supported skipping a point starts its app there only once the
-    /// others can no longer count on that support, or have done so.
+    /// Rule 83: if this replica has supported skipping `point`, waits until the other members have
+    /// either skipped it or can no longer count on that support. Only then may the app start there.
     pub(super) async fn await_refusal(&self, point: u64, health: &Health) {
         let point_state = self.store.point_state();
         let (mut peers, began) = (point_state.peers.subscribe(), Instant::now());
@@ -96,7 +98,7 @@ impl RestartPoints {
 
     /// Rule 83: whether the app was restarted at a point that the members have skipped.
     pub(in crate::executor) fn is_overruled(&self) -> bool {
-        // This is asked before every call, and most services exchange no stances.
+        // This runs before every call, and most services exchange no point reports.
         let has_reports = self
             .store
             .point_state()
@@ -110,8 +112,8 @@ impl RestartPoints {
             && self.store.view().is_overruled(self.started_after)
     }
 
-    /// Asks for a snapshot that the others have certified since this replica's newest. They
-    /// may have restarted their apps where this replica has not, or the reverse.
+    /// Asks the peers for a certified snapshot that is later than this replica's newest. They may
+    /// have restarted their apps at a point that this replica has skipped, or the reverse.
     pub(super) fn request_snapshot(&self) {
         if self.stops.is_strict() {
             self.store.note_missed();

@@ -1,8 +1,8 @@
-//! Decides what the files of an app that was stopped are good for.
+//! Decides from the way that an app has stopped whether its files can be used for a snapshot.
 //!
 //! An app may save its state only on SIGTERM, so after a failed stop its files may lack writes that
-//! it acknowledged. But some apps never stop in an orderly way, and must keep serving. Up to
-//! behavior version 2 they continue from those files; from version 3 on they are not restarted.
+//! it acknowledged. But some apps never stop cleanly, and must keep serving. Up to behavior version
+//! 2 such an app continues from those files; from version 3 on it is not restarted.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::config::{Behavior, StateDirectory};
 use crate::executor::app::supervisor::Ending;
 use crate::storage::directory_snapshots::Shutdown;
 
-/// After so many failures in a row, an app that is not known to stop cleanly is taken not to.
+/// After this many failed stops in a row, an app that is not known to stop cleanly is assumed to be
+/// unable to.
 const FAILED_ATTEMPTS: u32 = 4;
 
 /// The limit of failures in a row for an app that does not exit, where each attempt takes the whole
@@ -35,24 +36,27 @@ pub(super) struct Stops {
     crash_safe: bool,
     /// Whether the files of a failed stop are never used.
     is_strict: bool,
-    /// Failed stops since the last one that was not repeated.
+    /// The number of consecutive failed stops that were retried.
     failures: u32,
 }
 
 /// Why an app is stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
-    /// Each replica decides by itself whether it skips the point.
+    /// A restart point that each replica decides to skip or not by itself.
     RestartPoint,
-    /// The members agree on a skip (rule 83).
+    /// A restart point that is skipped only if the members agree (rule 83).
     AgreedPoint,
-    /// Like `AgreedPoint`, for a point that nothing depends on, so its stop is not tried again.
+    /// Like `AgreedPoint`, for a point that members have requested. Nothing depends on it, so a
+    /// failed stop is not retried.
     RequestedPoint,
-    /// One of those two behind which a write was acknowledged. A skip could now change the history.
+    /// An `AgreedPoint` or a `RequestedPoint` after which a write was acknowledged. A skip could
+    /// now change the history.
     PastPoint,
-    /// Its files go to another version. No replay can repair that, and a switch may fail.
+    /// The app's files go to another version. A replay cannot repair them afterwards, and the
+    /// switch is allowed to fail.
     Handover,
-    /// It has migrated another version's files, and served no call.
+    /// The app has migrated another version's files, and has served no call.
     Migration,
 }
 
@@ -70,7 +74,7 @@ impl Occasion {
 pub(super) enum Verdict {
     /// Take a snapshot.
     Clean,
-    /// Take a snapshot that nothing relies on.
+    /// Take a snapshot, but mark it as unclean, so that the history is not pruned.
     Unclean { warning: String },
     /// Restore the files, replay, and pass this restart point without a restart.
     Skip { warning: String },
@@ -100,7 +104,7 @@ impl Stops {
         self.crash_safe
     }
 
-    /// For a restart point that is skipped because of an earlier stop.
+    /// The warning for a restart point that is skipped because an earlier stop failed.
     pub(super) fn skipped_warning(&self) -> String {
         if self.crash_safe {
             return "a restart point that was skipped before the app was declared crash-safe is \
@@ -115,7 +119,7 @@ impl Stops {
         )
     }
 
-    /// For a clean stop of an app that started from an unclean snapshot.
+    /// The warning for a clean stop of an app that started from an unclean snapshot.
     pub(super) fn descent_warning() -> String {
         "the app's files descend from a stop that was not clean, so they may lack acknowledged \
          writes, and history is not pruned. Check the app's data. To accept it, set --crash-safe \
@@ -123,7 +127,7 @@ impl Stops {
             .to_owned()
     }
 
-    /// `last` is how the app stopped the last time that was not repeated.
+    /// Decides what follows a stop. `last` is the result of the last stop that was not retried.
     pub(super) fn judge(
         &mut self,
         ending: Ending,
@@ -175,7 +179,7 @@ impl Stops {
     }
 }
 
-/// How the app ended, from its exit code as a shell tells it.
+/// Describes how the app ended. As in a shell, a code above 128 stands for a signal.
 fn failure(code: Option<u8>) -> String {
     match code.map(|it| (it, Signal::try_from(i32::from(it) - 128))) {
         Some((_, Ok(signal))) => format!("was killed by {signal}"),

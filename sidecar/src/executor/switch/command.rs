@@ -1,5 +1,5 @@
-//! Rule 94: the service's version applies an administrator's command to its files before it hands
-//! them over.
+//! Rule 94: applies the command of `byz exec` to the old version's files before they are handed
+//! over.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +19,15 @@ use crate::switch::Role;
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::switch::commanding";
 
-/// A run may take this part of the longest pause, so that the two of a trial, or one and the start of
-/// the new version, fit into it.
+/// One run of a command may take `rollout.maxPause` divided by this. That leaves time for the two
+/// runs of a trial, or for one run and the start of the new version.
 const SHARE_OF_PAUSE: u64 = 3;
 
 /// The command of a switch, on this replica.
 pub(super) enum Ordered {
-    /// The switch has none.
+    /// The switch has no command.
     Nothing,
-    /// This replica has not been given it.
+    /// This replica has not received the command yet.
     Awaited,
     Command(Command),
 }
@@ -44,7 +44,8 @@ impl Switching {
         Ok(given.map_or(Ordered::Awaited, Ordered::Command))
     }
 
-    /// Keeps the result for the administrator, and says why it is a failure, if it is one.
+    /// Stores the command's result for the administrator. Returns an error if the command has
+    /// failed.
     fn judge(&self, result: &CommandResult, limit: Duration) -> Result<(), String> {
         let (file, text) = (
             self.config.data.join(CommandResult::FILE),
@@ -65,8 +66,8 @@ impl Switching {
 }
 
 impl Executor {
-    /// Leaves the stopped app's directories as the command does, unless the role ends first. The
-    /// trial runs it twice, since results that differ here would also differ between replicas.
+    /// Runs the command on the stopped app's directories, unless the role ends first. A trial runs
+    /// it twice, because results that differ here would also differ between replicas.
     pub(super) async fn apply(
         &mut self,
         command: &Command,
@@ -74,7 +75,8 @@ impl Executor {
         (role, point): (&Role, RestartPoint),
     ) -> Result<(), String> {
         let switching = self.switching.as_ref().ok_or("no switch is possible")?;
-        // Peers fetch from this version's own handover, so that never has the earlier files.
+        // Peers fetch from this version's handover store, which must never hold the files from
+        // before the command. Use the next version's store for those.
         let scratch = switching.versions.handover(&switch.version);
         let scratch = scratch.map_err(|error| error.to_string())?;
         let scratch = scratch.directories().ok_or("the app has no directory")?;
@@ -85,7 +87,7 @@ impl Executor {
             () = ended => Err("The switch ended before the command did.".to_owned()),
         };
         let scratch = Arc::clone(scratch);
-        // What stays goes with the directory of that version.
+        // Anything left after a failure is removed with that version's directory.
         let _ = run_blocking(move || {
             scratch.clear();
             scratch.collect_garbage()

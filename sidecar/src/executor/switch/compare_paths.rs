@@ -1,4 +1,5 @@
-//! Reads the paths by which the trial of a conversion tells whether a restart loses state.
+//! Reads `rollout.comparePaths` from the app. The trial of a conversion compares the responses
+//! before and after a restart, to detect lost state.
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Place, Request, UnixMillis};
@@ -15,8 +16,9 @@ use crate::storage::directory_snapshots::RestartPoint;
 /// The largest response to one path.
 const MAX_RESPONSE_BYTES: usize = 16 << 20;
 
-/// The digest of the content at each path. Every reading at one point has the same time and random
-/// numbers. It uses up the app's own, so the app must be rebuilt afterwards.
+/// Returns the digest of the content at each path. All calls with the same `point` give the app the
+/// same time and random numbers. The requests consume the app's random numbers, so it must be
+/// rebuilt afterwards.
 pub(super) async fn read_all(
     app: &mut Caller,
     instance: &Instance,
@@ -37,7 +39,8 @@ pub(super) async fn read_all(
     Ok(digests)
 }
 
-/// An error page or a redirect to a login would be equal whatever the app has lost.
+/// Reads one path. Only a 2xx counts, because an error page or a redirect to a login would be equal
+/// whatever the app has lost.
 async fn read(
     app: &mut Caller,
     instance: &Instance,

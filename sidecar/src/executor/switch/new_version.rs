@@ -1,4 +1,5 @@
-//! A new version takes over the state: in the trial, and at the pause.
+//! The new app version's part in a switch: it takes over the old version's state in the trial, and
+//! again at the pause.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ pub(super) const SHOWN_PATHS: usize = 5;
 const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps only in memory. \
     Make it store that in its directory, or keep the state type Memory.";
 
-/// An app version that is not the service's.
+/// An app version other than the one that the service currently runs.
 pub(super) struct Candidate<'a> {
     app: &'a mut Caller,
     rebuilder: &'a mut Rebuilder,
@@ -50,7 +51,7 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// Plays a role until it has ended.
+    /// Does the work of `role`, and returns when the role has ended.
     pub(super) async fn play(&mut self, role: &Role) {
         let roles = self.switching.roles.clone();
         let ended = roles.until(|now| now != role);
@@ -83,7 +84,7 @@ impl<'a> Candidate<'a> {
         ended.await;
     }
 
-    /// Whether this version can get its state in that way.
+    /// Checks that this version can receive its state by `handover`.
     fn check(&self, handover: Handover) -> Result<(), String> {
         let Switching {
             roles,
@@ -130,7 +131,7 @@ impl<'a> Candidate<'a> {
         let mut compares = is_conversion(roles.label(), Handover::Replay);
         let is_single = roles.chain().current().membership().n() == 1;
         let failure = loop {
-            // In this order, the tip cannot lie beyond the pause's end.
+            // Read the tip before the role, so that the tip cannot lie beyond the end of the pause.
             let (tip, role) = (self.switching.ledger.tip(), roles.current());
             if role.candidacy().is_none() {
                 break None;
@@ -143,7 +144,7 @@ impl<'a> Candidate<'a> {
             }
             let sequence = role.pause().map_or(tip.sequence, |it| it.sequence);
             let passed = tip.sequence >= sequence && self.rebuilder.up_to_date(self.app).is_some();
-            // The pause is a single provider's trial.
+            // A single provider has no separate trial, so it compares during the pause.
             if passed && compares && (role.pause().is_none() || is_single) {
                 compares = false;
                 let result = tokio::select! {
@@ -171,7 +172,8 @@ impl<'a> Candidate<'a> {
         failure
     }
 
-    /// Rule 75: restarts the app from its files, and compares the owner's paths before and after.
+    /// Rule 75: restarts the app from its files, and compares the responses at
+    /// `rollout.comparePaths` before and after.
     async fn compare(&mut self, sequence: Sequence) -> Result<(), String> {
         let Switching {
             roles,
@@ -261,8 +263,8 @@ impl<'a> Candidate<'a> {
         ))
     }
 
-    /// Rule 43: migrates the snapshot at the pause. An earlier process may have approved its own
-    /// result, so that is never replaced.
+    /// Rule 43: migrates the snapshot at the pause. An existing result is never replaced, because
+    /// an earlier sidecar process may have approved it.
     async fn load(&mut self, source: &Arc<Snapshots>, pause: &Pause) -> Result<Digest, String> {
         let own = self.rebuilder.snapshots();
         if let Some(digest) = own.digest_at(pause.sequence) {
@@ -337,7 +339,8 @@ impl<'a> Candidate<'a> {
         Ok(())
     }
 
-    /// `migration` is the agreed time at which the app finds a snapshot of the old version.
+    /// Uploads a snapshot, and retries if the upload is interrupted. For a snapshot of the old
+    /// version, `migration` is the agreed time that the app sees while loading it.
     async fn upload(
         &mut self,
         store: &Arc<Snapshots>,
@@ -363,7 +366,7 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// Fails if the app keeps exiting before it is healthy.
+    /// Waits until the app is healthy. Fails if it keeps exiting before that.
     async fn wait_until_up(&self) -> Result<Instance, String> {
         let instances = self.app.instances();
         let crashes = async {

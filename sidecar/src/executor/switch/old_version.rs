@@ -1,4 +1,5 @@
-//! The service's version hands over its state: once for the trial, and once at the pause.
+//! The old app version's part in a switch: it hands over its state once for the trial, and again at
+//! the pause.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,11 +24,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// How often the files of a running app are read before their changes count as a failure.
 const EXPORT_ATTEMPTS: usize = 3;
 
-/// `None` if the app is not ready yet.
+/// The result of a handover, or `None` if the app is not ready for it yet.
 type Given = Option<Result<Reached, String>>;
 
 impl Executor {
-    /// Does the work of the current role, unless it is done.
+    /// Hands over the app's state if the current role asks for that and it has not been done yet.
+    /// Outside a switch, cleans up after earlier versions instead.
     pub(in crate::executor) async fn hand_over_if_asked(&mut self) {
         let Some(switching) = &self.switching else {
             return;
@@ -133,7 +135,8 @@ impl Executor {
         let current = self.rebuilder.up_to_date(&self.app);
         let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
         let point = self.point(pause.sequence, pause.ordinal, pause.time);
-        // This is no restart point of the log, so the old version continues only by a rebuild.
+        // The pause is not a restart point in the log, so the old version can continue only after a
+        // rebuild.
         if !self.rebuilder.stop_app(&mut self.app, point).await {
             return None;
         }
@@ -159,7 +162,8 @@ impl Executor {
         switch: &Switch,
         point: RestartPoint,
     ) -> Result<Reached, String> {
-        // Rule 95: in a pod the base is adopted data, which a version that purges does not get.
+        // Rule 95: in a pod, the base is adopted data, which the version after a purge does not
+        // get. The snapshot must then contain all files.
         let is_in_pod = self
             .switching
             .as_ref()

@@ -1,4 +1,5 @@
-//! What the members of a `Directory` service send each other. Releases exchange its encoding.
+//! The report that the members of a `Directory` service send each other about restart points and
+//! kept files. Its encoding must stay compatible between releases.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,33 +14,34 @@ use super::skipped::MAX_RUNS;
 use crate::message::point_request::Signed;
 use crate::storage::conduct::seat;
 
-/// How long a stance counts, since its sender may have stopped.
+/// How long a report is valid. Reports expire because their sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);
 
-/// A member's [`Report`], with its signature and with what is needed to fetch its kept files.
+/// A member's [`Report`] as it is sent: with its statement signed, and with what peers need to
+/// fetch its kept files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct PointReport {
     pub(crate) app: Condition,
-    /// The last call of its newest snapshot, and the digest.
+    /// The last call and the digest of the member's newest snapshot.
     pub(crate) newest: Option<(u64, Digest)>,
     pub(crate) stop: Option<Stop>,
     pub(crate) skips: SkipReport,
     pub(crate) signed: Option<Signed>,
-    /// Its kept files, and the first acknowledged write that they lack.
+    /// The member's kept files, and the first acknowledged write that they lack.
     pub(crate) kept: Option<(Kept, Option<u64>)>,
 }
 
-/// The stances of the other members.
+/// The latest point reports of the other members.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Peers {
-    /// Absent while no state transfer serves this store.
+    /// This replica's place in its configuration; `None` until a state transfer uses this store.
     pub(super) seat: Option<Seat>,
     reports: BTreeMap<ReplicaId, (PointReport, Instant)>,
 }
 
 impl PointReport {
-    /// Whether it asks nothing of the others. Members exchange stances only while one does, so those
-    /// of earlier releases rarely get any.
+    /// Whether the report needs no reaction from the other members. Members exchange reports only
+    /// while one of them is not idle, so sidecars of earlier releases rarely receive any.
     pub(crate) fn is_idle(&self) -> bool {
         matches!(self.app, Condition::Starting | Condition::Serving)
             && self.stop.is_none()
@@ -48,7 +50,8 @@ impl PointReport {
             && self.skips.skipped.is_empty()
     }
 
-    /// Whether it is within the limits, and signed by its sender.
+    /// Whether the report is within the size limits, and its statement, if any, is signed by
+    /// `sender`.
     pub(crate) fn is_valid(&self, sender: ReplicaId, of: &Membership) -> bool {
         let is_copy = |it: &Kept| it.summary.is_copy() && it.summary.is_valid();
         self.skips.skipped.len() <= MAX_RUNS
@@ -71,7 +74,7 @@ impl PointReport {
 }
 
 impl Peers {
-    /// Nobody has said anything in this configuration yet.
+    /// Creates the empty set of reports for a new configuration.
     pub(crate) fn of(members: &Membership, replica: ReplicaId) -> Self {
         Self {
             seat: Some(seat(members, replica)),
@@ -83,7 +86,7 @@ impl Peers {
         self.reports.insert(member, (report, Instant::now()));
     }
 
-    /// The stances that still count.
+    /// The reports that have not expired.
     pub(crate) fn all(&self) -> impl Iterator<Item = (ReplicaId, &PointReport)> {
         let recent = self.reports.iter();
         let recent = recent.filter(|(_, (_, at))| at.elapsed() < LIFETIME);

@@ -1,7 +1,8 @@
 //! Holds the replica's [`Member`], which makes all decisions about a `Directory` app.
 //!
-//! The executor performs its steps on the app and its files. One task performs its duties and
-//! publishes its [`PointReport`], which the state transfer exchanges with the peers.
+//! The executor performs the member's steps on the app and its files. A separate task performs the
+//! member's duties and publishes its [`PointReport`], which the state transfer exchanges with the
+//! peers.
 
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -13,11 +14,12 @@ use tokio::sync::watch;
 use super::{DirectorySnapshots, Peers, PointReport};
 use crate::runtime::tasks::lock;
 
-/// The board of one replica.
+/// One replica's [`Member`] and point reports, shared by the executor, the state transfer and the
+/// member's task.
 #[derive(Default)]
 pub(crate) struct PointState {
     member: Mutex<Member>,
-    /// The time up to which the member has been told.
+    /// The time up to which the member has received [`Event::Elapsed`].
     told_until: Mutex<Option<Instant>>,
     /// Changes when the member may have something else to report.
     pub(crate) news: watch::Sender<()>,
@@ -37,7 +39,8 @@ impl PointState {
         member
     }
 
-    /// The last call changes with every batch, and wakes nobody.
+    /// Passes an event to the member and notifies `news`. An event that only advances the last call
+    /// notifies nobody, because every batch causes one.
     pub(crate) fn tell(&self, event: Event) {
         let mut member = self.member();
         let is_routine = matches!(event, Event::Ordered(point, _) if point == member.last_point());
@@ -57,8 +60,8 @@ impl PointState {
 }
 
 impl DirectorySnapshots {
-    /// What the store and the peers' stances tell the member. The ledger, the app's health and the
-    /// administrator's orders are left to the caller.
+    /// The member's view of the store and of the peers' point reports. The caller adds the ledger,
+    /// the app's health and the administrator's orders.
     pub(crate) fn view(&self) -> View {
         let mut view = View::default();
         {
@@ -68,7 +71,8 @@ impl DirectorySnapshots {
         }
         view.certified = self.certified_ordinal();
         view.skips.restarted = self.newest().map_or(0, |it| it.ordinal);
-        // In this order, a point that is skipped meanwhile is not missed.
+        // Read the support before the skipped points, so that a point that is skipped meanwhile is
+        // not missed.
         view.skips.supports = self.gave_up_at();
         let runs = |it: &std::ops::RangeInclusive<u64>| (*it.start(), *it.end());
         view.skips.skipped = self.skipped_points().runs().iter().map(runs).collect();

@@ -1,5 +1,5 @@
 //! One correct member's app and disk. It only performs steps: the production [`Conduct`] and
-//! [`Holdings`] decide on them, and [`Member`] wishes for restart points.
+//! [`Holdings`] decide on them, and [`Member`] votes for restart points.
 
 mod files;
 

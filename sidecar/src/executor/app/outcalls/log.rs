@@ -111,7 +111,7 @@ async fn decided(
     outcall: Outcall,
 ) -> Result<Option<Vec<Request>>, Lost> {
     let sequence = outcall.sequence();
-    // In this order: a record is in the ledger before it leaves the board.
+    // In this order: a record is in the ledger before it leaves the exchange.
     let known = match exchange.known(sequence) {
         Known::Record(record) => return Ok(Some(vec![record])),
         Known::Committed => Some(Vec::new()),

@@ -1,4 +1,4 @@
-//! A `Directory` member's snapshots: it takes, counts, fetches and restores them, and wishes for more.
+//! A `Directory` member's snapshots: it takes, counts, fetches and restores them, and votes for more.
 
 use byzantine_consensus::Digest;
 use byzantine_recovery::differences::{Choice, Event, Holding, Holdings};
