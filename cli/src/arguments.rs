@@ -15,7 +15,7 @@ use clap_complete::Shell;
 
 #[cfg(target_os = "linux")]
 use crate::commands::audit::AuditArguments;
-use crate::commands::backup::{BackupArguments, RestoreArguments};
+use crate::commands::backup::BackupArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::bench::BenchArguments;
 use crate::commands::call::CallArguments;
@@ -39,6 +39,7 @@ use crate::commands::recover::RecoverArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::relay::RelayArguments;
 use crate::commands::replace::ReplaceArguments;
+use crate::commands::restore::RestoreArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::run::{RunArguments, SidecarArguments};
 use crate::commands::snapshot::SnapshotArguments;

@@ -26,6 +26,7 @@ pub(crate) mod recover;
 #[cfg(target_os = "linux")]
 pub(crate) mod relay;
 pub(crate) mod replace;
+pub(crate) mod restore;
 #[cfg(target_os = "linux")]
 pub(crate) mod run;
 pub(crate) mod snapshot;

@@ -3,3 +3,4 @@
 pub(crate) mod cluster;
 pub(crate) mod kubectl;
 pub(crate) mod operation;
+pub(crate) mod volumes;

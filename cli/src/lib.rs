@@ -35,7 +35,7 @@ use crate::commands::{
 };
 use crate::commands::{
     backup, call, check, evidence, exec, keygen, online_backup, policy, proxy, purge, recover,
-    replace, snapshot, status, verify, void,
+    replace, restore, snapshot, status, verify, void,
 };
 use crate::error::CliError;
 use crate::kubernetes::kubectl;
@@ -99,8 +99,8 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::VerifyBackup(arguments) => block_on(verify_backup::execute(arguments)),
         #[cfg(target_os = "linux")]
         Command::Export(arguments) => block_on(export::execute(arguments)),
-        Command::Backup(arguments) => block_on(backup::backup(arguments)),
-        Command::Restore(arguments) => block_on(backup::restore(arguments)),
+        Command::Backup(arguments) => block_on(backup::execute(arguments)),
+        Command::Restore(arguments) => block_on(restore::execute(arguments)),
         Command::Completions(arguments) => {
             let mut script = Vec::new();
             let shell = arguments.shell;

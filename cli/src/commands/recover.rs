@@ -1,11 +1,13 @@
 //! `byz recover`: a new epoch from the survivors of a lost quorum, or with `--from-files`, the same
 //! epoch from the files that the apps had.
 
+mod consent;
 #[cfg(target_os = "linux")]
 mod destination;
 mod from_files;
 #[cfg(target_os = "linux")]
 mod host;
+mod kubernetes;
 #[cfg(target_os = "linux")]
 mod local;
 #[cfg(target_os = "linux")]
@@ -18,13 +20,14 @@ use std::process::ExitCode;
 use clap::{ArgGroup, Args};
 
 use crate::client::epochs::acceptance;
-use crate::commands::backup::recovery::{Consent, Task, recover_from_survivors};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::resource_name_or;
 use crate::output;
 use crate::service::target::pod_words;
+use consent::Consent;
 use from_files::FromFilesArguments;
+use kubernetes::{Task, recover_from_survivors};
 
 /// Arguments of `byz recover`.
 #[derive(Debug, Args)]

@@ -6,12 +6,13 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use serde_json::Value;
 
-use super::catalog::Replica;
-use super::{SERVICE_LABEL, failure};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
-    Kubectl, KubectlError, REPLICA_LABEL, has_condition, items, mounts, name_of,
+    Kubectl, KubectlError, REPLICA_LABEL, SERVICE_LABEL, failure, items, mounts, name_of,
 };
+use crate::kubernetes::volumes::catalog::Replica;
+use crate::kubernetes::volumes::objects::{has_ended, is_going};
+use crate::kubernetes::volumes::placement::{barrier, dead_node, volume_of};
 
 /// How long a node may take to run a program in a pod.
 const EXEC_TIMEOUT: Duration = Duration::from_secs(20);
@@ -86,11 +87,6 @@ impl Pods {
     }
 }
 
-pub(super) fn has_ended(pod: &Value) -> bool {
-    let phase = &pod["status"]["phase"];
-    phase == "Succeeded" || phase == "Failed"
-}
-
 fn check_pod(
     pod: &Value,
     nodes: &[&Value],
@@ -121,46 +117,6 @@ fn check_pod(
     Ok(())
 }
 
-/// A pod's node, if that is not ready.
-pub(super) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str> {
-    let is_down = |node: &&str| {
-        nodes
-            .iter()
-            .any(|it| name_of(it) == *node && !has_condition(it, "Ready"))
-    };
-    pod["spec"]["nodeName"].as_str().filter(is_down)
-}
-
-/// The one in a list of volumes that is bound to a claim.
-pub(super) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) -> Option<&'a Value> {
-    items(&volumes["items"]).find(|volume| {
-        let bound = &volume["spec"]["claimRef"];
-        bound["name"] == claim
-            && bound["namespace"] == namespace
-            && volume["status"]["phase"] == "Bound"
-    })
-}
-
-/// Why no new pod could mount a volume. One on a node's own disk needs that node to take new pods.
-pub(super) fn barrier(volume: &Value, nodes: &[&Value], tolerations: &Value) -> Option<String> {
-    let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
-    if !terms.is_array() || nodes.is_empty() {
-        return None;
-    }
-    let mut why = "no node of the cluster can mount it".to_owned();
-    for node in nodes
-        .iter()
-        .filter(|node| items(terms).any(|it| may_select(it, node)))
-    {
-        let taints = items(&node["spec"]["taints"]);
-        let mut taints = taints.filter(|it| it["effect"] != "PreferNoSchedule");
-        let barring = taints.find(|taint| !items(tolerations).any(|it| tolerates(it, taint)));
-        let key = barring?["key"].as_str()?;
-        why = format!("its node {} has the taint {key}", name_of(node));
-    }
-    Some(why)
-}
-
 /// Kubernetes reports a dead node as ready for most of a minute. Other failures, such as that of
 /// a sidecar that crashes, do not hinder a backup.
 async fn check_exec(kubectl: &Kubectl, pod: &Value) -> Result<(), CliError> {
@@ -180,25 +136,4 @@ async fn check_exec(kubectl: &Kubectl, pod: &Value) -> Result<(), CliError> {
         return Err(failure(why, BRING_BACK));
     }
     Ok(())
-}
-
-/// Volumes select their nodes with `In`. Any other requirement is taken as met.
-fn may_select(term: &Value, node: &Value) -> bool {
-    let mut required = items(&term["matchExpressions"]).filter(|it| it["operator"] == "In");
-    required.all(|it| {
-        let label = &node["metadata"]["labels"][it["key"].as_str().unwrap_or_default()];
-        items(&it["values"]).any(|value| value == label)
-    })
-}
-
-fn tolerates(toleration: &Value, taint: &Value) -> bool {
-    let text = |object: &Value, field| object[field].as_str().unwrap_or_default().to_owned();
-    let covers = |field| [String::new(), text(taint, field)].contains(&text(toleration, field));
-    let has_value =
-        toleration["operator"] == "Exists" || text(toleration, "value") == text(taint, "value");
-    covers("key") && covers("effect") && has_value
-}
-
-pub(super) fn is_going(object: &Value) -> bool {
-    object["metadata"]["deletionTimestamp"].is_string()
 }

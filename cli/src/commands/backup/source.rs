@@ -1,29 +1,15 @@
 //! What a backup takes from the API server.
 
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
-use super::catalog::{Replica, Role, Volume};
-use super::placement::allow_avoided_node;
 use super::preflight::Pods;
-use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, items, name_of};
-
-/// The operator's record on a ledger claim, from which it resumes the service.
-pub(super) const RECORD: &str = "byzantine.dev/record";
-
-/// The fields of a pod's spec that decide its node, its user and its access to images.
-pub(super) const POD_FIELDS: [&str; 9] = [
-    "securityContext",
-    "serviceAccountName",
-    "imagePullSecrets",
-    "nodeSelector",
-    "affinity",
-    "tolerations",
-    "topologySpreadConstraints",
-    "priorityClassName",
-    "runtimeClassName",
-];
+use crate::kubernetes::kubectl::{
+    Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, failure, items, name_of,
+};
+use crate::kubernetes::volumes::catalog::{Replica, Role, Volume};
+use crate::kubernetes::volumes::objects::{POD_FIELDS, RECORD, newest_revision, only, portable};
+use crate::kubernetes::volumes::placement::allow_avoided_node;
 
 /// A service that can be backed up.
 pub(super) struct Source {
@@ -185,31 +171,4 @@ fn replica(
         resources: sidecar["resources"].clone(),
         volumes,
     })
-}
-
-/// What a replica is assigned to run.
-pub(super) fn newest_revision(revisions: &[Value], ordinal: u64) -> Option<&Value> {
-    let label = json!(ordinal.to_string());
-    let own = revisions.iter();
-    let own = own.filter(|it| it["metadata"]["labels"][REPLICA_LABEL] == label);
-    // Those of the StatefulSet have the same labels.
-    let own = own.filter(|it| it["data"]["template"].is_object());
-    Some(&own.max_by_key(|it| it["revision"].as_i64())?["data"])
-}
-
-/// An object with these fields, and without what ties it to its cluster, namespace or owner.
-pub(super) fn portable(object: &Value, fields: &[&str]) -> Value {
-    let mut kept = only(object, &[&["apiVersion", "kind"], fields].concat());
-    kept["metadata"] = only(&object["metadata"], &["name", "labels", "annotations"]);
-    let annotations = kept["metadata"].get_mut("annotations");
-    if let Some(annotations) = annotations.and_then(Value::as_object_mut) {
-        annotations.retain(|key, _| key != STOPPED && !key.contains("kubernetes.io/"));
-    }
-    kept
-}
-
-pub(super) fn only(object: &Value, fields: &[&str]) -> Value {
-    let found = fields.iter();
-    let found = found.filter_map(|it| Some(((*it).to_owned(), object.get(it)?.clone())));
-    Value::Object(found.collect::<Map<_, _>>())
 }

@@ -5,10 +5,10 @@ use byzantine_status::BackupRequest;
 use clap::Args;
 use serde_json::Value;
 
-use crate::commands::backup::recovery::{BLUEPRINT_FILE, Blueprint};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::pods;
 use crate::kubernetes::kubectl::{RESOURCE, SERVICE_LABEL, failure, items};
+use crate::kubernetes::volumes::blueprint::{BLUEPRINT_FILE, Blueprint};
 use crate::output;
 use crate::service::backup_socket::{Place, Replica};
 use crate::service::target::ServiceArguments;

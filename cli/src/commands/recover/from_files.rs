@@ -18,8 +18,8 @@ use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Status};
 use clap::Args;
 
 use super::RecoverArguments;
+use super::consent::Consent;
 use crate::client::input::parse_digest;
-use crate::commands::backup::recovery::Consent;
 use crate::error::CliError;
 use crate::files::paths::ReplicaDirectory;
 use crate::kubernetes::kubectl::failure;

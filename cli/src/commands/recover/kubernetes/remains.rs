@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::super::copy_pods::COPY_LABEL;
-use super::super::preflight::{self, has_ended};
-use super::super::secrets;
 use super::Task;
-use super::blueprint::{AppVolume, Blueprint, INCARNATION, ledger_claim, wanted_incarnation};
 use super::workshop::Layout;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     REPLICA_LABEL, SERVICE_LABEL, STOPPED, admitted_incarnation, failure, has_condition, items,
     mounts, name_of,
 };
+use crate::kubernetes::volumes::blueprint::{
+    AppVolume, Blueprint, INCARNATION, ledger_claim, wanted_incarnation,
+};
+use crate::kubernetes::volumes::copy_pods::COPY_LABEL;
+use crate::kubernetes::volumes::objects::{has_ended, is_going};
+use crate::kubernetes::volumes::{placement, secrets};
 use crate::output;
 
 /// Which claims are read, and which are made. The replicas in `without` count as lost.
@@ -80,7 +82,7 @@ async fn app_volumes(
 ) -> Result<BTreeMap<usize, AppVolume>, CliError> {
     let is_bound = |name: &str| {
         let mut named = claims.iter().filter(|it| name_of(it) == name);
-        named.any(|it| it["status"]["phase"] == "Bound" && !preflight::is_going(it))
+        named.any(|it| it["status"]["phase"] == "Bound" && !is_going(it))
     };
     let volume = |(ordinal, ledger): (&usize, &String)| {
         let app = blueprint.templates()[*ordinal].app.clone()?;
@@ -109,7 +111,7 @@ pub(super) async fn remaining(
     let all = task.kubectl.get(&["persistentvolumeclaims"]).await?;
     let exists = |name: &str| {
         let mut named = items(&all["items"]).filter(|it| name_of(it) == name);
-        named.any(|it| it["status"]["phase"] == "Bound" && !preflight::is_going(it))
+        named.any(|it| it["status"]["phase"] == "Bound" && !is_going(it))
     };
     let new = layout.new_claims(task.name).into_iter().enumerate();
     let (new, gone): (BTreeMap<_, _>, _) = new.partition(|(_, it)| exists(it));
@@ -244,11 +246,11 @@ async fn barriers(
     let (nodes, pods): (Vec<_>, _) = (items(&nodes["items"]).collect(), replica_pods(task).await?);
     let barrier = |(ordinal, claim): (usize, String)| {
         let mut holders = pods.iter().filter(|(_, pod)| mounts(pod, &claim));
-        let down = holders.find_map(|(_, pod)| preflight::dead_node(pod, &nodes));
+        let down = holders.find_map(|(_, pod)| placement::dead_node(pod, &nodes));
         let down = down.map(|it| format!("its node {it} is not ready"));
         let tolerations = &blueprint.templates()[ordinal].pod["tolerations"];
-        let volume = preflight::volume_of(&volumes, kubectl.confirmed_namespace(), &claim);
-        let barred = volume.and_then(|it| preflight::barrier(it, &nodes, tolerations));
+        let volume = placement::volume_of(&volumes, kubectl.confirmed_namespace(), &claim);
+        let barred = volume.and_then(|it| placement::barrier(it, &nodes, tolerations));
         Some((ordinal, down.or(barred)?))
     };
     Ok(claims.into_iter().filter_map(barrier).collect())

@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::super::copy_pods::{COPY_LABEL, CopyPods, PROGRESS_BYTES};
-use super::super::exec::{Exec, RETRY};
-use super::super::placement::{allow_avoided_node, keep_to_architecture};
-use super::super::source::{POD_FIELDS, only};
 use super::Task;
-use super::blueprint::{AppVolume, Blueprint, ledger_claim};
 use super::scratch::Scratch;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{KubectlError, failure};
+use crate::kubernetes::volumes::blueprint::{AppVolume, Blueprint, ledger_claim};
+use crate::kubernetes::volumes::copy_pods::{COPY_LABEL, CopyPods, PROGRESS_BYTES};
+use crate::kubernetes::volumes::exec::{Exec, RETRY};
+use crate::kubernetes::volumes::objects::{POD_FIELDS, only};
+use crate::kubernetes::volumes::placement::{allow_avoided_node, keep_to_architecture};
 use crate::output;
 
 const CONTAINER: &str = "recovery";

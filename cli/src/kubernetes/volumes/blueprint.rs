@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::super::source::{POD_FIELDS, RECORD, newest_revision, only};
+use super::objects::{POD_FIELDS, RECORD, newest_revision, only};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     Kubectl, REPLICA_LABEL, SERVICE_LABEL, annotation, failure, incarnation_in, items, name_of,
@@ -15,10 +15,10 @@ use crate::kubernetes::kubectl::{
 pub(crate) const BLUEPRINT_FILE: &str = "replicas.json";
 
 /// On a ledger claim: the incarnation for which it was made.
-pub(super) const INCARNATION: &str = "byzantine.dev/incarnation";
+pub(crate) const INCARNATION: &str = "byzantine.dev/incarnation";
 
 /// Has the service's name on a new claim, until that is the service's.
-pub(super) const PENDING_LABEL: &str = "byzantine.dev/recovering";
+pub(crate) const PENDING_LABEL: &str = "byzantine.dev/recovering";
 
 /// Begins the keys under which the operator's pins have the digests of recoveries.
 const RECOVERY_PIN: &str = "recovery-";
@@ -34,25 +34,25 @@ pub(crate) struct Blueprint {
 /// What a pod needs to run where a replica would, and as its sidecar's user.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Template {
-    pub(super) labels: BTreeMap<String, String>,
-    pub(super) pod: Value,
-    pub(super) resources: Value,
-    pub(super) security_context: Value,
+pub(crate) struct Template {
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) pod: Value,
+    pub(crate) resources: Value,
+    pub(crate) security_context: Value,
     /// The text of the sidecar's configuration file.
-    pub(super) config: String,
+    pub(crate) config: String,
     /// Only a survivor has one, so a backup leaves it out.
     #[serde(skip)]
-    pub(super) app: Option<AppVolume>,
+    pub(crate) app: Option<AppVolume>,
 }
 
 /// The volume of a `Directory` app, as its sidecar mounts it.
 #[derive(Debug, Clone)]
-pub(super) struct AppVolume {
-    pub(super) claim: String,
-    pub(super) path: String,
+pub(crate) struct AppVolume {
+    pub(crate) claim: String,
+    pub(crate) path: String,
     /// The claim with the record of what this one holds.
-    pub(super) ledger: String,
+    pub(crate) ledger: String,
 }
 
 impl Blueprint {
@@ -78,7 +78,7 @@ impl Blueprint {
         })
     }
 
-    pub(super) const fn record(&self) -> &Value {
+    pub(crate) const fn record(&self) -> &Value {
         &self.record
     }
 
@@ -95,28 +95,28 @@ impl Blueprint {
         Err(failure(why, next))
     }
 
-    pub(super) fn templates(&self) -> &[Template] {
+    pub(crate) fn templates(&self) -> &[Template] {
         &self.replicas
     }
 
     /// The text of the membership of epoch 0.
-    pub(super) fn membership(&self) -> &str {
+    pub(crate) fn membership(&self) -> &str {
         self.record["epochs"]["0"].as_str().unwrap_or_default()
     }
 
     /// The number of the last configuration that the operator knew.
-    pub(super) fn configuration(&self) -> u64 {
+    pub(crate) fn configuration(&self) -> u64 {
         let number = &self.record["status"]["configuration"]["number"];
         number.as_u64().unwrap_or_default()
     }
 
     /// The incarnation of a replica's last volume that the operator knew.
-    pub(super) fn incarnation(&self, ordinal: usize) -> u64 {
+    pub(crate) fn incarnation(&self, ordinal: usize) -> u64 {
         incarnation_in(&self.record["status"]["members"], ordinal)
     }
 
     /// The digests of earlier recoveries.
-    pub(super) fn accepted(&self) -> Vec<String> {
+    pub(crate) fn accepted(&self) -> Vec<String> {
         let pins = self.record["pins"].as_object().into_iter().flatten();
         let recoveries = pins.filter(|(key, _)| key.starts_with(RECOVERY_PIN));
         let digests = recoveries.filter_map(|(_, digest)| digest.as_str());
@@ -124,14 +124,14 @@ impl Blueprint {
     }
 
     /// The record's text after a recovery with this digest.
-    pub(super) fn record_after(&self, digest: &str) -> String {
+    pub(crate) fn record_after(&self, digest: &str) -> String {
         let mut record = self.record.clone();
         record["pins"][pin(digest)] = json!(digest);
         record.to_string()
     }
 
     /// The ledger claim of a new incarnation, as the operator would make it.
-    pub(super) fn claim(&self, resource: &Value, ordinal: usize, incarnation: u64) -> Value {
+    pub(crate) fn claim(&self, resource: &Value, ordinal: usize, incarnation: u64) -> Value {
         let (name, ledger) = (name_of(resource), &resource["spec"]["storage"]["ledger"]);
         let mut labels = lasting_labels(name);
         labels[REPLICA_LABEL] = json!(ordinal.to_string());
@@ -191,12 +191,12 @@ impl AppVolume {
 }
 
 /// The key of a recovery among the pins, from which the operator tells joining replicas of it.
-pub(super) fn pin(digest: &str) -> String {
+pub(crate) fn pin(digest: &str) -> String {
     format!("{RECOVERY_PIN}{digest:.16}")
 }
 
 /// The labels of what may outlive the resource.
-pub(super) fn lasting_labels(service: &str) -> Value {
+pub(crate) fn lasting_labels(service: &str) -> Value {
     json!({
         "app.kubernetes.io/name": "byzantine",
         "app.kubernetes.io/managed-by": "byzantine-operator",
@@ -204,7 +204,7 @@ pub(super) fn lasting_labels(service: &str) -> Value {
     })
 }
 
-pub(super) fn ledger_claim(service: &str, ordinal: usize, incarnation: u64) -> String {
+pub(crate) fn ledger_claim(service: &str, ordinal: usize, incarnation: u64) -> String {
     match incarnation {
         0 | 1 => format!("{service}-{ordinal}-ledger"),
         later => format!("{service}-{ordinal}-ledger.i{later}"),
@@ -212,6 +212,6 @@ pub(super) fn ledger_claim(service: &str, ordinal: usize, incarnation: u64) -> S
 }
 
 /// The incarnation that a replica has in the spec.
-pub(super) fn wanted_incarnation(resource: &Value, ordinal: usize) -> u64 {
+pub(crate) fn wanted_incarnation(resource: &Value, ordinal: usize) -> u64 {
     incarnation_in(&resource["spec"]["overrides"], ordinal)
 }

@@ -9,25 +9,24 @@ use tokio::task::JoinSet;
 
 use super::catalog::{Checksum, Folder, Replica, Role, Volume, unwritable};
 use super::exec::{Exec, RETRY};
-use super::failure;
+use super::objects::RECORD;
 use super::placement::keep_to_architecture;
-use super::source::RECORD;
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, annotation, items, name_of, wait_for};
+use crate::kubernetes::kubectl::{Kubectl, annotation, failure, items, name_of, wait_for};
 use crate::output;
 
 /// Marks these pods, with the service's name.
-pub(super) const COPY_LABEL: &str = "byzantine.dev/copy";
+pub(crate) const COPY_LABEL: &str = "byzantine.dev/copy";
 
 const MOUNT: &str = "/volume";
 
 const CHUNK_BYTES: usize = 1 << 16;
 
 /// Progress is reported after each of these.
-pub(super) const PROGRESS_BYTES: u64 = 256 << 20;
+pub(crate) const PROGRESS_BYTES: u64 = 256 << 20;
 
 /// One pod for each replica, with one container for each volume.
-pub(super) struct CopyPods<'a> {
+pub(crate) struct CopyPods<'a> {
     kubectl: &'a Kubectl,
     service: &'a str,
     image: Option<&'a str>,
@@ -35,7 +34,7 @@ pub(super) struct CopyPods<'a> {
 }
 
 impl<'a> CopyPods<'a> {
-    pub(super) fn new(kubectl: &'a Kubectl, service: &'a str, image: Option<&'a str>) -> Self {
+    pub(crate) fn new(kubectl: &'a Kubectl, service: &'a str, image: Option<&'a str>) -> Self {
         Self {
             kubectl,
             service,
@@ -45,12 +44,12 @@ impl<'a> CopyPods<'a> {
     }
 
     /// Whether the user has named their image.
-    pub(super) fn has_own_image(&self) -> bool {
+    pub(crate) fn has_own_image(&self) -> bool {
         self.image.is_some()
     }
 
     /// Fails if another command has such pods.
-    pub(super) async fn check_unused(&self) -> Result<(), CliError> {
+    pub(crate) async fn check_unused(&self) -> Result<(), CliError> {
         let selector = format!("{COPY_LABEL}={}", self.service);
         let pods = self.kubectl.list("pods", &selector).await?;
         let Some(pod) = pods.first() else {
@@ -70,7 +69,7 @@ impl<'a> CopyPods<'a> {
 
     /// Starts them. Where they decide the nodes of new volumes, they need the replicas' labels, by
     /// which the scheduler spreads them.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         &mut self,
         replicas: &[Replica],
         spread: bool,
@@ -88,7 +87,7 @@ impl<'a> CopyPods<'a> {
     }
 
     /// Starts these pods, which must have [`COPY_LABEL`].
-    pub(super) async fn create(&mut self, pods: Vec<Value>) -> Result<(), CliError> {
+    pub(crate) async fn create(&mut self, pods: Vec<Value>) -> Result<(), CliError> {
         let (kubectl, selector) = (self.kubectl, &format!("{COPY_LABEL}={}", self.service));
         self.check_unused().await?;
         self.created = pods.iter().map(|it| name_of(it).to_owned()).collect();
@@ -100,7 +99,7 @@ impl<'a> CopyPods<'a> {
     }
 
     /// Deletes those that it has started, and waits until their volumes are free.
-    pub(super) async fn remove(&mut self) -> Result<(), CliError> {
+    pub(crate) async fn remove(&mut self) -> Result<(), CliError> {
         if self.created.is_empty() {
             return Ok(());
         }
@@ -112,7 +111,7 @@ impl<'a> CopyPods<'a> {
     }
 
     /// Copies all volumes at once, in the direction that `copy` has.
-    pub(super) async fn copy<F>(
+    pub(crate) async fn copy<F>(
         &self,
         replicas: &[Replica],
         folder: &Folder,
@@ -219,17 +218,17 @@ fn obstacle(pods: &[Value], created: &[Value]) -> Result<Option<String>, CliErro
 }
 
 /// The connection between one volume and its file.
-pub(super) struct Stream {
+pub(crate) struct Stream {
     kubectl: Kubectl,
     pod: String,
     role: Role,
     folder: Folder,
-    pub(super) file: String,
+    pub(crate) file: String,
 }
 
 impl Stream {
     /// From the volume to the file.
-    pub(super) async fn export(self) -> Result<Checksum, CliError> {
+    pub(crate) async fn export(self) -> Result<Checksum, CliError> {
         let mut child = self.exec(&["volume", "export", MOUNT], false).await?;
         let mut source = child.stdout.take().expect("it is piped");
         let mut file = tokio::fs::File::from_std(self.folder.new_file(&self.file)?);
@@ -254,7 +253,7 @@ impl Stream {
     }
 
     /// From the file to the volume. The pod checks what it receives.
-    pub(super) async fn import(self, checksum: Checksum) -> Result<Checksum, CliError> {
+    pub(crate) async fn import(self, checksum: Checksum) -> Result<Checksum, CliError> {
         let length = format!("--bytes={}", checksum.bytes);
         let digest = format!("--sha256={}", checksum.sha256);
         let words = ["volume", "import", MOUNT, &length, &digest];

@@ -21,27 +21,27 @@ const FRAME_BYTES: usize = 1 << 16;
 const CLOSING_LIMIT: Duration = Duration::from_secs(5);
 
 /// The next step after a stream has lost its end.
-pub(super) const RETRY: &str = "check the connection to the cluster, and retry; over a slow link, \
+pub(crate) const RETRY: &str = "check the connection to the cluster, and retry; over a slow link, \
      name the sidecar image of this release with --image";
 
 /// A running subcommand. Dropping it ends its `kubectl`.
-pub(super) struct Exec {
-    pub(super) stdin: Option<Box<dyn AsyncWrite + Send + Unpin>>,
-    pub(super) stdout: Option<Box<dyn AsyncRead + Send + Unpin>>,
+pub(crate) struct Exec {
+    pub(crate) stdin: Option<Box<dyn AsyncWrite + Send + Unpin>>,
+    pub(crate) stdout: Option<Box<dyn AsyncRead + Send + Unpin>>,
     /// One task, which returns standard error.
     ending: JoinSet<Result<Vec<u8>, KubectlError>>,
 }
 
 /// What a successful subcommand has printed.
-pub(super) struct Printed {
-    pub(super) stdout: Vec<u8>,
-    pub(super) stderr: Vec<u8>,
+pub(crate) struct Printed {
+    pub(crate) stdout: Vec<u8>,
+    pub(crate) stderr: Vec<u8>,
 }
 
 impl Exec {
     /// The container is always named, because a mesh may have put its own first.
     /// `reads` says whether the subcommand has an input.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         kubectl: &Kubectl,
         pod: &str,
         container: &str,
@@ -77,7 +77,7 @@ impl Exec {
     }
 
     /// Waits for its end, which must be a success.
-    pub(super) async fn finish(mut self) -> Result<Printed, KubectlError> {
+    pub(crate) async fn finish(mut self) -> Result<Printed, KubectlError> {
         drop(self.stdin);
         let mut stdout = Vec::new();
         if let Some(mut rest) = self.stdout {

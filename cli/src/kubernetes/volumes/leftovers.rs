@@ -4,12 +4,13 @@
 use serde_json::Value;
 
 use super::catalog::{Catalog, SECRET_FILE};
-use super::source::RECORD;
-use super::{RESOURCE, SERVICE_LABEL, failure};
+use super::objects::RECORD;
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, annotation, has_condition, name_of};
+use crate::kubernetes::kubectl::{
+    Kubectl, RESOURCE, SERVICE_LABEL, annotation, failure, has_condition, name_of,
+};
 
-pub(super) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<(), CliError> {
+pub(crate) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<(), CliError> {
     let (name, namespace) = (catalog.name.as_str(), kubectl.confirmed_namespace());
     // The user may lack the right to read namespaces.
     if let Ok(Value::Null) = kubectl.get(&["namespace", namespace]).await {
@@ -76,7 +77,7 @@ fn is_of_backup(resource: &Value, others: &[Value], genesis: &str) -> Option<boo
 }
 
 /// An object as `KIND/NAME`.
-pub(super) fn reference(object: &Value) -> String {
+pub(crate) fn reference(object: &Value) -> String {
     let kind = object["kind"].as_str().unwrap_or_default();
     format!("{}/{}", kind.to_lowercase(), name_of(object))
 }

@@ -12,19 +12,18 @@ use byzantine_sidecar::backup::{Unpacked, pack};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::super::catalog::{Catalog, Checksum, FORMAT, LATER_SECRET_PREFIX};
-use super::super::leftovers::check_empty;
-use super::super::original::Original;
-use super::super::restore::{RESTORING, Restore, relocated};
-use super::super::secret_owner;
-use super::super::source::{RECORD, portable};
-use super::blueprint::{self, BLUEPRINT_FILE, Blueprint};
 use super::scratch::Scratch;
 use super::workshop::{Layout, Workshop, cut_short};
 use super::{Recovered, Task};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::kubernetes::kubectl::{STOPPED, failure, items, name_of};
+use crate::kubernetes::volumes::blueprint::{self, BLUEPRINT_FILE, Blueprint};
+use crate::kubernetes::volumes::catalog::{Catalog, Checksum, FORMAT, LATER_SECRET_PREFIX};
+use crate::kubernetes::volumes::leftovers::check_empty;
+use crate::kubernetes::volumes::objects::{RECORD, portable, secret_owner};
+use crate::kubernetes::volumes::original::Original;
+use crate::kubernetes::volumes::restore::{RESTORING, Restore, relocated};
 use crate::output;
 use crate::signals::Interruptions;
 

@@ -8,24 +8,24 @@ use crate::output::prompt;
 
 /// What the user has consented to beforehand.
 #[derive(Debug, Clone, Copy, Args)]
-pub(crate) struct Consent {
+pub(super) struct Consent {
     /// Do not ask, if no acknowledged request can be lost
     #[arg(short, long)]
-    pub(crate) yes: bool,
+    pub(super) yes: bool,
     /// Do not ask, even if acknowledged requests may be lost
     #[arg(long)]
-    pub(crate) accept_loss: bool,
+    pub(super) accept_loss: bool,
 }
 
 impl Consent {
     /// Whether `--accept-loss` was given.
     #[cfg(target_os = "linux")]
-    pub(crate) const fn accepts_loss(self) -> bool {
+    pub(super) const fn accepts_loss(self) -> bool {
         self.accept_loss
     }
 
     /// Asks on the terminal, unless the options cover the plan.
-    pub(crate) fn check(self, may_lose: bool) -> Result<(), CliError> {
+    pub(super) fn check(self, may_lose: bool) -> Result<(), CliError> {
         let is_given = self.accept_loss || (self.yes && !may_lose);
         let question = "Begin the new epoch? Survivors lose their old keys.";
         if is_given || (!self.yes && prompt::confirm(question, None) == Some(true)) {
@@ -41,7 +41,7 @@ impl Consent {
 
     /// Like `check`, for a command that has to notice an interruption while it waits for the
     /// answer.
-    pub(crate) async fn obtain(self, may_lose: bool) -> Result<(), CliError> {
+    pub(super) async fn obtain(self, may_lose: bool) -> Result<(), CliError> {
         let (sender, answer) = tokio::sync::oneshot::channel();
         // The runtime would wait for a blocking task at its end.
         std::thread::spawn(move || sender.send(self.check(may_lose)));

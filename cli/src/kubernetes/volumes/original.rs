@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::catalog::Catalog;
-use super::save::{BACKUP_MARK, activity};
-use super::source::RECORD;
-use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
+use super::objects::{BACKUP_MARK, RECORD, activity};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, annotation, items, name_of};
+use crate::kubernetes::kubectl::{
+    Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, annotation, failure, items, name_of,
+};
 use crate::output;
 
 const CLAIMS: &str = "persistentvolumeclaims";
@@ -23,12 +23,12 @@ const MOVED_MARK: &str = "moved to ";
 const STOP_SLACK: Duration = Duration::from_mins(10);
 
 /// The ledger claims of an original that was stopped for a move.
-pub(super) struct Original(Vec<Value>);
+pub(crate) struct Original(Vec<Value>);
 
 impl Original {
     /// Fails if the original runs, or could start without anybody intending it, or if the
     /// restore would be a rollback that was not accepted.
-    pub(super) async fn check(
+    pub(crate) async fn check(
         kubectl: &Kubectl,
         catalog: &Catalog,
         accept_rollback: bool,
@@ -95,7 +95,7 @@ impl Original {
     }
 
     /// Keeps the original stopped even if its resource is deleted and applied again.
-    pub(super) async fn retire(&self, kubectl: &Kubectl) -> Result<(), CliError> {
+    pub(crate) async fn retire(&self, kubectl: &Kubectl) -> Result<(), CliError> {
         let mark = format!("{STOPPED}={MOVED_MARK}{}", kubectl.confirmed_namespace());
         for claim in &self.0 {
             let there = kubectl.within(namespace_of(claim));
@@ -106,7 +106,7 @@ impl Original {
     }
 
     /// Removes the marks that `retire` has set, and none that another restore has.
-    pub(super) async fn reinstate(&self, kubectl: &Kubectl) -> Result<(), CliError> {
+    pub(crate) async fn reinstate(&self, kubectl: &Kubectl) -> Result<(), CliError> {
         let (mark, removal) = (
             format!("{MOVED_MARK}{}", kubectl.confirmed_namespace()),
             format!("{STOPPED}-"),

@@ -10,20 +10,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::failure;
 use crate::error::CliError;
-use crate::files::write_error;
-use crate::{files, output};
+use crate::files::{self, write_error};
+use crate::kubernetes::kubectl::failure;
+use crate::output;
 
-pub(super) const FORMAT: &str = "byzantine-backup/1";
+pub(crate) const FORMAT: &str = "byzantine-backup/1";
 
 const CATALOG: &str = "backup.json";
 
 /// The resource. It has no digest, so that storage classes and images can be edited.
-pub(super) const RESOURCE_FILE: &str = "resource.json";
-pub(super) const SECRET_FILE: &str = "secret.json";
-pub(super) const LATER_SECRET_PREFIX: &str = "secret-";
-pub(super) const POLICY_FILE: &str = "policy";
+pub(crate) const RESOURCE_FILE: &str = "resource.json";
+pub(crate) const SECRET_FILE: &str = "secret.json";
+pub(crate) const LATER_SECRET_PREFIX: &str = "secret-";
+pub(crate) const POLICY_FILE: &str = "policy";
 
 /// The largest JSON file of a backup.
 const MAX_JSON_BYTES: u64 = 16 << 20;
@@ -31,30 +31,30 @@ const MAX_JSON_BYTES: u64 = 16 << 20;
 /// What a backup holds.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Catalog {
-    pub(super) format: String,
-    pub(super) name: String,
-    pub(super) namespace: String,
+pub(crate) struct Catalog {
+    pub(crate) format: String,
+    pub(crate) name: String,
+    pub(crate) namespace: String,
     /// When the volumes were copied.
-    pub(super) time: String,
+    pub(crate) time: String,
     /// Whether the service was started again afterwards.
-    pub(super) continued: bool,
+    pub(crate) continued: bool,
     /// The annotation of a service that stayed stopped. It is unique to that stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) stop_mark: Option<String>,
+    pub(crate) stop_mark: Option<String>,
     /// The digest of the first membership, which identifies the service.
-    pub(super) genesis: String,
+    pub(crate) genesis: String,
     /// The text of the configuration, if the sidecars report one.
-    pub(super) configuration: Option<String>,
+    pub(crate) configuration: Option<String>,
     /// `ConfigMap`s of the service that the operator cannot create again.
-    pub(super) config_maps: Vec<Value>,
-    pub(super) replicas: Vec<Replica>,
-    pub(super) files: BTreeMap<String, Checksum>,
+    pub(crate) config_maps: Vec<Value>,
+    pub(crate) replicas: Vec<Replica>,
+    pub(crate) files: BTreeMap<String, Checksum>,
 }
 
 impl Catalog {
     /// The files of the Secrets that rotations have created, each with the name of its Secret.
-    pub(super) fn later_secrets(&self) -> impl Iterator<Item = (&str, String)> {
+    pub(crate) fn later_secrets(&self) -> impl Iterator<Item = (&str, String)> {
         self.files.keys().filter_map(|file| {
             let end = file.strip_prefix(LATER_SECRET_PREFIX)?;
             let end = end.strip_suffix(".json")?;
@@ -67,59 +67,59 @@ impl Catalog {
 /// A replica's volumes, and what a pod needs to mount them as the replica does.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Replica {
-    pub(super) ordinal: u64,
-    pub(super) labels: Value,
+pub(crate) struct Replica {
+    pub(crate) ordinal: u64,
+    pub(crate) labels: Value,
     /// The fields of the pod's spec that decide its node and its user.
-    pub(super) pod: Value,
-    pub(super) image: String,
-    pub(super) resources: Value,
-    pub(super) volumes: Vec<Volume>,
+    pub(crate) pod: Value,
+    pub(crate) image: String,
+    pub(crate) resources: Value,
+    pub(crate) volumes: Vec<Volume>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Volume {
-    pub(super) role: Role,
-    pub(super) claim: Value,
+pub(crate) struct Volume {
+    pub(crate) role: Role,
+    pub(crate) claim: Value,
     /// The security context of the container that owns the files.
-    pub(super) security_context: Value,
+    pub(crate) security_context: Value,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Role {
+pub(crate) enum Role {
     Ledger,
     App,
 }
 
 impl Role {
     /// The name of the volume in a replica's pod, and in `spec.storage`.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Ledger => "ledger",
             Self::App => "app",
         }
     }
 
-    pub(super) fn file(self, ordinal: u64) -> String {
+    pub(crate) fn file(self, ordinal: u64) -> String {
         format!("replica-{ordinal}-{}.tar", self.name())
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Checksum {
-    pub(super) bytes: u64,
-    pub(super) sha256: String,
+pub(crate) struct Checksum {
+    pub(crate) bytes: u64,
+    pub(crate) sha256: String,
 }
 
 /// The directory.
 #[derive(Debug, Clone)]
-pub(super) struct Folder(PathBuf);
+pub(crate) struct Folder(PathBuf);
 
 impl Folder {
     /// Creates one that only its owner can read. On Windows it has the rights of its parent.
-    pub(super) fn create(path: &Path) -> Result<Self, CliError> {
+    pub(crate) fn create(path: &Path) -> Result<Self, CliError> {
         let builder = &mut fs::DirBuilder::new();
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
@@ -134,7 +134,7 @@ impl Folder {
     }
 
     /// Opens a backup, and checks that all its files are intact.
-    pub(super) fn open(path: &Path) -> Result<(Self, Catalog), CliError> {
+    pub(crate) fn open(path: &Path) -> Result<(Self, Catalog), CliError> {
         let folder = Self(path.to_owned());
         let catalog: Value = folder.json(CATALOG)?;
         if catalog["format"] != FORMAT {
@@ -166,23 +166,23 @@ impl Folder {
         Ok((folder, catalog))
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
 
-    pub(super) fn json<T: DeserializeOwned>(&self, name: &str) -> Result<T, CliError> {
+    pub(crate) fn json<T: DeserializeOwned>(&self, name: &str) -> Result<T, CliError> {
         let file = File::open(self.path(name)).map_err(|it| self.unusable(name, it))?;
         let reader = io::BufReader::new(file.take(MAX_JSON_BYTES));
         serde_json::from_reader(reader).map_err(|it| self.unusable(name, it))
     }
 
-    pub(super) fn new_file(&self, name: &str) -> Result<File, CliError> {
+    pub(crate) fn new_file(&self, name: &str) -> Result<File, CliError> {
         let path = self.path(name);
         byzantine_files::create_with_mode(&path, files::PRIVATE)
             .map_err(|source| unwritable(&path, source))
     }
 
-    pub(super) fn write(&self, name: &str, text: &str) -> Result<Checksum, CliError> {
+    pub(crate) fn write(&self, name: &str, text: &str) -> Result<Checksum, CliError> {
         let mut file = self.new_file(name)?;
         let written = file.write_all(text.as_bytes());
         written
@@ -192,14 +192,14 @@ impl Folder {
     }
 
     /// Makes it a backup.
-    pub(super) fn complete(&self, catalog: &Catalog) -> Result<(), CliError> {
+    pub(crate) fn complete(&self, catalog: &Catalog) -> Result<(), CliError> {
         self.write(CATALOG, &format!("{:#}\n", serde_json::json!(catalog)))?;
         let synced = byzantine_files::sync_directory(&self.0);
         synced.map_err(|source| unwritable(&self.0, source))
     }
 
     /// Removes an incomplete backup, which may hold keys.
-    pub(super) fn discard(self) {
+    pub(crate) fn discard(self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
             output::warn(format_args!("cannot remove {}: {error}", self.0.display()));
         }
@@ -216,7 +216,7 @@ impl Folder {
         Ok(Checksum { bytes, sha256 })
     }
 
-    pub(super) fn unusable(&self, name: &str, why: impl std::fmt::Display) -> CliError {
+    pub(crate) fn unusable(&self, name: &str, why: impl std::fmt::Display) -> CliError {
         failure(
             format_args!("cannot use {}: {why}", self.path(name).display()),
             "name a complete directory that `byz backup` wrote; nothing was changed",
@@ -224,6 +224,6 @@ impl Folder {
     }
 }
 
-pub(super) fn unwritable(path: &Path, source: io::Error) -> CliError {
+pub(crate) fn unwritable(path: &Path, source: io::Error) -> CliError {
     write_error(path)(source).into()
 }

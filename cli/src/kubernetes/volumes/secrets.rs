@@ -4,17 +4,16 @@ use byzantine_config::SecretName;
 use serde_json::Value;
 
 use super::catalog::LATER_SECRET_PREFIX;
-use super::source::portable;
-use super::{SERVICE_LABEL, failure};
+use super::objects::portable;
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, name_of};
+use crate::kubernetes::kubectl::{Kubectl, SERVICE_LABEL, failure, name_of};
 
 /// The fields of a Secret that a backup keeps.
-pub(super) const FIELDS: [&str; 3] = ["type", "immutable", "data"];
+pub(crate) const FIELDS: [&str; 3] = ["type", "immutable", "data"];
 
 /// The later Secrets of a resource, by the names of their files. Earlier ones are only for audits,
 /// but no replica starts without that of the serving version.
-pub(super) async fn later(
+pub(crate) async fn later(
     kubectl: &Kubectl,
     resource: &Value,
 ) -> Result<Vec<(String, Value)>, CliError> {

@@ -9,10 +9,6 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::super::copy_pods::CopyPods;
-use super::super::preflight::is_going;
-use super::super::source::RECORD;
-use super::blueprint::{self, Blueprint, PENDING_LABEL};
 use super::remains::{self, ordinal_of, replica_pods};
 use super::scratch::Scratch;
 use super::workshop::{Layout, Workshop};
@@ -21,6 +17,9 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     REPLICA_LABEL, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of, wait_for,
 };
+use crate::kubernetes::volumes::blueprint::{self, Blueprint, PENDING_LABEL};
+use crate::kubernetes::volumes::copy_pods::CopyPods;
+use crate::kubernetes::volumes::objects::{RECORD, is_going};
 use crate::output;
 use crate::signals::Interruptions;
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::kubernetes::kubectl::{Kubectl, items};
+use crate::kubernetes::kubectl::{Kubectl, has_condition, items, name_of};
 
 const ARCHITECTURE: &str = "kubernetes.io/arch";
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -10,7 +10,7 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// Keeps pods to the architecture in the operator's record of a service, because a new volume may be
 /// tied to the node of its first pod.
-pub(super) async fn keep_to_architecture(kubectl: &Kubectl, pods: &mut [Value], record: &Value) {
+pub(crate) async fn keep_to_architecture(kubectl: &Kubectl, pods: &mut [Value], record: &Value) {
     let Some(architecture) = record["status"]["architecture"].as_str() else {
         return;
     };
@@ -40,7 +40,7 @@ fn choose(pod: &mut Value, architecture: &str, is_present: bool) {
 
 /// Allows the node that a replacement had to leave. The replica's volume may be there, and Karpenter
 /// adds no node for a pod that names one.
-pub(super) fn allow_avoided_node(mut pod: Value, resource: &Value, ordinal: u64) -> Value {
+pub(crate) fn allow_avoided_node(mut pod: Value, resource: &Value, ordinal: u64) -> Value {
     let node = &resource["metadata"]["annotations"][format!("byzantine.dev/avoid-node.{ordinal}")];
     let away = json!({"key": "metadata.name", "operator": "NotIn", "values": [node]});
     let Some(Value::Object(affinity)) = pod.pointer_mut("/affinity/nodeAffinity") else {
@@ -61,6 +61,63 @@ pub(super) fn allow_avoided_node(mut pod: Value, resource: &Value, ordinal: u64)
         affinity.remove(REQUIRED);
     }
     pod
+}
+
+/// A pod's node, if that is not ready.
+pub(crate) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str> {
+    let is_down = |node: &&str| {
+        nodes
+            .iter()
+            .any(|it| name_of(it) == *node && !has_condition(it, "Ready"))
+    };
+    pod["spec"]["nodeName"].as_str().filter(is_down)
+}
+
+/// The one in a list of volumes that is bound to a claim.
+pub(crate) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) -> Option<&'a Value> {
+    items(&volumes["items"]).find(|volume| {
+        let bound = &volume["spec"]["claimRef"];
+        bound["name"] == claim
+            && bound["namespace"] == namespace
+            && volume["status"]["phase"] == "Bound"
+    })
+}
+
+/// Why no new pod could mount a volume. One on a node's own disk needs that node to take new pods.
+pub(crate) fn barrier(volume: &Value, nodes: &[&Value], tolerations: &Value) -> Option<String> {
+    let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
+    if !terms.is_array() || nodes.is_empty() {
+        return None;
+    }
+    let mut why = "no node of the cluster can mount it".to_owned();
+    for node in nodes
+        .iter()
+        .filter(|node| items(terms).any(|it| may_select(it, node)))
+    {
+        let taints = items(&node["spec"]["taints"]);
+        let mut taints = taints.filter(|it| it["effect"] != "PreferNoSchedule");
+        let barring = taints.find(|taint| !items(tolerations).any(|it| tolerates(it, taint)));
+        let key = barring?["key"].as_str()?;
+        why = format!("its node {} has the taint {key}", name_of(node));
+    }
+    Some(why)
+}
+
+/// Volumes select their nodes with `In`. Any other requirement is taken as met.
+fn may_select(term: &Value, node: &Value) -> bool {
+    let mut required = items(&term["matchExpressions"]).filter(|it| it["operator"] == "In");
+    required.all(|it| {
+        let label = &node["metadata"]["labels"][it["key"].as_str().unwrap_or_default()];
+        items(&it["values"]).any(|value| value == label)
+    })
+}
+
+fn tolerates(toleration: &Value, taint: &Value) -> bool {
+    let text = |object: &Value, field| object[field].as_str().unwrap_or_default().to_owned();
+    let covers = |field| [String::new(), text(taint, field)].contains(&text(toleration, field));
+    let has_value =
+        toleration["operator"] == "Exists" || text(toleration, "value") == text(taint, "value");
+    covers("key") && covers("effect") && has_value
 }
 
 #[cfg(test)]

@@ -1,104 +1,22 @@
-//! `byz restore`: creates a service's Secret and volumes from a backup, and then its resource.
-
-use std::path::PathBuf;
-use std::process::ExitCode;
+//! Creates the objects and volumes of a restored service, and deletes them if the restore fails.
 
 use byzantine_proof::Configuration;
-use clap::Args;
 use serde_json::{Value, json};
 
-use super::catalog::{Catalog, Folder, RESOURCE_FILE, SECRET_FILE};
+use super::catalog::{Catalog, Folder, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
-use super::leftovers::{check_empty, reference};
+use super::leftovers::reference;
+use super::objects::secret_owner;
 use super::original::Original;
-use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
-use crate::kubernetes::kubectl::resource::resource_name;
-use crate::kubernetes::kubectl::{Kubectl, name_of};
+use crate::kubernetes::kubectl::{Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of};
 use crate::output;
 
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.
-pub(super) const RESTORING: &str = "restoring";
-
-/// Arguments of `byz restore`.
-#[derive(Debug, Args)]
-#[command(after_help = "\
-The service keeps its name, keys and policy, in any namespace. The namespace must exist and hold
-nothing of the service. The original must never run again. Needs kubectl.
-
-Without -n, it names the namespace of the kubectl context and asks; a script must give -n.
-
-Example:
-  byz restore wallet-backup -n bank --accept-rollback")]
-pub(crate) struct RestoreArguments {
-    /// The directory that `byz backup` created
-    #[arg(value_parser = crate::files::named_path())]
-    directory: PathBuf,
-    #[command(flatten)]
-    kubectl: Kubectl,
-    /// Restore although the service ran on after the backup, and lose what it did since
-    #[arg(long)]
-    accept_rollback: bool,
-    /// The sidecar image that copies the volumes [default: the service's]
-    #[arg(long)]
-    image: Option<String>,
-}
-
-pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, CliError> {
-    let (folder, catalog) = Folder::open(&arguments.directory)?;
-    let (kubectl, name) = (&arguments.kubectl, &catalog.name);
-    kubectl.confirm_namespace(format!("restore {name}")).await?;
-    let resource = resource(&folder, &catalog, kubectl.confirmed_namespace())?;
-    if catalog.continued && !arguments.accept_rollback {
-        return Err(failure(
-            format_args!(
-                "{name} ran on after this backup of {}. A restore loses all later requests, and \
-                 clients that saw one report E_ROLLBACK",
-                catalog.time
-            ),
-            "add --accept-rollback if the service cannot be recovered otherwise",
-        ));
-    }
-    check_empty(kubectl, &catalog).await?;
-    let check_original = || Original::check(kubectl, &catalog, arguments.accept_rollback);
-    check_original().await?;
-    kubectl.create(&resource, &["--dry-run=server"]).await?;
-
-    let mut interruptions = Interruptions::catch()?;
-    let mut restore = Restore::new(kubectl, name, arguments.image.as_deref());
-    let filled = interruptions.guard(async {
-        restore.fill(&folder, &catalog, &resource).await?;
-        // The original may have been started while the volumes were filled.
-        let original = restore.original.insert(check_original().await?);
-        original.retire(kubectl).await
-    });
-    if let Err(error) = filled.await {
-        restore.undo().await;
-        return Err(error);
-    }
-    restore.finish(&resource).await?;
-    output::print(format_args!(
-        "restored {name} in namespace {} as of {}",
-        kubectl.confirmed_namespace(),
-        catalog.time
-    ));
-    Ok(ExitCode::SUCCESS)
-}
-
-fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value, CliError> {
-    let resource: Value = folder.json(RESOURCE_FILE)?;
-    let is_own = resource["kind"] == byzantine_resource::KIND
-        && resource_name(name_of(&resource)).as_ref() == Ok(&catalog.name)
-        && resource["spec"]["proofs"].is_object();
-    if !is_own {
-        let why = format!("it is not the resource {}", catalog.name);
-        return Err(folder.unusable(RESOURCE_FILE, why));
-    }
-    relocated(resource, catalog, namespace)
-}
+pub(crate) const RESTORING: &str = "restoring";
 
 /// The resource for that namespace. Elsewhere than before, it keeps signing under its old name.
-pub(super) fn relocated(
+pub(crate) fn relocated(
     mut resource: Value,
     catalog: &Catalog,
     namespace: &str,
@@ -122,20 +40,20 @@ pub(super) fn relocated(
     Ok(resource)
 }
 
-pub(super) struct Restore<'a> {
+pub(crate) struct Restore<'a> {
     kubectl: &'a Kubectl,
-    pub(super) pods: CopyPods<'a>,
+    pub(crate) pods: CopyPods<'a>,
     name: &'a str,
     /// What it has created besides pods, as `KIND/NAME`.
     created: Vec<String>,
     /// The `ConfigMap` that is to own the Secret under `Delete`.
     secret_owner: Value,
     /// The original, once its claims may have been marked.
-    original: Option<Original>,
+    pub(crate) original: Option<Original>,
 }
 
 impl<'a> Restore<'a> {
-    pub(super) fn new(kubectl: &'a Kubectl, name: &'a str, image: Option<&'a str>) -> Self {
+    pub(crate) fn new(kubectl: &'a Kubectl, name: &'a str, image: Option<&'a str>) -> Self {
         Self {
             kubectl,
             pods: CopyPods::new(kubectl, name, image),
@@ -148,7 +66,7 @@ impl<'a> Restore<'a> {
 
     /// Creates everything but the resource. The claims stop the service, so that no replica starts
     /// on half a volume even if somebody else applies the resource.
-    async fn fill(
+    pub(crate) async fn fill(
         &mut self,
         folder: &Folder,
         catalog: &Catalog,
@@ -181,7 +99,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Creates these objects, and what is to own the Secrets among them.
-    pub(super) async fn create(
+    pub(crate) async fn create(
         &mut self,
         objects: Vec<Value>,
         resource: &Value,
@@ -201,7 +119,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Gives up a copy that cannot have started, because its claims still stop it.
-    pub(super) async fn undo(&mut self) {
+    pub(crate) async fn undo(&mut self) {
         if let Some(original) = &self.original {
             let reinstated = original.reinstate(self.kubectl).await;
             reinstated.unwrap_or_else(|error| {
@@ -235,7 +153,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Creates the resource, and then lets it start.
-    pub(super) async fn finish(&mut self, resource: &Value) -> Result<(), CliError> {
+    pub(crate) async fn finish(&mut self, resource: &Value) -> Result<(), CliError> {
         let created = match self.kubectl.create(resource, &[]).await {
             Ok(created) => created,
             // The response may have been lost, or somebody else may have applied the resource.

@@ -1,0 +1,94 @@
+//! `byz restore`: creates a service's Secret and volumes from a backup, and then its resource.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use serde_json::Value;
+
+use crate::error::CliError;
+use crate::kubernetes::kubectl::resource::resource_name;
+use crate::kubernetes::kubectl::{Kubectl, failure, name_of};
+use crate::kubernetes::volumes::catalog::{Catalog, Folder, RESOURCE_FILE};
+use crate::kubernetes::volumes::leftovers::check_empty;
+use crate::kubernetes::volumes::original::Original;
+use crate::kubernetes::volumes::restore::{Restore, relocated};
+use crate::output;
+use crate::signals::Interruptions;
+
+/// Arguments of `byz restore`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The service keeps its name, keys and policy, in any namespace. The namespace must exist and hold
+nothing of the service. The original must never run again. Needs kubectl.
+
+Without -n, it names the namespace of the kubectl context and asks; a script must give -n.
+
+Example:
+  byz restore wallet-backup -n bank --accept-rollback")]
+pub(crate) struct RestoreArguments {
+    /// The directory that `byz backup` created
+    #[arg(value_parser = crate::files::named_path())]
+    directory: PathBuf,
+    #[command(flatten)]
+    kubectl: Kubectl,
+    /// Restore although the service ran on after the backup, and lose what it did since
+    #[arg(long)]
+    accept_rollback: bool,
+    /// The sidecar image that copies the volumes [default: the service's]
+    #[arg(long)]
+    image: Option<String>,
+}
+
+pub(crate) async fn execute(arguments: RestoreArguments) -> Result<ExitCode, CliError> {
+    let (folder, catalog) = Folder::open(&arguments.directory)?;
+    let (kubectl, name) = (&arguments.kubectl, &catalog.name);
+    kubectl.confirm_namespace(format!("restore {name}")).await?;
+    let resource = resource(&folder, &catalog, kubectl.confirmed_namespace())?;
+    if catalog.continued && !arguments.accept_rollback {
+        return Err(failure(
+            format_args!(
+                "{name} ran on after this backup of {}. A restore loses all later requests, and \
+                 clients that saw one report E_ROLLBACK",
+                catalog.time
+            ),
+            "add --accept-rollback if the service cannot be recovered otherwise",
+        ));
+    }
+    check_empty(kubectl, &catalog).await?;
+    let check_original = || Original::check(kubectl, &catalog, arguments.accept_rollback);
+    check_original().await?;
+    kubectl.create(&resource, &["--dry-run=server"]).await?;
+
+    let mut interruptions = Interruptions::catch()?;
+    let mut restore = Restore::new(kubectl, name, arguments.image.as_deref());
+    let filled = interruptions.guard(async {
+        restore.fill(&folder, &catalog, &resource).await?;
+        // The original may have been started while the volumes were filled.
+        let original = restore.original.insert(check_original().await?);
+        original.retire(kubectl).await
+    });
+    if let Err(error) = filled.await {
+        restore.undo().await;
+        return Err(error);
+    }
+    restore.finish(&resource).await?;
+    output::print(format_args!(
+        "restored {name} in namespace {} as of {}",
+        kubectl.confirmed_namespace(),
+        catalog.time
+    ));
+    Ok(ExitCode::SUCCESS)
+}
+
+fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value, CliError> {
+    let resource: Value = folder.json(RESOURCE_FILE)?;
+    let is_own = resource["kind"] == byzantine_resource::KIND
+        && resource_name(name_of(&resource)).as_ref() == Ok(&catalog.name)
+        && resource["spec"]["proofs"].is_object();
+    if !is_own {
+        let why = format!("it is not the resource {}", catalog.name);
+        return Err(folder.unusable(RESOURCE_FILE, why));
+    }
+    relocated(resource, catalog, namespace)
+}
