@@ -5,52 +5,16 @@
 //! warnings (they might), and `report` prints it, with the command and the manifest of
 //! `recommendation`.
 
-mod choice;
+mod checks;
 mod comparison;
-mod counters;
-mod crash_safety;
-mod diagnosis;
-mod examination;
-mod fields;
-mod file_causes;
-mod finding;
-mod generators;
 mod given_manifest;
-mod history;
-mod host;
-mod instances;
-mod linkage;
-mod logs;
-mod manifest;
-mod orphans;
-mod outbound;
-mod outcalls;
-mod outcome;
-mod outside;
-mod pair;
-mod private_files;
-mod progress;
-mod reader_trial;
-mod readers;
-mod reads;
-mod recommendation;
-mod recorder;
-mod recording;
-mod rejection;
+mod problem;
 mod report;
-mod restart_point;
-mod reuse;
-mod series;
-mod server;
-mod settings;
+mod response;
+mod run;
 mod shell;
-mod sidecar;
-mod snapshots;
-mod traffic;
-mod trial;
-mod warm_up;
+mod steps;
 mod warning;
-mod written;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -69,15 +33,15 @@ use crate::host::project::{Base, ProjectArguments, ProjectCopy};
 use crate::host::scratch::Scratch;
 use crate::local::timing::TimingOption;
 use crate::output::{self, OutputFormat};
-use diagnosis::Diagnosis;
-use examination::Examination;
 use given_manifest::GivenManifest;
-use orphans::Orphans;
-use readers::ReaderOptions;
-use recommendation::Recommendation;
-use recorder::Recorder;
-use recording::Recording;
-use settings::Settings;
+use report::Diagnosis;
+use report::recommendation::Recommendation;
+use run::orphans::Orphans;
+use run::reader_options::ReaderOptions;
+use run::recorder::Recorder;
+use run::recording::Recording;
+use run::settings::Settings;
+use steps::Examination;
 
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]
@@ -223,8 +187,10 @@ pub(crate) async fn execute(mut arguments: DoctorArguments) -> Result<ExitCode, 
     let recommendation = Recommendation::new(&arguments, &settings, &diagnosis);
     let recommended = recommendation.as_ref();
     match arguments.output {
-        OutputFormat::Json => output::print_json(&report::json(&diagnosis, recommended)),
-        OutputFormat::Text => output::print(report::text(&settings, &diagnosis, recommended)),
+        OutputFormat::Json => output::print_json(&report::json::render(&diagnosis, recommended)),
+        OutputFormat::Text => {
+            output::print(report::text::render(&settings, &diagnosis, recommended))
+        }
     }
     Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
 }
@@ -249,6 +215,6 @@ async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination),
         recorder.record(&settings, &copy, recording).await?;
         settings = Settings::new(arguments, Some(recording))?;
     }
-    let examination = examination::examine(&mut settings, &base, scratch.path(), &orphans).await?;
+    let examination = steps::examine(&mut settings, &base, scratch.path(), &orphans).await?;
     Ok((settings, examination))
 }

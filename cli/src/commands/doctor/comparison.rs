@@ -1,10 +1,10 @@
 //! The differences between two series of responses, as replicas would see them.
 
 use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
+use byzantine_sidecar::relay::OutcallRequest;
 
-use super::finding::{Finding, Kind};
-use super::outcalls;
-use super::outcome::Outcome;
+use super::problem::{Finding, Kind};
+use super::response::Outcome;
 use crate::local::exchange::Exchange;
 
 /// Compares outcomes.
@@ -58,10 +58,20 @@ impl Comparison {
                 finding.blame_order();
             }
         }
-        let outcall = outcalls::difference([&ours.outcalls, &theirs.outcalls]);
+        let outcall = outcall_difference([&ours.outcalls, &theirs.outcalls]);
         found.extend(outcall.map(|place| Finding::other_outcall(kind, exchange, place)));
         found
     }
+}
+
+/// The first thing in which the outcalls of two instances differ, without any value.
+fn outcall_difference([ours, theirs]: [&[OutcallRequest]; 2]) -> Option<String> {
+    let mut pairs = (1..).zip(ours.iter().zip(theirs));
+    let first = pairs.find_map(|(number, (ours, theirs))| {
+        let (name, what) = (&ours.upstream, ours.difference(theirs)?);
+        Some(format!("{what} of outcall {number} to {name}"))
+    });
+    first.or_else(|| (ours.len() != theirs.len()).then(|| "the number of outcalls".to_owned()))
 }
 
 #[cfg(test)]
@@ -74,7 +84,7 @@ mod tests {
     use http::{HeaderMap, StatusCode};
 
     use super::*;
-    use crate::commands::doctor::outcome::Response;
+    use crate::commands::doctor::response::Response;
 
     fn outcome(status: u16, body: &'static str) -> Outcome {
         let place = Place {

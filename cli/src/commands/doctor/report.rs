@@ -1,283 +1,492 @@
-//! A diagnosis as text on one screen, or as JSON.
+//! From observations to findings and warnings, each under its most likely cause.
 
+mod fields;
+pub(super) mod json;
+mod manifest;
+pub(super) mod recommendation;
+pub(super) mod text;
+
+use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use byzantine_resource::Determinism;
-use serde_json::{Value, json};
 
-use super::diagnosis::Diagnosis;
-use super::finding::{Finding, Kind};
-use super::readers::ReaderTest;
-use super::recommendation::Recommendation;
-use super::settings::{ROUNDS, Settings};
-use super::{fields, progress};
+use super::checks::crash_safety::CrashSafety;
+use super::checks::history::History;
+use super::checks::outcalls::{self, Caller};
+use super::checks::readers::ReaderTest;
+use super::checks::reused_connections::Reuse;
+use super::checks::state_type::Choice;
+use super::checks::two_instances::Pair;
+use super::checks::{concurrent_clients, reads_by_post};
+use super::problem::{Finding, Kind};
+use super::response::{Outcome, Response};
+use super::run::instance::Activity;
+use super::run::private_files::HOME_PREFIX;
+use super::run::rounds::Series;
+use super::run::settings::Settings;
+use super::steps::Examination;
+use super::warning::Warning;
 use crate::host::app::options::StateOption;
-use crate::output::abridged;
+use crate::local::exchange::Exchange;
+use crate::output::summary;
+use crate::service::outbound_advice::IF_BLOCKED;
 
-/// The most items in one line of the text, and the most lines in one list. The JSON has all.
-const IN_A_LINE: usize = 6;
-const IN_A_LIST: usize = 20;
+const SLOW_START: &str = "this was the app's first request: if it listens before it can serve, add \
+    --health-path, here and in `byz run`";
 
-/// The most lines for one cause.
-const OF_A_CAUSE: usize = 3;
-
-pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) -> Value {
-    let findings = |found: &[Finding]| found.iter().map(Finding::to_json).collect::<Value>();
-    let statuses = diagnosis.statuses.iter();
-    let statuses = statuses.map(|(request, rounds)| json!({"request": request, "rounds": rounds}));
-    json!({
-        "deterministic": diagnosis.findings.is_empty(),
-        "requests": requests(diagnosis),
-        "findings": findings(&diagnosis.findings),
-        "unchanged": findings(&diagnosis.own),
-        "host": diagnosis.host,
-        "statuses": statuses.collect::<Value>(),
-        "replayed": diagnosis.replayed.as_deref().map(findings),
-        "restartPoint": diagnosis.restart_point.as_deref().map(findings),
-        "idle": diagnosis.idle.as_deref().map(findings),
-        "unordered": diagnosis.unordered.as_deref().map(findings),
-        "agreedTimingHelps": diagnosis.timing_helps,
-        "history": diagnosis.history.name(),
-        "historyReason": diagnosis.history.reason,
-        "seconds": diagnosis.duration.as_secs(),
-        "state": diagnosis.choice.name(),
-        "stateReason": diagnosis.choice.reason,
-        "crashSafe": diagnosis.is_crash_safe(),
-        "crashSafeReason": diagnosis.crash_safety.as_ref().map(|it| &it.reason),
-        "readers": diagnosis.readers.as_ref().map(ReaderTest::to_json),
-        "reuseConnections": diagnosis.reuse.is_advised(),
-        "reuseConnectionsReason": diagnosis.reuse.reason(),
-        "command": recommended.and_then(|it| it.command.as_ref().ok()),
-        "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
-        "manifestChanges": recommended.and_then(|it| it.changes.as_ref()),
-        "destinations": diagnosis.destinations,
-        "outcalls": diagnosis.callers,
-        "warnings": diagnosis.warnings,
-        "files": names(&diagnosis.files),
-        "differingFiles": names(&diagnosis.differing_files),
-        "stateLogs": diagnosis.logs,
-    })
+/// What was found.
+pub(super) struct Diagnosis {
+    pub(super) host: String,
+    /// Each request with its outcome in every round.
+    pub(super) statuses: Vec<(String, Vec<String>)>,
+    /// Between instances with their own clock and random numbers.
+    pub(super) own: Vec<Finding>,
+    /// Between instances with the agreed ones, if the app runs with those.
+    pub(super) provided: Option<Vec<Finding>>,
+    /// Between an instance and its replay, if there was one.
+    pub(super) replayed: Option<Vec<Finding>>,
+    /// What a restart point loses, if one was tried and the app stopped cleanly.
+    pub(super) restart_point: Option<Vec<Finding>>,
+    /// What an idle period changes, if one was tried.
+    pub(super) idle: Option<Vec<Finding>>,
+    /// What the added traffic shows, if nothing else was wrong before it.
+    pub(super) added: Option<Vec<Finding>>,
+    /// What requests to unordered paths do, if any were sent.
+    pub(super) unordered: Option<Vec<Finding>>,
+    /// Whether agreed timing ends the differences, if it was tried. If so, all else was found with it.
+    pub(super) timing_helps: Option<bool>,
+    /// Whether a warm-up or the time limit has ended the examination.
+    pub(super) is_cut_short: bool,
+    /// Whether the health check never passed.
+    pub(super) is_unready: bool,
+    pub(super) duration: Duration,
+    pub(super) choice: Choice,
+    pub(super) history: History,
+    /// Only for a `Directory` app.
+    pub(super) crash_safety: Option<CrashSafety>,
+    /// Only for an app that passes without them.
+    pub(super) readers: Option<ReaderTest>,
+    pub(super) reuse: Reuse,
+    /// All that would fail under `byz run`.
+    pub(super) findings: Vec<Finding>,
+    pub(super) warnings: Vec<Warning>,
+    /// What the app left in its private directory.
+    pub(super) files: Vec<PathBuf>,
+    /// Files that differ between replicas, and keep a directory's snapshots from being certified.
+    pub(super) differing_files: Vec<PathBuf>,
+    /// The values of `--state-logs` for the logs among them.
+    pub(super) logs: BTreeSet<String>,
+    /// Whether these leave any.
+    pub(super) has_differing_data: bool,
+    /// The other services to which the app connected.
+    pub(super) destinations: Vec<String>,
+    /// The requests that made outcalls.
+    pub(super) callers: Vec<Caller>,
 }
 
-pub(super) fn text(
-    settings: &Settings,
-    diagnosis: &Diagnosis,
-    recommended: Option<&Recommendation>,
-) -> String {
-    let (requests, host) = (summary(&requests(diagnosis)), &diagnosis.host);
-    let mut lines = vec![format!(
-        "requests   {requests}, {ROUNDS} times, as host {host}"
-    )];
-    let statuses = diagnosis.statuses.iter();
-    lines.extend(
-        statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
-    );
-    lines.extend(outcalls(settings, diagnosis));
-    if !diagnosis.is_cut_short {
-        lines.extend(comparisons(settings, diagnosis));
-        lines.extend(trials(diagnosis));
-    }
-    let are_reset = settings.replays() && diagnosis.choice.state != StateOption::Directory;
-    let files_are = if are_reset { "reset" } else { "kept" };
-    let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
-    if diagnosis.findings.iter().any(is_rejected) {
-        lines.push("           (responses that reject the host were not compared)".to_owned());
-    }
-    if !diagnosis.files.is_empty() {
-        let files = abridged(&names(&diagnosis.files), IN_A_LINE);
-        lines.push(format!(
-            "wrote      {files} (private to each replica, {files_are} at a restart)"
-        ));
-    }
-    lines.extend(differing_files(diagnosis));
-    if !diagnosis.is_cut_short {
-        lines.extend(state(diagnosis));
-    }
-    if diagnosis.reuse.is_advised() {
-        lines.push(format!(
-            "optional   --connections reuse is faster under load: {}",
-            diagnosis.reuse.reason()
-        ));
-    }
-    let time = progress::share(diagnosis.duration, settings.time_limit);
-    lines.push(format!("time       {time}"));
-    lines.extend(findings("problems", &diagnosis.findings));
-    let warnings = diagnosis.warnings.iter();
-    let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
-    lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
-    let has_manifest = recommended.is_some_and(|it| it.changes.is_some());
-    let next = format!("next       {}", next(settings, diagnosis, has_manifest));
-    // The flags of the app's own command set no field.
-    let command = recommended.and_then(|it| it.command.as_deref().ok()?.split(" -- ").next());
-    let table = fields::table(&[&lines.join("\n"), command.unwrap_or(""), &next].join("\n"));
-    lines.extend(recommended.into_iter().flat_map(recommendation));
-    lines.extend(table);
-    lines.push(next);
-    crate::output::lines(&lines, "\n")
-}
-
-/// Nothing for an app without upstreams.
-fn outcalls(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
-    if settings.outbound.upstreams.is_empty() {
-        return Vec::new();
-    }
-    let callers = diagnosis.callers.iter().map(|caller| {
-        let upstreams = Vec::from_iter(&caller.upstreams);
-        format!(
-            "{} calls {}",
-            caller.request,
-            abridged(&upstreams, IN_A_LINE)
-        )
-    });
-    let note = if diagnosis.callers.is_empty() {
-        "none in a write; add a request at one of spec.outbound.paths"
-    } else {
-        "each got a 504, so what the app does after a real response was not examined"
-    };
-    let all = callers.chain([note.to_owned()]);
-    all.map(|it| format!("outcalls   {it}")).collect()
-}
-
-fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
-    let restart = if settings.replays() {
-        "after a restart and replay"
-    } else {
-        "after a restart"
-    };
-    let line = |title: &str, found: &Option<Vec<Finding>>, absent: &str| {
-        let result = found.as_deref().map_or(absent.to_owned(), places);
-        format!("{title:<33}{result}")
-    };
-    let mut lines = vec![
-        format!("unchanged  {}", places(&diagnosis.own)),
-        line(
-            "with agreed time and randomness",
-            &diagnosis.provided,
-            "does not run",
-        ),
-        line(restart, &diagnosis.replayed, "not tried"),
-        line(
-            "with errors, HEAD, concurrency",
-            &diagnosis.added,
-            "not judged",
-        ),
-    ];
-    let timing = |helps| {
-        if helps {
-            "used above; responses differ without it"
-        } else {
-            "no better"
+impl Diagnosis {
+    pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
+        let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
+        let choice = examination.choice(settings);
+        let mut diagnosis = Self {
+            host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
+            statuses: statuses(settings, &pair.series[0]),
+            own: Vec::new(),
+            provided: None,
+            replayed: None,
+            restart_point: None,
+            idle: None,
+            added: None,
+            unordered: examination.unordered.clone(),
+            timing_helps: examination.timing_helps,
+            is_cut_short: examination.unfinished.is_some(),
+            is_unready: pair.series.iter().any(|it| it.is_unready),
+            duration: examination.duration,
+            history: examination.history(choice.state, settings),
+            choice,
+            crash_safety: None,
+            readers: None,
+            reuse: Reuse::default(),
+            findings: Vec::new(),
+            warnings: Vec::new(),
+            files: pair.written.clone(),
+            differing_files: pair.differing.clone(),
+            logs: pair.logs.clone(),
+            has_differing_data: pair.has_differing_data,
+            destinations: examination.destinations.clone(),
+            callers: outcalls::callers(settings),
+        };
+        // All else that was seen may follow from this.
+        if let Some((index, status)) = examination.warm_up(settings) {
+            diagnosis.findings = vec![Finding::warm_up(&exchanges[index], status)];
+            (diagnosis.is_cut_short, diagnosis.differing_files) = (true, Vec::new());
+            return diagnosis;
         }
-    };
-    let title = "with --agreed-timing";
-    lines.extend(
+        diagnosis.warnings = warnings(settings, examination);
+        diagnosis.add_comparisons(settings, examination);
+        diagnosis.add_recorded_status(settings, pair);
+        diagnosis.add_traffic(settings, examination);
+        diagnosis.add_causes(settings, examination);
+        if settings.determinism == Determinism::Provided {
+            diagnosis.add_generators(pair);
+        }
+        diagnosis.add_outbound(&exchanges[0], examination);
+        diagnosis.add_unordered(settings);
+        diagnosis.add_idle_period(pair, examination);
+        diagnosis.add_restart_point(settings, examination);
+        diagnosis.add_snapshots(settings, examination);
+        diagnosis.findings.extend(outcalls::findings(settings));
+        let unfinished = examination.unfinished.iter();
+        let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
+        diagnosis.findings.extend(unfinished);
+        diagnosis.add_readers(settings, examination);
+        diagnosis.add_reuse(settings, examination);
         diagnosis
-            .timing_helps
-            .map(|it| format!("{title:<33}{}", timing(it))),
-    );
-    lines
-}
+    }
 
-fn trials(diagnosis: &Diagnosis) -> impl Iterator<Item = String> {
-    let trials = [
-        ("after the unordered requests", &diagnosis.unordered),
-        ("after an idle period", &diagnosis.idle),
-        ("after a restart point", &diagnosis.restart_point),
-    ];
-    let line = |(title, found): (&str, &Option<Vec<Finding>>)| {
-        Some(format!("{title:<33}{}", places(found.as_ref()?)))
-    };
-    trials.into_iter().filter_map(line)
-}
+    fn add_comparisons(&mut self, settings: &Settings, examination: &Examination) {
+        let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
+        let rejections = pair.rejections.iter();
+        let rejected = rejections.map(|(index, why)| why.finding(&exchanges[*index]));
+        let rejected: Vec<Finding> = rejected.collect();
+        // Error pages often hold memory addresses, which say nothing about the app.
+        let compare = |kind, outcomes: [&[Outcome]; 2]| {
+            let mut found = settings.comparison.findings(kind, exchanges, outcomes);
+            found.retain(|finding| !has_request(&rejected, finding));
+            found
+        };
+        let replay = |kind, replay: &Option<Series>| {
+            Some(compare(
+                kind,
+                [pair.outcomes()[0], &replay.as_ref()?.outcomes],
+            ))
+        };
+        self.own = compare(Kind::Difference, examination.own.outcomes());
+        let provided = compare(Kind::Difference, examination.provided.outcomes());
+        self.provided = examination.provided.has_run().then_some(provided);
+        self.replayed = replay(Kind::Restart, &examination.replay);
+        self.findings.clone_from(&rejected);
+        self.findings
+            .extend(compare(Kind::Difference, pair.outcomes()));
+        // What differs in a replay with the original pauses is due to the restart itself.
+        for found in [
+            replay(Kind::Restart, &examination.paused_replay),
+            replay(Kind::WorkAfterResponse, &examination.replay),
+        ] {
+            let mut found = found.unwrap_or_default();
+            found.retain(|finding| !has_request(&self.findings, finding));
+            self.findings.extend(found);
+        }
+        for finding in &mut self.findings {
+            finding.adapt_to(settings.state);
+        }
+    }
 
-fn recommendation(recommended: &Recommendation) -> Vec<String> {
-    let (command, mut lines) = (&recommended.command, Vec::new());
-    match (&recommended.changes, &recommended.manifest) {
-        (Some(changes), _) => {
-            let title = if changes.is_empty() {
-                "needs no change"
-            } else {
-                "set these fields first:"
-            };
-            lines.push(format!("manifest   {title}"));
-            lines.extend(
-                changes
-                    .iter()
-                    .map(|(field, value)| format!("  {field}: {value}")),
+    /// Whether there is no finding that others could follow from.
+    fn is_sound(&self) -> bool {
+        self.findings.iter().all(|it| it.kind == Kind::EventStream)
+    }
+
+    /// Only the first request with another status counts: the later ones may depend on it.
+    fn add_recorded_status(&mut self, settings: &Settings, pair: &Pair) {
+        let mut first_round = settings.exchanges.iter().zip(pair.outcomes()[0]);
+        let changed = first_round.find_map(|(exchange, outcome)| {
+            let response = outcome.response().filter(|it| it.refusal().is_none())?;
+            let (recorded, status) = (exchange.recorded_status()?, response.status.as_u16());
+            (recorded != status).then_some((exchange, recorded, status))
+        });
+        let Some((exchange, recorded, status)) = changed.filter(|_| self.is_sound()) else {
+            return;
+        };
+        if settings.has_recorded_times() {
+            let finding = Finding::recorded_status(exchange, recorded, status);
+            self.findings.push(finding);
+        } else {
+            let warning = Warning::recorded_status(exchange, recorded, status);
+            self.warnings.push(warning);
+        }
+    }
+
+    fn add_traffic(&mut self, settings: &Settings, examination: &Examination) {
+        let [first, second] = &examination.replicas(settings).series;
+        if !self.is_sound() || first.added.is_empty() {
+            return;
+        }
+        let others = [second].into_iter().chain(&examination.replay);
+        let mut found =
+            others.map(|it| concurrent_clients::findings(settings, [&first.added, &it.added]));
+        let found = found.find(|it| !it.is_empty()).unwrap_or_default();
+        self.findings.extend_from_slice(&found);
+        self.added = Some(found);
+    }
+
+    /// Puts a cause that was observed before the advice, which is guessed from the differing values.
+    fn add_causes(&mut self, settings: &Settings, examination: &Examination) {
+        let pair = examination.replicas(settings);
+        let [first, second] = &pair.series;
+        let is_shared = [&examination.own, &examination.provided].map(|it| !it.shared.is_empty());
+        let observed = if is_shared.contains(&true) {
+            Some("a file that the instances share")
+        } else if pair.unreached.is_some() {
+            Some("that the app has its own clock and random numbers")
+        } else if pair.has_workers {
+            Some("that the app has several worker processes")
+        } else {
+            (!first.late.is_disjoint(&second.late)).then_some("work after a response")
+        };
+        let all = [first, second].into_iter().chain(&examination.replay);
+        let mut firsts = all.filter_map(|it| it.outcomes.first());
+        if firsts.any(|it| matches!(it, Outcome::TimedOut(_))) && settings.health.is_none() {
+            for finding in self
+                .findings
+                .iter_mut()
+                .filter(|it| it.kind == Kind::NoResponse)
+            {
+                finding.advice = format!("{SLOW_START}. If not: {}", finding.advice);
+            }
+        }
+        let unsteady = examination.unsteady_reads(settings);
+        for finding in self.findings.iter_mut().filter(|it| it.is_difference()) {
+            let observed = observed.filter(|_| finding.kind == Kind::Difference);
+            let observed = observed.map(|it| format!("{it} (see the warnings)"));
+            let cause = finding.drift.map(|it| format!("that {it}")).or(observed);
+            if let Some(cause) = cause {
+                finding.advice = format!("the likely cause is {cause}. If not: {}", finding.advice);
+            }
+            let read = unsteady.iter().find(|it| it.to_string() == finding.request);
+            if let Some(pattern) = read.and_then(|it| reads_by_post::pattern(it)) {
+                finding.advice = format!(
+                    "if this request only reads, add --read-path '{pattern}', here and in `byz \
+                     run`. If not: {}",
+                    finding.advice
+                );
+            }
+        }
+    }
+
+    fn add_unordered(&mut self, settings: &Settings) {
+        let Some(found) = &self.unordered else {
+            return;
+        };
+        self.findings.extend_from_slice(found);
+        if found.is_empty() && settings.determinism == Determinism::Provided {
+            let first = settings
+                .exchanges
+                .iter()
+                .find(|it| settings.is_unordered(it));
+            self.warnings.extend(first.map(Warning::unordered_path));
+        }
+    }
+
+    /// Whether the app is shown to be crash-safe.
+    pub(super) fn is_crash_safe(&self) -> bool {
+        self.crash_safety.as_ref().is_some_and(|it| it.is_shown)
+    }
+
+    /// What speaks against readers is a problem only for a user who has asked for them.
+    fn add_readers(&mut self, settings: &Settings, examination: &Examination) {
+        if !self.is_sound() || self.choice.state != StateOption::Directory {
+            return;
+        }
+        self.readers.clone_from(&examination.readers);
+        if settings.readers.is_asked() {
+            let problems = ReaderTest::problems(self.readers.as_ref(), &settings.exchanges[0]);
+            self.findings.extend(problems);
+            let unwatched = self
+                .readers
+                .as_ref()
+                .filter(|it| it.is_unwatched && it.findings.is_empty());
+            self.warnings
+                .extend(unwatched.map(|_| Warning::unwatched_readers()));
+        }
+    }
+
+    fn add_reuse(&mut self, settings: &Settings, examination: &Examination) {
+        if self.findings.is_empty() {
+            self.reuse = examination.reuse.clone();
+        }
+        if settings.is_reuse_declared && !self.reuse.is_advised() {
+            let warning = Warning::reused_connections(&self.reuse.reason());
+            self.warnings.push(warning);
+        }
+    }
+
+    fn add_generators(&mut self, pair: &Pair) {
+        if pair.unreached.is_none() && self.findings.iter().any(Finding::is_random) {
+            let found = pair.code.generators().into_iter();
+            self.warnings
+                .extend(found.map(|(path, it)| Warning::random_source(path, it)));
+        }
+    }
+
+    fn add_outbound(&mut self, first: &Exchange, examination: &Examination) {
+        let destinations = self.destinations.iter();
+        self.warnings
+            .extend(destinations.map(|it| Warning::outbound_call(it)));
+        if examination.blocked.is_empty() {
+            return;
+        }
+        let blocked = summary(&examination.blocked);
+        for finding in self
+            .findings
+            .iter_mut()
+            .filter(|it| it.kind == Kind::Restart)
+        {
+            finding.advice = format!(
+                "the likely cause is that the replay ran with --outbound-replays block, and could \
+                 not connect to {blocked}: {IF_BLOCKED}"
             );
         }
-        (None, Ok(text)) => {
-            lines.push("manifest   for Kubernetes, or for `byz run -f`:".to_owned());
-            lines.extend(text.lines().map(|line| format!("  {line}")));
-        }
-        (None, Err(why)) if command.is_ok() => lines.push(format!("manifest   none: {why}")),
-        (None, Err(_)) => {}
-    }
-    lines.push(match command {
-        Ok(line) => format!("run        {line}"),
-        Err(why) => format!("run        no command: {why}"),
-    });
-    lines
-}
-
-/// The state type, and what speaks against `Directory` if that was tried in vain.
-fn state(diagnosis: &Diagnosis) -> Vec<String> {
-    let choice = &diagnosis.choice;
-    let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
-    let safety = diagnosis.crash_safety.as_ref();
-    lines.extend(safety.map(|it| format!("crash-safe {}", it.reason)));
-    if diagnosis.findings.is_empty() {
-        let history = &diagnosis.history;
-        lines.push(format!("history    {}: {}", history.name(), history.reason));
-    }
-    if let Some(test) = &diagnosis.readers {
-        lines.push(format!("readers    {}", test.reason()));
-        if !test.is_asked {
-            lines.extend(findings("only with --readers", &test.findings));
+        if examination.has_blocked_start {
+            self.findings.push(Finding::blocked_start(first, &blocked));
         }
     }
-    if choice.state != StateOption::Directory {
-        let losses = diagnosis.restart_point.as_deref().unwrap_or_default();
-        lines.extend(findings("only with --state directory", losses));
-    }
-    lines
-}
 
-fn findings(title: &str, found: &[Finding]) -> Vec<String> {
-    let items = found.iter().map(|it| (it.to_string(), it.advice.as_str()));
-    list(title, &items.collect::<Vec<_>>())
-}
-
-fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
-    let mut lines = Vec::new();
-    if !diagnosis.differing_files.is_empty() {
-        let files = abridged(&names(&diagnosis.differing_files), IN_A_LINE);
-        let effect = if diagnosis.has_differing_data {
-            "with --state directory, the history is then never pruned; name logs with --state-logs \
-             and disposable files with --state-exclude, but never the app's data; if that holds \
-             durations, try --agreed-timing"
-        } else {
-            "only logs, which the options in the next line leave out of snapshots"
+    fn add_idle_period(&mut self, pair: &Pair, examination: &Examination) {
+        let Some(idle) = &examination.idle else {
+            return;
         };
-        lines.push(format!("differing  {files} ({effect})"));
+        let mut changes = idle.changes.clone();
+        changes.retain(|change| !has_request(&self.findings, change));
+        self.findings.extend(changes);
+        let late = pair.series[0].late.intersection(&pair.series[1].late);
+        let reported: Vec<_> = late.map(|(_, activity)| activity).collect();
+        let written = idle.written.iter();
+        let new = written.filter(|&path| !reported.contains(&&Activity::Wrote(path.clone())));
+        self.warnings.extend(new.map(|path| Warning::timer(path)));
+        self.idle = Some(idle.changes.clone());
     }
-    if !diagnosis.logs.is_empty() {
-        let options = diagnosis.logs.iter().map(|it| format!("--state-logs {it}"));
-        let options = options.collect::<Vec<_>>().join(" ");
-        lines.push(format!(
-            "logs       {options} (if the app never reads them: a new replica starts without them; \
-             a pattern's / is the top of the project or of {{data}}, not of the machine)"
-        ));
+
+    fn add_snapshots(&mut self, settings: &Settings, examination: &Examination) {
+        let mut causes = examination.replicas(settings).causes.clone();
+        if let Some(snapshots) = &examination.snapshots {
+            let known: BTreeSet<_> = self.differing_files.drain(..).collect();
+            self.differing_files.extend(&known | &snapshots.differing);
+            self.logs.extend(snapshots.logs.iter().cloned());
+            self.has_differing_data |= snapshots.has_differing_data;
+            causes.extend(snapshots.causes.clone());
+            for (index, statuses) in &snapshots.unrepeated {
+                let warning = Warning::unrepeated_write(&settings.exchanges[*index], *statuses);
+                self.warnings.push(warning);
+            }
+        }
+        let causes = causes.iter();
+        self.warnings
+            .extend(causes.map(|(path, cause)| Warning::differing_file(path, *cause)));
     }
-    lines
+
+    /// Its effects are problems only for a `Directory` app.
+    fn add_restart_point(&mut self, settings: &Settings, examination: &Examination) {
+        let Some(effects) = &examination.restart_point else {
+            return;
+        };
+        let is_new = |request: &String| self.findings.iter().all(|it| it.request != *request);
+        let mut losses = effects.losses.clone();
+        losses.retain(|loss| is_new(&loss.request));
+        if self.choice.state == StateOption::Directory {
+            let redrawn = effects.redrawn.iter().filter(|request| is_new(request));
+            let redrawn = redrawn.map(|request| Warning::start_up_randomness(request));
+            self.warnings.extend(redrawn);
+            let restarted = effects.restarted.iter().filter(|it| is_new(&it.request));
+            self.warnings
+                .extend(restarted.map(Warning::restarted_counter));
+            self.findings.extend(losses);
+            let (survives, is_declared) = (examination.survives_kill, settings.is_crash_safe);
+            let storage = &examination.replicas(settings).storage;
+            self.crash_safety = Some(CrashSafety::new(storage, survives, is_declared));
+            if is_declared && survives == Some(false) {
+                let first = &settings.exchanges[0];
+                self.findings.push(Finding::not_crash_safe(first));
+            }
+        }
+        let failed_stop = effects.failed_stop.as_deref();
+        self.warnings.extend(failed_stop.map(Warning::unclean_stop));
+        self.restart_point = failed_stop.is_none().then(|| effects.losses.clone());
+    }
 }
 
-/// A recording has too many to name; the statuses show each.
-fn summary(requests: &[&str]) -> String {
-    match requests.len() {
-        ..=3 => requests.join(", "),
-        count => format!("{count} requests"),
-    }
+fn has_request(findings: &[Finding], finding: &Finding) -> bool {
+    findings
+        .iter()
+        .any(|known| known.request == finding.request)
+}
+
+fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> {
+    let exchanges = settings.exchanges.iter().enumerate();
+    let statuses = exchanges.map(|(index, exchange)| {
+        let outcomes = series.of(index, settings.exchanges.len());
+        let labels = outcomes.map(|outcome| outcome.label().to_owned());
+        (exchange.to_string(), labels.collect())
+    });
+    statuses.collect()
+}
+
+fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
+    let pair = examination.replicas(settings);
+    let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
+    warnings.extend((examination.timing_helps == Some(true)).then(Warning::agreed_timing));
+    warnings.extend(pair.has_workers.then(Warning::workers));
+    // A file that is created once is written by the first pair only.
+    let shared = &examination.provided.shared | &examination.own.shared;
+    warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));
+    let left = examination
+        .provided
+        .left_outside
+        .iter()
+        .chain(&examination.own.left_outside);
+    let left: BTreeSet<_> = left.filter(|path| !shared.contains(*path)).collect();
+    warnings.extend(left.into_iter().map(|path| Warning::outside_file(path)));
+    let in_home = pair.written.iter().find(|it| it.starts_with(HOME_PREFIX));
+    warnings.extend(in_home.map(|path| Warning::home_file(path)));
+    // What only one instance did is more likely a delay on a busy machine.
+    let late = pair.series[0].late.intersection(&pair.series[1].late);
+    let exchanges = &settings.exchanges;
+    warnings.extend(late.map(|(index, what)| Warning::late_work(&exchanges[*index], what)));
+    let replay = examination.replay.as_ref();
+    let failed_stop = replay.and_then(|it| it.failed_stop.as_deref());
+    warnings.extend(failed_stop.map(Warning::unclean_stop));
+    warnings.extend(response_warnings(settings, pair, &examination.own));
+    let slow = examination.slow_requests(settings).into_iter();
+    warnings.extend(slow.map(|(index, least)| Warning::slow(&exchanges[index], least)));
+    let mut excused: Vec<_> = settings.comparison.excused.iter().collect();
+    excused.dedup_by_key(|it| it.to_string());
+    warnings.extend(excused.into_iter().map(Warning::unsteady_read));
+    warnings
+}
+
+/// Responses that are equal everywhere but of no use.
+fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warning> {
+    let mut statuses = settings
+        .exchanges
+        .iter()
+        .filter_map(Exchange::recorded_status);
+    let has_success = statuses.any(|status| status < 400);
+    let exchanges = settings.exchanges.iter().enumerate();
+    let accepted = exchanges.filter(|(index, _)| !pair.rejections.contains_key(index));
+    let warnings = accepted.filter_map(|(index, exchange)| {
+        let outcomes = pair.series[0].of(index, settings.exchanges.len());
+        let responses: Vec<_> = outcomes.filter_map(Outcome::response).collect();
+        let best = responses.iter().map(|response| response.status).min()?;
+        if settings.health.as_ref() == Some(exchange) && !best.is_success() {
+            return Some(Warning::unhealthy(exchange, best.as_u16()));
+        }
+        // The 504 of an outcall explains an error.
+        if best.as_u16() >= 400 && responses.iter().all(|it| it.outcalls.is_empty()) {
+            let mut unchanged = own.series[0].of(index, settings.exchanges.len());
+            if exchange.recorded.is_none() && unchanged.any(Outcome::is_success) {
+                return Some(Warning::agreed_error(exchange, best.as_u16()));
+            }
+            // Clients ask for what does not exist, or try without credentials first.
+            let is_usual = has_success && exchange.recorded_status() == Some(best.as_u16());
+            return (!is_usual).then(|| Warning::error_status(exchange, best.as_u16()));
+        }
+        let mut responses = responses.into_iter();
+        let why = responses.find_map(Response::refusal)?;
+        Some(Warning::refused(exchange, &why))
+    });
+    warnings.collect()
 }
 
 fn requests(diagnosis: &Diagnosis) -> Vec<&str> {
@@ -288,92 +497,4 @@ fn requests(diagnosis: &Diagnosis) -> Vec<&str> {
 fn names(files: &[PathBuf]) -> Vec<String> {
     let files = files.iter();
     files.map(|path| path.display().to_string()).collect()
-}
-
-/// `200`, or `201, then 409`.
-fn status(rounds: &[String]) -> String {
-    let mut changes = rounds.to_vec();
-    changes.dedup();
-    if changes.is_empty() {
-        return "not sent".to_owned();
-    }
-    changes.join(", then ")
-}
-
-/// `equal`, or each place once, with the request that showed it.
-fn places(found: &[Finding]) -> String {
-    let differences = found.iter().filter(|finding| finding.is_difference());
-    let places: Vec<_> = differences.map(Finding::place).collect();
-    match (places.is_empty(), found.is_empty()) {
-        (true, true) => "equal".to_owned(),
-        (true, false) => "incomplete: a request got no complete response".to_owned(),
-        (false, _) => format!("differs in {}", abridged(&places, IN_A_LINE)),
-    }
-}
-
-/// Messages by their advice, which stands for their cause.
-fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
-    let mut lines = Vec::from_iter((!items.is_empty()).then(|| title.to_owned()));
-    let mut rest: Vec<_> = items.iter().collect();
-    while let Some(&(_, advice)) = rest.first() {
-        if lines.len() > IN_A_LIST {
-            lines.push(format!("  and {} more: --output json", rest.len()));
-            break;
-        }
-        let group: Vec<_> = rest.extract_if(.., |it| it.1 == *advice).collect();
-        let shown = group.iter().take(OF_A_CAUSE);
-        lines.extend(shown.map(|(message, _)| format!("  - {message}")));
-        if let more @ 1.. = group.len().saturating_sub(OF_A_CAUSE) {
-            lines.push(format!("    and {more} more of this kind: --output json"));
-        }
-        lines.push(format!("    next: {advice}"));
-    }
-    lines
-}
-
-fn next(settings: &Settings, diagnosis: &Diagnosis, has_manifest: bool) -> &'static str {
-    let is_own = settings.determinism == Determinism::Own;
-    if is_own && !diagnosis.own.is_empty() && diagnosis.provided.as_ref().is_some_and(Vec::is_empty)
-    {
-        "the responses are equal with the agreed time and randomness: add --determinism provided, \
-         here and in `byz run`"
-    } else if diagnosis.timing_helps == Some(true) && !diagnosis.findings.is_empty() {
-        "fix the problems above and run `byz doctor` again with --agreed-timing; if a recorded token \
-         is refused, record again with that option"
-    } else if diagnosis.timing_helps == Some(true) {
-        "check the warnings above, and run it with all of the settings shown, including \
-         --agreed-timing"
-    } else if diagnosis.readers.is_some()
-        && !diagnosis.findings.is_empty()
-        && settings.readers.is_asked()
-    {
-        "fix the problems above and run `byz doctor` again, or do without --readers"
-    } else if !is_own
-        && !settings.timing.agreed_timing
-        && diagnosis.timing_helps.is_none()
-        && diagnosis.findings.iter().any(Finding::is_difference)
-    {
-        "fix the problems above and run `byz doctor` again; if the app measures durations, or works \
-         on after its start or a response, add --agreed-timing"
-    } else if !diagnosis.findings.is_empty() {
-        "fix the problems above and run `byz doctor` again"
-    } else if !diagnosis.warnings.is_empty() {
-        "no response differed, but check the warnings above before you rely on that"
-    } else if has_manifest {
-        "run it with the command above; only these requests were checked, so add a write and a read \
-         for each kind of state"
-    } else if diagnosis.choice.state == StateOption::Directory {
-        "run it with `byz run` and --state directory; a restart point loses what is only in \
-         memory, and only these requests were checked, so add a write and a read for each kind of \
-         state"
-    } else if is_own || settings.state != StateOption::Memory {
-        "run it with `byz run` and the same --state and --determinism; only these requests were \
-         checked, so add more with --request, especially writes"
-    } else if diagnosis.own.is_empty() {
-        "run it with `byz run`; only these requests were checked, so add more with --request, \
-         especially writes"
-    } else {
-        "run it with `byz run`, which provides the agreed time and randomness by default; with \
-         --state none or durable, add --determinism provided"
-    }
 }

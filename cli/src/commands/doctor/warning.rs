@@ -8,10 +8,10 @@ use byzantine_determinism::{reader, workers};
 use byzantine_status::FileCause;
 use serde::Serialize;
 
-use super::finding::{FINISH_FIRST, Finding, NO_TIMERS};
-use super::generators::Generator;
-use super::instances::Activity;
-use super::linkage::Unreached;
+use super::checks::preloaded_library::Unreached;
+use super::checks::random_sources::Generator;
+use super::problem::{FINISH_FIRST, Finding, NO_TIMERS};
+use super::run::instance::Activity;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_ALLOWED;
 

@@ -1,0 +1,192 @@
+//! Runs two instances side by side, in different directories, as two replicas would run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use byzantine_resource::Determinism;
+
+use super::concurrent_clients;
+use super::crash_safety::Storage;
+use super::differing_files::{self, FileCauses, differing};
+use super::logs::{is_covered, log_patterns};
+use super::outside_files::Outside;
+use super::preloaded_library::{self, Unreached};
+use super::random_sources::Code;
+use super::rejected_host::{self, Rejection};
+use super::warm_up::{self, WarmUp};
+use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::response::Outcome;
+use crate::commands::doctor::run::instance::Subject;
+use crate::commands::doctor::run::rounds::{Pace, Series};
+use crate::commands::doctor::run::settings::Settings;
+use crate::error::CliError;
+use crate::host::app::shared_files::SharedFiles;
+use crate::host::project::ProjectCopy;
+
+/// How far the second instance runs behind the first: longer than the second that most clocks show.
+const LAG: Duration = Duration::from_millis(1100);
+
+/// The time between two checks for shared files.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// What two instances did side by side.
+#[derive(Default)]
+pub(crate) struct Pair {
+    /// Empty if the instances could not be run.
+    pub(crate) series: [Series; 2],
+    /// Files outside the private directories that both wrote to.
+    pub(crate) shared: BTreeSet<PathBuf>,
+    /// Files that changed under the outside paths that the command names.
+    pub(crate) left_outside: Vec<PathBuf>,
+    /// Files that the first wrote in its private directory.
+    pub(crate) written: Vec<PathBuf>,
+    /// The files other than logs that they wrote, perhaps only as they stopped.
+    pub(crate) storage: Storage,
+    /// Written files whose content differs between the two.
+    pub(crate) differing: Vec<PathBuf>,
+    pub(crate) causes: FileCauses,
+    /// The patterns that cover the logs among them.
+    pub(crate) logs: BTreeSet<String>,
+    /// Whether these leave any.
+    pub(crate) has_differing_data: bool,
+    /// By index of the request.
+    pub(crate) rejections: BTreeMap<usize, Rejection>,
+    pub(crate) unreached: Option<Unreached>,
+    /// Whether one of them has shown several worker processes.
+    pub(crate) has_workers: bool,
+    /// Set if that outlasted the first one's series.
+    pub(crate) warm_up: Option<WarmUp>,
+    /// What the first one's listening process has executed.
+    pub(crate) code: Code,
+    /// That process's executable.
+    pub(crate) program: Option<File>,
+}
+
+impl Pair {
+    pub(crate) fn outcomes(&self) -> [&[Outcome]; 2] {
+        self.series.each_ref().map(|series| &series.outcomes[..])
+    }
+
+    pub(crate) fn has_run(&self) -> bool {
+        !self.series[0].outcomes.is_empty()
+    }
+
+    pub(crate) async fn run(
+        settings: &Settings,
+        determinism: Determinism,
+        copies: &[ProjectCopy; 2],
+        outside: &Outside,
+    ) -> Result<Self, CliError> {
+        let pace = if determinism == settings.determinism {
+            Pace::Paused
+        } else {
+            Pace::Survey
+        };
+        let directories = copies.iter().map(|copy| copy.directory().to_owned());
+        let mut watcher = SharedFiles::new(directories.collect());
+        let before = outside.listing();
+        let mut first = Subject::start(settings, determinism, 0, &copies[0]).await?;
+        let (mut second, mut shared, mut by_first) = (None, BTreeSet::new(), Vec::new());
+        let ahead = async {
+            (
+                Series::run(&mut first, pace, false).await,
+                outside.listing(),
+            )
+        };
+        let behind = async {
+            tokio::time::sleep(LAG).await;
+            by_first = outside.listing().changed_since(&before);
+            let started = Subject::start(settings, determinism, 1, &copies[1]).await?;
+            // Replicas are probed at different times, so only one of these is.
+            Series::run(second.insert(started), pace, true).await
+        };
+        let both = Box::pin(async { tokio::join!(ahead, behind) });
+        let ((ours, after_first), theirs) = sampling(&mut watcher, &mut shared, both).await;
+        let (after, ordinal) = (outside.listing(), first.ordinal());
+        let by_second = after.changed_since(&after_first).into_iter();
+        shared.extend(by_second.filter(|path| by_first.binary_search(path).is_ok()));
+        let pair = match (ours, theirs) {
+            (Ok(ours), Ok(theirs)) => inspect(pace, &mut first, [ours, theirs]).await,
+            (Err(error), _) | (_, Err(error)) => Err(error),
+        };
+        let has_workers = first.has_workers() || second.as_ref().is_some_and(Subject::has_workers);
+        let mut written = BTreeSet::from_iter(first.finish(ordinal).await);
+        if let Some(second) = second {
+            written.extend(second.finish(ordinal).await);
+        }
+        let storage = Storage::of(&copies[0], &written);
+        let (differing, pair) = (differing(copies, written), pair?);
+        let logs = log_patterns(&copies[0], &pair.written, &differing);
+        Ok(Self {
+            shared,
+            storage,
+            has_workers,
+            has_differing_data: !differing.iter().all(|it| is_covered(&copies[0], it, &logs)),
+            logs,
+            causes: differing_files::causes(copies, &differing),
+            differing,
+            left_outside: after.changed_since(&before),
+            ..pair
+        })
+    }
+}
+
+/// Runs `work`, and collects the files that are shared meanwhile.
+async fn sampling<T>(
+    watcher: &mut SharedFiles,
+    shared: &mut BTreeSet<PathBuf>,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut work = std::pin::pin!(work);
+    loop {
+        let result = tokio::time::timeout(SAMPLE_INTERVAL, &mut work).await;
+        shared.extend(watcher.check());
+        if let Ok(result) = result {
+            return result;
+        }
+    }
+}
+
+/// Collects what can only be learned from a running instance.
+async fn inspect(
+    pace: Pace,
+    first: &mut Subject<'_>,
+    series: [Series; 2],
+) -> Result<Pair, CliError> {
+    let settings = first.settings();
+    let mut pair = Pair {
+        series,
+        written: first.written(),
+        ..Pair::default()
+    };
+    if pace == Pace::Survey || !pair.series[0].is_complete() {
+        return Ok(pair);
+    }
+    if first.bypasses_library() {
+        pair.unreached = Unreached::of_listener(first.port(), &first.page_file());
+    }
+    if let Some(process) = preloaded_library::listener(first.port()) {
+        pair.code = Code::of(&process);
+        pair.program = File::open(process.join("exe")).ok();
+    }
+    pair.warm_up = warm_up::outlast(first, &pair.series[0]).await?;
+    for (index, exchange) in settings.exchanges.iter().enumerate() {
+        let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();
+        let rejection =
+            rejected_host::rejection(first, exchange, &settings.host, &outcomes).await?;
+        pair.rejections.extend(rejection.map(|one| (index, one)));
+    }
+    Ok(pair)
+}
+
+pub(crate) fn differs(settings: &Settings, [first, second]: [&Series; 2]) -> bool {
+    let rounds = [&first.outcomes[..], &second.outcomes];
+    let mut found = (settings.comparison).findings(Kind::Difference, &settings.exchanges, rounds);
+    found.extend(concurrent_clients::findings(
+        settings,
+        [&first.added, &second.added],
+    ));
+    found.iter().any(Finding::is_difference)
+}

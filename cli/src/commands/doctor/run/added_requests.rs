@@ -1,0 +1,91 @@
+//! The traffic that every service gets sooner or later, and that no user thinks of naming.
+//!
+//! It follows the rounds: errors, a HEAD, and then all requests from concurrent clients. Replicas put
+//! those into one batch, so the app gets them without a pause and at one agreed time.
+
+use bytes::Bytes;
+
+use super::instance::{Subject, missing};
+use super::settings::Settings;
+use crate::commands::doctor::response::Outcome;
+use crate::error::CliError;
+use crate::local::exchange::Exchange;
+
+const CLIENTS: usize = 2;
+const MALFORMED: &str = "{\"";
+
+/// One of the requests.
+pub(crate) struct Added {
+    pub(crate) exchange: Exchange,
+    /// How a report describes it, unless it is one of the concurrent requests.
+    pub(crate) probe: Option<&'static str>,
+}
+
+fn parsed(text: &str) -> Exchange {
+    Exchange::parse(text).expect("it is a method and a path")
+}
+
+pub(crate) fn requests(settings: &Settings) -> Vec<Added> {
+    let all = settings.exchanges.iter();
+    let usual = all.filter(|it| settings.omits(it, u64::MAX).is_none());
+    let first = |methods: &[&str]| usual.clone().find(|it| methods.contains(&&*it.method));
+    let malformed = first(&["POST", "PUT", "PATCH"]).cloned().map(|mut write| {
+        MALFORMED.clone_into(&mut write.body);
+        if let Some(recorded) = &mut write.recorded {
+            recorded.body = Bytes::from_static(MALFORMED.as_bytes());
+        }
+        write
+    });
+    let head = first(&["GET"]).cloned().map(|read| Exchange {
+        method: "HEAD".to_owned(),
+        ..read
+    });
+    let probes = [
+        (Some(missing()), "a path that does not exist"),
+        (malformed, "with a malformed body"),
+        (head.or(Some(parsed("HEAD /"))), "a HEAD"),
+    ];
+    let probes = probes.into_iter().filter_map(|(exchange, probe)| {
+        let (exchange, probe) = (exchange?, Some(probe));
+        Some(Added { exchange, probe })
+    });
+    let concurrent = usual.clone().flat_map(|it| [it; CLIENTS]);
+    let concurrent = concurrent.map(|it| Added {
+        exchange: it.clone(),
+        probe: None,
+    });
+    probes.chain(concurrent).collect()
+}
+
+/// The errors and the HEAD.
+pub(crate) fn probes(settings: &Settings) -> impl Iterator<Item = Exchange> {
+    let all = requests(settings).into_iter();
+    all.filter_map(|it| it.probe.map(|_| it.exchange))
+}
+
+/// The outcomes end where the instance gets stuck or ends.
+pub(crate) async fn send(subject: &mut Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+    let (settings, mut outcomes, mut batch_time) = (subject.settings(), Vec::new(), None);
+    for Added { exchange, probe } in requests(settings) {
+        let time = match probe {
+            Some(_) => subject.next_time(),
+            None => *batch_time.get_or_insert(subject.next_time()),
+        };
+        outcomes.push(subject.send_with(&exchange, &settings.host, time).await?);
+        if outcomes.last().is_some_and(Outcome::is_final) {
+            break;
+        }
+    }
+    Ok(outcomes)
+}
+
+/// The outcomes of the concurrent copies of a request.
+pub(crate) fn copies_of<'a>(
+    settings: &Settings,
+    exchange: &Exchange,
+    outcomes: &'a [Outcome],
+) -> Vec<&'a Outcome> {
+    let all = requests(settings).into_iter().zip(outcomes);
+    let copies = all.filter(|(added, _)| added.exchange == *exchange);
+    copies.map(|(_, outcome)| outcome).collect()
+}

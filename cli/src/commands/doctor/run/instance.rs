@@ -1,0 +1,522 @@
+//! One running instance of the program, which is called and stopped as the app of a replica is.
+
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use byzantine_consensus::Sequence;
+use byzantine_determinism::reader::ReaderRecord;
+use byzantine_resource::Determinism;
+use byzantine_sidecar::executor::{Idleness, SoloApp};
+use byzantine_sidecar::storage::directory_snapshots::RestartPoint;
+use http::HeaderValue;
+use hyper::body::Incoming;
+use tokio::time::{Instant, sleep};
+
+use super::listing::Listing;
+use super::private_files::listing;
+use super::settings::Settings;
+use super::sidecar;
+use crate::commands::doctor::response::{Outcome, Response};
+use crate::error::CliError;
+use crate::files::paths::ReplicaDirectory;
+use crate::files::write_error;
+use crate::host::app::control::Control;
+use crate::host::app::instance::{Instance, free_port};
+use crate::host::app::launch::{AppLaunch, Workspace};
+use crate::host::app::options::StateOption;
+use crate::host::app::reader::ReaderFiles;
+use crate::host::app::upstream_ports::UpstreamPorts;
+use crate::host::project::ProjectCopy;
+use crate::local::exchange::Exchange;
+use crate::output::instant::milliseconds;
+
+/// What an app does this soon after a response, such as writing an access log, is not reported.
+pub(crate) const GRACE: Duration = Duration::from_millis(40);
+
+/// How often the health of a starting app is checked.
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often the agreed clock moves in an idle period.
+const TICK: Duration = Duration::from_millis(100);
+
+/// How much of the end of the app's output is read.
+const LOG_BYTES: u64 = 256 << 10;
+
+/// Something that an app did after it had responded.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Activity {
+    Wrote(PathBuf),
+    DrewRandomNumbers,
+}
+
+/// What an app finds after a restart point, compared with one that was not interrupted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Variant {
+    /// What it would find in a service.
+    Usual,
+    /// Another time and other random numbers at its start.
+    OtherStart,
+    /// Other random numbers in the requests too.
+    OtherRequests,
+    /// The time of the first start, and then a request for a missing page in place of each earlier one.
+    /// That restores an uptime or a count of all requests, but no data.
+    Aged,
+}
+
+/// What an instance is started for.
+#[derive(Debug, Clone, Copy)]
+enum Purpose<'a> {
+    Series,
+    /// It may be kept from other services.
+    Replay,
+    /// It can be stopped at a restart point, whatever the state type.
+    Trial,
+    Resuming(RestartPoint),
+    Reader(&'a ReaderFiles),
+}
+
+/// An instance, treated as the app of a replica.
+pub(crate) struct Subject<'a> {
+    settings: &'a Settings,
+    instance: Instance,
+    solo: Box<SoloApp>,
+    copy: &'a ProjectCopy,
+    control: Control,
+    at_start: Listing,
+    has_been_healthy: bool,
+    /// The number of the last request.
+    ordinal: u64,
+    /// The agreed time that has passed without requests, in milliseconds.
+    skipped: u64,
+    /// Changes the random numbers of all requests.
+    salt: u64,
+    /// The last request that it has responded to.
+    answered: Option<Exchange>,
+    _upstream_ports: UpstreamPorts,
+}
+
+impl<'a> Subject<'a> {
+    /// Starts replica `number` in `copy`. What an earlier instance left there is reset.
+    pub(crate) async fn start(
+        settings: &'a Settings,
+        determinism: Determinism,
+        number: usize,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        std::fs::create_dir_all(copy.directory()).map_err(|source| CliError::Runtime { source })?;
+        copy.reset()?;
+        Self::launch(settings, determinism, number, copy, Purpose::Series).await
+    }
+
+    /// Starts replica 0 on reset files, as for a rebuild.
+    pub(crate) async fn start_for_replay(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        copy.reset()?;
+        Self::launch(settings, settings.determinism, 0, copy, Purpose::Replay).await
+    }
+
+    /// Starts replica 0 on reset files, so that it can be stopped at a restart point.
+    pub(crate) async fn start_for_trial(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        copy.reset()?;
+        Self::launch(settings, settings.determinism, 0, copy, Purpose::Trial).await
+    }
+
+    /// Starts replica 0 on the files that it left at the restart point after request `ordinal`.
+    pub(crate) async fn start_at(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+        ordinal: u64,
+        variant: Variant,
+    ) -> Result<Self, CliError> {
+        let start = match variant {
+            Variant::Usual => point(settings, ordinal),
+            Variant::OtherStart | Variant::OtherRequests => point(settings, ordinal + 1),
+            Variant::Aged => RestartPoint {
+                time: settings.time(0),
+                ..point(settings, ordinal)
+            },
+        };
+        let purpose = Purpose::Resuming(start);
+        let mut subject = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
+        if variant == Variant::Aged {
+            // A secret that the first request draws must not come back.
+            subject.salt = 1;
+            for (number, exchange) in (1..=ordinal).zip(&settings.exchanges) {
+                if settings.omits(exchange, number).is_none() {
+                    subject.send_as(&missing(), number).await?;
+                }
+            }
+        }
+        subject.ordinal = ordinal;
+        subject.salt = u64::from(variant == Variant::OtherRequests);
+        Ok(subject)
+    }
+
+    /// Starts a reader of replica 0, which must be running since its first start.
+    pub(crate) async fn start_reader(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+        number: usize,
+    ) -> Result<Self, CliError> {
+        let files = ReaderFiles::create(copy.directory(), number)?;
+        Self::launch(
+            settings,
+            settings.determinism,
+            0,
+            copy,
+            Purpose::Reader(&files),
+        )
+        .await
+    }
+
+    /// Replaces the process of replica 0 by a new one, which keeps its files and its place in the order.
+    pub(crate) async fn restart(self) -> Result<Self, CliError> {
+        let (settings, copy, ordinal) = (self.settings, self.copy, self.ordinal);
+        self.stop().await;
+        let restarted =
+            Self::launch(settings, settings.determinism, 0, copy, Purpose::Series).await?;
+        Ok(Self {
+            ordinal,
+            ..restarted
+        })
+    }
+
+    async fn launch(
+        settings: &'a Settings,
+        determinism: Determinism,
+        number: usize,
+        copy: &'a ProjectCopy,
+        purpose: Purpose<'_>,
+    ) -> Result<Self, CliError> {
+        let mut policy = sidecar::policy(settings, matches!(purpose, Purpose::Replay));
+        let (port, mut home) = (free_port()?, ReplicaDirectory(copy.directory().to_owned()));
+        let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
+        let at_start = listing(copy);
+        let mut upstream_ports = UpstreamPorts::default();
+        let wiring =
+            upstream_ports.wire(&settings.outbound, determinism == Determinism::Provided)?;
+        let variables = [
+            settings.variables.clone(),
+            settings.timing.variables(),
+            wiring.variables,
+        ]
+        .concat();
+        let mut launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
+            .variables(&variables)
+            .preload(sidecar::preload(determinism, copy.directory()))
+            .sparing_home(settings.determinism == Determinism::Provided)
+            .restart_points(is_trial || settings.state == StateOption::Directory);
+        if let Purpose::Reader(files) = purpose {
+            (launch, home) = (launch.reader(files), files.directory().clone());
+            policy.blocks_replays = true;
+        }
+        let solo = sidecar::open(settings, determinism, (&home.0, port), &policy)?;
+        let mut solo = solo.open_upstreams(&wiring.section.upstreams)?;
+        if matches!(purpose, Purpose::Reader(_)) {
+            let page = home.page();
+            ReaderRecord::create(&page, true).map_err(write_error(&page))?;
+        }
+        if let Purpose::Resuming(point) = purpose {
+            solo.start_at(point);
+        }
+        let mut subject = Self {
+            settings,
+            instance: Instance::start(&launch.build()?, port).await?,
+            solo: Box::new(solo),
+            copy,
+            control: Control::of(&home),
+            at_start,
+            has_been_healthy: false,
+            ordinal: 0,
+            skipped: 0,
+            salt: 0,
+            answered: None,
+            _upstream_ports: upstream_ports,
+        };
+        subject.has_been_healthy = subject.wait_until_healthy().await;
+        Ok(subject)
+    }
+
+    pub(crate) const fn settings(&self) -> &'a Settings {
+        self.settings
+    }
+
+    /// The number of the last request.
+    pub(crate) const fn ordinal(&self) -> u64 {
+        self.ordinal
+    }
+
+    pub(crate) const fn has_been_healthy(&self) -> bool {
+        self.has_been_healthy
+    }
+
+    /// The agreed time of the next request.
+    pub(crate) fn next_time(&self) -> u64 {
+        self.settings.time(self.ordinal + 1) + self.skipped
+    }
+
+    /// Sends one request as the next in the order.
+    pub(crate) async fn send(&mut self, exchange: &Exchange) -> Result<Outcome, CliError> {
+        let (host, time) = (&self.settings.host, self.next_time());
+        self.send_with(exchange, host, time).await
+    }
+
+    /// Sends a request with the number `ordinal`, whichever number this instance got last.
+    pub(crate) async fn send_as(
+        &mut self,
+        exchange: &Exchange,
+        ordinal: u64,
+    ) -> Result<Outcome, CliError> {
+        self.ordinal = ordinal - 1;
+        self.send(exchange).await
+    }
+
+    /// Sends the next request with the given host and agreed time. A request that is left out uses
+    /// up its number, so that the later ones get the random numbers that they were recorded with.
+    pub(crate) async fn send_with(
+        &mut self,
+        exchange: &Exchange,
+        host: &HeaderValue,
+        time: u64,
+    ) -> Result<Outcome, CliError> {
+        self.ordinal += 1;
+        let (settings, ordinal) = (self.settings, self.ordinal);
+        if let Some(why) = settings.omits(exchange, ordinal) {
+            return Ok(Outcome::Omitted(why));
+        }
+        let request = exchange.customized(ordinal, &settings.scheme, host, &settings.fields)?;
+        // An app that stays busy is reported after its response.
+        self.solo.settle().await;
+        let seed = sidecar::seed(ordinal, self.salt);
+        self.note_stray_outcalls();
+        let called = self.solo.call(request, ordinal, time, seed).await;
+        let outcalls = settings
+            .outcalls
+            .during(exchange, self.solo.take_outcalls());
+        self.answered = Some(exchange.clone());
+        let outcome = match called {
+            Ok(response) => Outcome::Response(Box::new(Response {
+                status: response.status,
+                headers: response.headers,
+                answer: response.answer,
+                drift: self.solo.page().and_then(|page| page.drift().ok()?),
+                outcalls,
+            })),
+            Err(failure) => Outcome::of_failure(failure, settings.timeout),
+        };
+        if !outcome.is_final() && self.solo.settle().await == Idleness::Busy {
+            return Ok(Outcome::Busy(settings.timeout));
+        }
+        Ok(outcome)
+    }
+
+    /// Makes the next request in the order for a caller that has its own connection, and puts its time
+    /// and randomness into force. `None` if it is left out.
+    pub(crate) fn prepare(
+        &mut self,
+        exchange: &Exchange,
+    ) -> Result<Option<http::Request<Bytes>>, CliError> {
+        let (settings, time, ordinal) = (self.settings, self.next_time(), self.ordinal + 1);
+        self.ordinal = ordinal;
+        if settings.omits(exchange, ordinal).is_some() {
+            return Ok(None);
+        }
+        let seed = sidecar::seed(ordinal, self.salt);
+        self.solo.pass_time(time, seed);
+        let (scheme, host) = (&settings.scheme, &settings.host);
+        let mut request = exchange.customized(ordinal, scheme, host, &settings.fields)?;
+        let own = std::mem::take(request.headers_mut());
+        let (length, headers) = (request.body().len(), request.headers_mut());
+        // The preloaded library recognizes a request by its first field.
+        headers.insert("byzantine-time", time.into());
+        headers.extend(own);
+        let seed = seed.to_string().parse().expect("a digest is printable");
+        headers.insert("byzantine-seed", seed);
+        headers.insert("byzantine-ordinal", ordinal.into());
+        headers.insert(http::header::CONTENT_LENGTH, length.into());
+        Ok(Some(request))
+    }
+
+    /// Begins a request outside the order. The future yields the head of its response, if one comes.
+    pub(crate) async fn pass(
+        &self,
+        exchange: &Exchange,
+    ) -> Result<impl Future<Output = Option<http::Response<Incoming>>> + use<>, CliError> {
+        let Settings {
+            scheme,
+            host,
+            fields,
+            ..
+        } = self.settings;
+        let request = exchange.customized(self.ordinal, scheme, host, fields)?;
+        let begun = self.solo.pass(request).await.ok();
+        Ok(async move { begun?.await.ok() })
+    }
+
+    /// Makes the agreed time of all further requests later by this much.
+    pub(crate) fn skip(&mut self, time: Duration) {
+        self.skipped += milliseconds(time);
+    }
+
+    /// Waits for the idle period, and returns the files that the app has written meanwhile.
+    ///
+    /// The agreed clock runs on, as it does in a service with other clients. A scheduler that reads
+    /// it would otherwise find no job due.
+    pub(crate) async fn idle(&mut self) -> Vec<PathBuf> {
+        let (started, last) = (Instant::now(), self.settings.time(self.ordinal));
+        sleep(GRACE).await;
+        let files = listing(self.copy);
+        while let passed = started.elapsed()
+            && passed < self.settings.idle
+        {
+            let time = last + milliseconds(passed);
+            self.solo.pass_time(time, sidecar::seed(time, 0));
+            sleep(TICK).await;
+        }
+        listing(self.copy).changed_since(&files)
+    }
+
+    pub(crate) fn port(&self) -> u16 {
+        self.instance.port()
+    }
+
+    /// Whether the instance was started with the preloaded library, which has seen no request.
+    pub(crate) fn bypasses_library(&self) -> bool {
+        let page = self.solo.page();
+        page.is_some_and(|it| !it.is_request_read().unwrap_or(false))
+    }
+
+    /// The file that the doctor shares with the preloaded library.
+    pub(crate) fn page_file(&self) -> PathBuf {
+        sidecar::page_in(self.copy.directory())
+    }
+
+    /// Whether the library has seen several worker processes in it.
+    pub(crate) fn has_workers(&self) -> bool {
+        self.solo.page().is_some() && byzantine_determinism::workers::are_several(&self.page_file())
+    }
+
+    /// The files in its private directory that it has created, changed or removed.
+    pub(crate) fn written(&self) -> Vec<PathBuf> {
+        listing(self.copy).changed_since(&self.at_start)
+    }
+
+    /// The end of its output; empty if that cannot be read.
+    pub(crate) fn log(&self) -> String {
+        let mut bytes = Vec::new();
+        let _ = std::fs::File::open(self.copy.directory().join("app.log")).and_then(|mut file| {
+            let start = file.metadata()?.len().saturating_sub(LOG_BYTES);
+            file.seek(SeekFrom::Start(start))?;
+            file.take(LOG_BYTES).read_to_end(&mut bytes)
+        });
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    pub(crate) async fn stop(self) {
+        self.instance.stop().await;
+    }
+
+    /// Stops it with the time and randomness of a restart point after request `ordinal`, and returns
+    /// what it has written before or meanwhile.
+    pub(crate) async fn finish(mut self, ordinal: u64) -> Vec<PathBuf> {
+        self.note_stray_outcalls();
+        let mut written = self.written();
+        self.solo.stop_at(point(self.settings, ordinal)).await;
+        self.instance.stop().await;
+        written.extend(listing(self.copy).changed_since(&self.at_start));
+        written
+    }
+
+    /// Stops a `Directory` app at a restart point. Returns how that failed, if a service would then
+    /// take no snapshot.
+    pub(crate) async fn terminate(mut self) -> Option<String> {
+        let control = self.control;
+        self.solo.stop_at(point(self.settings, self.ordinal)).await;
+        let failure = self.instance.terminate(control.wait_for_exit()).await;
+        let unsettled = "left files in its home directory that no snapshot can hold";
+        let unsettled = (!control.settle_files()).then(|| unsettled.to_owned());
+        let failure = failure.filter(|_| !self.settings.is_crash_safe);
+        failure.or(unsettled)
+    }
+
+    /// Ends a `Directory` app as a crash does.
+    pub(crate) async fn kill(self) {
+        self.instance.kill().await;
+        // What this cannot settle shows in the responses after the next start.
+        self.control.settle_files();
+    }
+
+    /// Returns once its page is free for another.
+    pub(crate) async fn kill_reader(self) {
+        self.instance.kill().await;
+        self.control.wait_for_exit().await;
+    }
+
+    /// What the app does during one pause.
+    pub(crate) async fn watch(&self) -> Vec<Activity> {
+        sleep(GRACE.min(self.settings.pause)).await;
+        let (drawn, files) = (self.drawn(), listing(self.copy));
+        sleep(self.settings.pause.saturating_sub(GRACE)).await;
+        let written = listing(self.copy).changed_since(&files).into_iter();
+        let drew = (self.drawn() != drawn).then_some(Activity::DrewRandomNumbers);
+        written.map(Activity::Wrote).chain(drew).collect()
+    }
+
+    /// How many blocks of agreed random bytes it has drawn since the last request began.
+    pub(crate) fn drawn(&self) -> Option<u64> {
+        self.solo.page()?.random_blocks().ok()
+    }
+
+    /// Notes the outcalls since its last response, or since its start.
+    fn note_stray_outcalls(&self) {
+        let (settings, outcalls) = (self.settings, self.solo.take_outcalls());
+        match &self.answered {
+            Some(exchange) => settings.outcalls.after(exchange, &outcalls),
+            // A recording has no request yet, and the examination will see them again.
+            None => {
+                if let Some(first) = settings.exchanges.first() {
+                    settings.outcalls.at_start(first, &outcalls);
+                }
+            }
+        }
+    }
+
+    async fn wait_until_healthy(&self) -> bool {
+        let deadline = Instant::now() + self.settings.healthy_within;
+        while !self.probe().await {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+        true
+    }
+
+    /// Makes a health check, if those of the service would reach the app's handlers.
+    pub(crate) async fn probe(&self) -> bool {
+        let settings = self.settings;
+        let uses_http = settings.health.is_some() || settings.determinism == Determinism::Own;
+        !uses_http || self.solo.is_healthy().await
+    }
+}
+
+/// The restart point after request `ordinal`.
+fn point(settings: &Settings, ordinal: u64) -> RestartPoint {
+    RestartPoint {
+        sequence: Sequence(ordinal),
+        ordinal,
+        time: settings.time(ordinal),
+    }
+}
+
+/// A request for a page that no app has.
+pub(crate) fn missing() -> Exchange {
+    Exchange::parse("GET /byz-doctor-missing").expect("it is a method and a path")
+}

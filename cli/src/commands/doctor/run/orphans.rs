@@ -1,0 +1,71 @@
+//! Ends the processes that have left an instance's process group, such as daemons.
+//!
+//! A guard ends only that group. This process makes itself the parent of every descendant that loses
+//! its own, so all that outlive an instance become its children.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use nix::sys::prctl::set_child_subreaper;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
+
+use crate::error::CliError;
+use crate::host::app::process_table;
+use crate::output;
+
+/// How long killed processes may take to end, and the pause between two checks.
+const DYING: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// Dropping it ends them too.
+pub(crate) struct Orphans {
+    /// The children of a shell that replaced itself with this program.
+    inherited: BTreeSet<Pid>,
+}
+
+impl Orphans {
+    pub(crate) fn adopt() -> Result<Self, CliError> {
+        set_child_subreaper(true).map_err(|errno| CliError::Runtime {
+            source: errno.into(),
+        })?;
+        Ok(Self {
+            inherited: children(),
+        })
+    }
+
+    /// Kills them with their descendants. No instance may be running: its guard is a child too.
+    pub(crate) fn end(&self) {
+        let started = Instant::now();
+        loop {
+            let left = Vec::from_iter(&children() - &self.inherited);
+            if left.is_empty() {
+                return;
+            }
+            if started.elapsed() > DYING {
+                let left = output::summary(&left);
+                return output::warn(format_args!(
+                    "cannot end these processes of the app: {left}"
+                ));
+            }
+            for id in left {
+                // One that cannot be ended is found again.
+                let _ = kill(id, Signal::SIGKILL);
+                let _ = waitpid(id, Some(WaitPidFlag::WNOHANG));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
+
+impl Drop for Orphans {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+fn children() -> BTreeSet<Pid> {
+    let own = process_table::all().filter(|it| it.parent == Pid::this());
+    own.map(|it| it.id).collect()
+}

@@ -1,0 +1,33 @@
+//! The files in an instance's working, data and home directories.
+
+use std::path::{Path, PathBuf};
+
+use super::listing::Listing;
+use crate::host::project::{ProjectCopy, home};
+
+/// How reports name the app's data directory.
+const DATA_PREFIX: &str = "{data}";
+
+/// How reports name the private home directory.
+pub(crate) const HOME_PREFIX: &str = "~";
+
+/// The app's private files, named as the user knows them.
+pub(crate) fn listing(copy: &ProjectCopy) -> Listing {
+    let (working, data) = (copy.working_directory(), copy.data_directory());
+    let mut listing = Listing::default();
+    listing.add(&working, "");
+    if data != working {
+        listing.add(&data, DATA_PREFIX);
+    }
+    listing.add_except(&copy.home_layer(), HOME_PREFIX, home::is_cached);
+    listing
+}
+
+/// The directory that holds a file of [`listing`], and its path there.
+pub(crate) fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
+    match [DATA_PREFIX, HOME_PREFIX].map(|it| name.strip_prefix(it)) {
+        [Ok(inside), _] => (copy.data_directory(), inside),
+        [_, Ok(inside)] => (copy.home_layer(), inside),
+        _ => (copy.working_directory(), name),
+    }
+}

@@ -1,0 +1,86 @@
+//! What stands in for the sidecar of one instance.
+
+use std::path::{Path, PathBuf};
+
+use byzantine_config::{App, AppState, Determinism as Files};
+use byzantine_determinism::{OutboundPolicy, Secret};
+use byzantine_proof::Digest;
+use byzantine_resource::{Determinism, StateType};
+use byzantine_sidecar::Behavior;
+use byzantine_sidecar::executor::SoloApp;
+
+use super::settings::Settings;
+use crate::error::CliError;
+use crate::files;
+use crate::host::app::launch::Preload;
+use crate::host::app::options::StateOption;
+use crate::host::app::renewal::renew_instance;
+use crate::local::exchange;
+
+pub(crate) fn page_in(directory: &Path) -> PathBuf {
+    directory.join("page")
+}
+
+/// What the randomness of a request is made with. Recordings depend on the one without `salt`.
+pub(crate) fn seed(ordinal: u64, salt: u64) -> Digest {
+    exchange::seed(ordinal + (salt << 48))
+}
+
+/// What provides the agreed time and randomness from `directory`.
+pub(crate) fn preload(determinism: Determinism, directory: &Path) -> Option<Preload> {
+    (determinism == Determinism::Provided).then(|| Preload {
+        library: directory.join("libbyzantine.so"),
+        page: page_in(directory),
+        behavior: Behavior::LATEST,
+    })
+}
+
+/// Lays out in `directory` what an app starts with that will listen on `port`.
+pub(crate) fn open(
+    settings: &Settings,
+    determinism: Determinism,
+    (directory, port): (&Path, u16),
+    policy: &OutboundPolicy,
+) -> Result<SoloApp, CliError> {
+    // It guards nothing here, but must be the same for all instances.
+    let secret = directory.join("secret");
+    files::write_atomically(&secret, Secret::new([0; 32]).to_hex().as_bytes())?;
+    renew_instance(&directory.join("instance"))?;
+    let app = App {
+        address: format!("127.0.0.1:{port}"),
+        instance_file: None,
+        health_path: settings.health.as_ref().map(|it| it.target.clone()),
+        timeout: settings.timeout,
+        concurrent_reads: false,
+        read_only_paths: Vec::new(),
+        tentative_execution: false,
+        secret,
+        determinism: preload(determinism, directory).map(|it| Files {
+            library: it.library,
+            page: it.page,
+            start: settings.time(0),
+        }),
+        state: AppState {
+            kind: StateType::from(settings.state).into(),
+            ..AppState::default()
+        },
+        version: None,
+    };
+    Ok(SoloApp::open(
+        app,
+        settings.responder.clone(),
+        policy,
+        directory,
+    )?)
+}
+
+/// Only a replay is blocked: the other instances stand for replicas that serve.
+pub(crate) fn policy(settings: &Settings, is_replay: bool) -> OutboundPolicy {
+    let mut policy = OutboundPolicy::default();
+    policy.blocks_replays = is_replay && settings.blocks_replays();
+    policy.has_database = settings.state == StateOption::Durable;
+    policy
+        .database_ports
+        .clone_from(&settings.outbound.database_ports);
+    policy
+}

@@ -1,0 +1,164 @@
+//! Interrupts an instance between two rounds of requests, as a service does with its app.
+//!
+//! Every trial sends one round, then has its interruption, and then sends the [`sequel`]. The sequel
+//! is compared with that of a trial without an interruption. In all of them the agreed time moves on
+//! by the idle period, as it does in a replay.
+
+use super::instance::{Subject, Variant};
+use super::settings::Settings;
+use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::response::Outcome;
+use crate::error::CliError;
+use crate::host::project::ProjectCopy;
+use crate::local::exchange::Exchange;
+
+/// How a trial with a restart point ended.
+pub(crate) enum Restarted {
+    /// The outcomes of the sequel.
+    Served(Vec<Outcome>),
+    /// How the stop failed. A service would take no snapshot, and skip the point.
+    FailedStop(String),
+    /// Why the app did not start on the files that it had left.
+    FailedStart(String),
+}
+
+/// The requests after the interruption. The reads come first, since a write may restore what was lost.
+pub(crate) fn sequel(settings: &Settings) -> Vec<Exchange> {
+    let all = settings.exchanges.iter();
+    let reads = all.clone().filter(|exchange| settings.is_read(exchange));
+    reads.chain(all).cloned().collect()
+}
+
+pub(crate) async fn uninterrupted(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Vec<Outcome>, CliError> {
+    finish(begin(settings, copy).await?).await
+}
+
+pub(crate) async fn with_restart_point(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    variant: Variant,
+) -> Result<Restarted, CliError> {
+    Ok(
+        match pass_point(copy, begin(settings, copy).await?, variant).await? {
+            Ok(subject) => Restarted::Served(finish(subject).await?),
+            Err(failure) => failure,
+        },
+    )
+}
+
+/// The sequel of an aged instance, and what differs when it then gets each read twice; `None` if it
+/// does not start.
+pub(crate) async fn with_aging(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Option<(Vec<Outcome>, Vec<Finding>)>, CliError> {
+    let subject = begin(settings, copy).await?;
+    let Ok(mut subject) = pass_point(copy, subject, Variant::Aged).await? else {
+        return Ok(None);
+    };
+    subject.skip(settings.idle);
+    let (outcomes, mut repeated) = (send_all(&mut subject, &sequel(settings)).await?, Vec::new());
+    let mut is_serving = !outcomes.last().is_some_and(Outcome::is_final);
+    for read in settings.exchanges.iter().filter(|it| settings.is_read(it)) {
+        if is_serving {
+            let both = [&subject.send(read).await?, &subject.send(read).await?];
+            is_serving = !both[1].is_final();
+            repeated.extend(settings.comparison.compare(Kind::Difference, read, both));
+        }
+    }
+    subject.stop().await;
+    Ok(is_serving.then_some((outcomes, repeated)))
+}
+
+/// The sequel after a restart point at which the app is killed; `None` if it does not start again.
+pub(crate) async fn with_kill(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Option<Vec<Outcome>>, CliError> {
+    let subject = begin(settings, copy).await?;
+    let ordinal = subject.ordinal();
+    subject.kill().await;
+    match resume(settings, copy, ordinal, Variant::Usual).await? {
+        Ok(subject) => Ok(Some(finish(subject).await?)),
+        Err(_) => Ok(None),
+    }
+}
+
+/// A first round that has a restart point after `count` requests. The rest of it is the sequel.
+pub(crate) async fn with_point_after(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    count: usize,
+    variant: Variant,
+) -> Result<Restarted, CliError> {
+    let (before, after) = settings.exchanges.split_at(count);
+    let mut subject = Subject::start_for_trial(settings, copy).await?;
+    send_all(&mut subject, before).await?;
+    let mut subject = match pass_point(copy, subject, variant).await? {
+        Ok(subject) => subject,
+        Err(failure) => return Ok(failure),
+    };
+    let outcomes = send_all(&mut subject, after).await?;
+    subject.stop().await;
+    Ok(Restarted::Served(outcomes))
+}
+
+async fn pass_point<'a>(
+    copy: &'a ProjectCopy,
+    subject: Subject<'a>,
+    variant: Variant,
+) -> Result<Result<Subject<'a>, Restarted>, CliError> {
+    let (settings, ordinal) = (subject.settings(), subject.ordinal());
+    if let Some(how) = subject.terminate().await {
+        return Ok(Err(Restarted::FailedStop(how)));
+    }
+    resume(settings, copy, ordinal, variant).await
+}
+
+async fn resume<'a>(
+    settings: &'a Settings,
+    copy: &'a ProjectCopy,
+    ordinal: u64,
+    variant: Variant,
+) -> Result<Result<Subject<'a>, Restarted>, CliError> {
+    copy.discard_layers()?;
+    match Subject::start_at(settings, copy, ordinal, variant).await {
+        Ok(subject) => Ok(Ok(subject)),
+        Err(CliError::App(error)) => Ok(Err(Restarted::FailedStart(error.to_string()))),
+        Err(error) => Err(error),
+    }
+}
+
+pub(crate) async fn begin<'a>(
+    settings: &'a Settings,
+    copy: &'a ProjectCopy,
+) -> Result<Subject<'a>, CliError> {
+    let mut subject = Subject::start_for_trial(settings, copy).await?;
+    send_all(&mut subject, &settings.exchanges).await?;
+    Ok(subject)
+}
+
+pub(crate) async fn finish(mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+    let settings = subject.settings();
+    subject.skip(settings.idle);
+    let outcomes = send_all(&mut subject, &sequel(settings)).await?;
+    subject.stop().await;
+    Ok(outcomes)
+}
+
+async fn send_all(
+    subject: &mut Subject<'_>,
+    exchanges: &[Exchange],
+) -> Result<Vec<Outcome>, CliError> {
+    let mut outcomes = Vec::new();
+    for exchange in exchanges {
+        outcomes.push(subject.send(exchange).await?);
+        if outcomes.last().is_some_and(Outcome::is_final) {
+            break;
+        }
+    }
+    Ok(outcomes)
+}
