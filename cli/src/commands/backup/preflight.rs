@@ -11,8 +11,8 @@ use crate::kubernetes::kubectl::{
     Kubectl, KubectlError, REPLICA_LABEL, SERVICE_LABEL, failure, items, mounts, name_of,
 };
 use crate::kubernetes::volumes::catalog::Replica;
-use crate::kubernetes::volumes::objects::{has_ended, is_going};
-use crate::kubernetes::volumes::placement::{barrier, dead_node, volume_of};
+use crate::kubernetes::volumes::objects::{has_ended, is_being_deleted};
+use crate::kubernetes::volumes::placement::{dead_node, mount_obstacle, volume_of};
 
 /// How long a node may take to run a program in a pod.
 const EXEC_TIMEOUT: Duration = Duration::from_secs(20);
@@ -33,7 +33,7 @@ impl Pods {
 
     /// A claim that is being deleted lasts only as long as its pod.
     pub(super) fn check_claims(&self, claims: &[Value]) -> Result<(), CliError> {
-        for claim in claims.iter().filter(|it| is_going(it)).map(name_of) {
+        for claim in claims.iter().filter(|it| is_being_deleted(it)).map(name_of) {
             if let Some(pod) = self.0.iter().find(|it| mounts(it, claim)).map(name_of) {
                 return Err(failure(
                     format_args!(
@@ -68,7 +68,7 @@ impl Pods {
             for claim in replica.volumes.iter().map(|it| name_of(&it.claim)) {
                 let volume = volume_of(&volumes, kubectl.confirmed_namespace(), claim);
                 let tolerations = &replica.pod["tolerations"];
-                if let Some(why) = volume.and_then(|it| barrier(it, &nodes, tolerations)) {
+                if let Some(why) = volume.and_then(|it| mount_obstacle(it, &nodes, tolerations)) {
                     return Err(failure(
                         format_args!("no new pod could mount claim {claim}: {why}"),
                         format_args!("uncordon the node or remove the taint; or {BRING_BACK}"),
@@ -102,7 +102,7 @@ fn check_pod(
     if is_stopping {
         return Ok(());
     }
-    if is_going(pod) {
+    if is_being_deleted(pod) {
         return Err(failure(
             format_args!("pod {name} is terminating"),
             format_args!("wait until it has been replaced; if its node is down, {BRING_BACK}"),

@@ -88,7 +88,7 @@ impl Source {
 }
 
 /// Whether a replica is on the empty claims of an incarnation that has not enrolled yet.
-fn has_left_its_keys(resource: &Value) -> bool {
+fn awaits_enrolment(resource: &Value) -> bool {
     let status = &resource["status"];
     items(&resource["spec"]["overrides"]).any(|own| {
         let is_on_new_claims =
@@ -109,7 +109,7 @@ fn check_settled(resource: &Value) -> Result<(), CliError> {
     let stage = status["app"]["switch"]["stage"].as_str();
     let why = if status["membership"].is_null() {
         "has no membership yet"
-    } else if status["configuration"]["successor"].is_object() || has_left_its_keys(resource) {
+    } else if status["configuration"]["successor"].is_object() || awaits_enrolment(resource) {
         "is being reconfigured"
     } else if stage.is_some_and(|it| !["Switched", "Refused"].contains(&it)) {
         "is switching its app"
@@ -150,10 +150,10 @@ fn replica(
         let mounted = items(&spec["volumes"]).find(|it| it["name"] == role.name())?;
         let name = &mounted["persistentVolumeClaim"]["claimName"];
         let claim = claims.iter().find(|it| it["metadata"]["name"] == *name)?;
-        let is_going = claim["metadata"]["deletionTimestamp"].is_string();
+        let is_being_deleted = claim["metadata"]["deletionTimestamp"].is_string();
         let mut kept = portable(claim, &[]);
         kept["spec"] = only(&claim["spec"], &["accessModes", "resources"]);
-        (claim["status"]["phase"] == "Bound" && !is_going).then_some(Volume {
+        (claim["status"]["phase"] == "Bound" && !is_being_deleted).then_some(Volume {
             role,
             claim: kept,
             security_context: mounting(role)?["securityContext"].clone(),

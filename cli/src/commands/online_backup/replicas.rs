@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::pods;
 use crate::kubernetes::kubectl::{RESOURCE, SERVICE_LABEL, failure, items};
-use crate::kubernetes::volumes::blueprint::{BLUEPRINT_FILE, Blueprint};
+use crate::kubernetes::volumes::replica_setup::{REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::output;
 use crate::service::backup_socket::{Place, Replica};
 use crate::service::target::ServiceArguments;
@@ -70,8 +70,8 @@ impl ReplicaArguments {
         maps.retain(|it| items(&it["metadata"]["ownerReferences"]).next().is_none());
         let mut request = BackupRequest::default();
         let resource = kubectl.get(&[RESOURCE, name]).await?;
-        let blueprint = Blueprint::read(kubectl, &resource).await?;
-        if let Err(error) = blueprint.check(1) {
+        let setup = ReplicaSetup::read(kubectl, &resource).await?;
+        if let Err(error) = setup.check(1) {
             output::warn(format_args!(
                 "the backup cannot be restored on Kubernetes: {error}"
             ));
@@ -85,7 +85,7 @@ impl ReplicaArguments {
         let id = id(namespace, if genesis.is_empty() { uid } else { genesis });
         let documents = [
             ("resource.json", resource),
-            (BLUEPRINT_FILE, serde_json::json!(blueprint)),
+            (REPLICA_SETUP_FILE, serde_json::json!(setup)),
             ("configmaps.json", Value::Array(maps)),
         ];
         let documents = documents.map(|(file, it)| (file.to_owned(), format!("{it:#}\n")));

@@ -6,9 +6,9 @@
 #[cfg(target_os = "linux")]
 mod from_backup;
 mod from_survivors;
-mod remains;
+mod pods;
 mod scratch;
-mod workshop;
+mod survivors;
 
 #[cfg(target_os = "linux")]
 pub(super) use from_backup::recover_from_backup;

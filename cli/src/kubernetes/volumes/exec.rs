@@ -68,7 +68,7 @@ impl Exec {
         let process = kubectl.spawn(&words).await?;
         let (stdin, input) = tokio::io::duplex(FRAME_BYTES);
         let (stdout, output) = tokio::io::duplex(FRAME_BYTES);
-        ending.spawn(converse(process, input, output));
+        ending.spawn(relay_streams(process, input, output));
         Ok(Self {
             stdin: Some(Box::new(stdin)),
             stdout: Some(Box::new(stdout)),
@@ -104,7 +104,7 @@ async fn has_relay(kubectl: &Kubectl, program: &[&str]) -> Result<bool, KubectlE
 }
 
 /// Passes both streams on until the result has arrived, and only then closes the input of `kubectl`.
-async fn converse(
+async fn relay_streams(
     mut process: Process,
     input: DuplexStream,
     output: DuplexStream,

@@ -59,7 +59,7 @@ pub(crate) fn has_ended(pod: &Value) -> bool {
     phase == "Succeeded" || phase == "Failed"
 }
 
-pub(crate) fn is_going(object: &Value) -> bool {
+pub(crate) fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 

@@ -84,7 +84,11 @@ pub(crate) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) ->
 }
 
 /// Why no new pod could mount a volume. One on a node's own disk needs that node to take new pods.
-pub(crate) fn barrier(volume: &Value, nodes: &[&Value], tolerations: &Value) -> Option<String> {
+pub(crate) fn mount_obstacle(
+    volume: &Value,
+    nodes: &[&Value],
+    tolerations: &Value,
+) -> Option<String> {
     let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
     if !terms.is_array() || nodes.is_empty() {
         return None;

@@ -12,17 +12,17 @@ use byzantine_sidecar::backup::{Unpacked, pack};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::pods::{Layout, RecoveryPods, cut_short};
 use super::scratch::Scratch;
-use super::workshop::{Layout, Workshop, cut_short};
 use super::{Recovered, Task};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::kubernetes::kubectl::{STOPPED, failure, items, name_of};
-use crate::kubernetes::volumes::blueprint::{self, BLUEPRINT_FILE, Blueprint};
 use crate::kubernetes::volumes::catalog::{Catalog, Checksum, FORMAT, LATER_SECRET_PREFIX};
 use crate::kubernetes::volumes::leftovers::check_empty;
 use crate::kubernetes::volumes::objects::{RECORD, portable, secret_owner};
 use crate::kubernetes::volumes::original::Original;
+use crate::kubernetes::volumes::replica_setup::{self, REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::kubernetes::volumes::restore::{RESTORING, Restore, relocated};
 use crate::output;
 use crate::signals::Interruptions;
@@ -34,7 +34,7 @@ const SECRET_KEYS: [&str; 5] = ["secret", "behavior", "start", "restart-at-most"
 struct Saved {
     /// With its status.
     resource: Value,
-    blueprint: Blueprint,
+    setup: ReplicaSetup,
     /// The Secrets and `ConfigMap`s to create.
     objects: Vec<Value>,
     layout: Layout,
@@ -101,19 +101,17 @@ impl Saved {
                 "this command recovers only a service whose replicas are all in one namespace";
             return Err(failure(format!("{name} has members elsewhere"), next));
         }
-        let blueprint: Blueprint = document(shared, BLUEPRINT_FILE)?;
+        let setup: ReplicaSetup = document(shared, REPLICA_SETUP_FILE)?;
         let first = unpacked.chain.at(0).membership();
-        if blueprint.check(current.seats().len()).is_err()
-            || blueprint.membership() != first.to_text()
-        {
+        if setup.check(current.seats().len()).is_err() || setup.membership() != first.to_text() {
             let why =
-                format!("{BLUEPRINT_FILE} in the backup is incomplete, or of another service");
+                format!("{REPLICA_SETUP_FILE} in the backup is incomplete, or of another service");
             return Err(failure(why, "use another backup"));
         }
         let seats = current.seats().iter().enumerate();
         let incarnations = seats.map(|(ordinal, seat)| {
-            let wanted = blueprint::wanted_incarnation(&resource, ordinal);
-            let known = seat.incarnation.max(blueprint.incarnation(ordinal));
+            let wanted = replica_setup::wanted_incarnation(&resource, ordinal);
+            let known = seat.incarnation.max(setup.incarnation(ordinal));
             known.max(wanted).saturating_add(1)
         });
         let later = SecretName::of_label(current.app());
@@ -127,7 +125,7 @@ impl Saved {
             replica: unpacked.replica.0.into(),
             catalog: catalog(&resource, unpacked, later),
             resource,
-            blueprint,
+            setup,
             objects,
         })
     }
@@ -154,27 +152,27 @@ impl Saved {
     ) -> Result<String, CliError> {
         let incarnations = self.layout.incarnations.iter().enumerate();
         let claims = incarnations.map(|(ordinal, incarnation)| {
-            let mut claim = self.blueprint.claim(&self.resource, ordinal, *incarnation);
+            let mut claim = self.setup.claim(&self.resource, ordinal, *incarnation);
             claim["metadata"]["annotations"][STOPPED] = json!(RESTORING);
             claim
         });
         let objects = self.objects.iter().cloned().chain(claims);
         restore.create(objects.collect(), &self.resource).await?;
-        let workshop = Workshop {
+        let recovery_pods = RecoveryPods {
             task,
-            blueprint: &self.blueprint,
+            setup: &self.setup,
             layout: &self.layout,
         };
         let scratch = Scratch::Backup(self.replica);
-        (workshop.start(&mut restore.pods, &self.resource, scratch)).await?;
-        self.upload(&workshop, directory).await?;
-        let decision = workshop.decide().await?;
+        (recovery_pods.start(&mut restore.pods, &self.resource, scratch)).await?;
+        self.upload(&recovery_pods, directory).await?;
+        let decision = recovery_pods.decide().await?;
         let plan = &decision.plan;
         output::print(&plan.text);
-        workshop.prepare(&decision).await?;
-        workshop.complete(&plan.digest).await?;
+        recovery_pods.prepare(&decision).await?;
+        recovery_pods.complete(&plan.digest).await?;
         restore.pods.remove().await?;
-        let record = format!("{RECORD}={}", self.blueprint.record_after(&plan.digest));
+        let record = format!("{RECORD}={}", self.setup.record_after(&plan.digest));
         for claim in self.layout.new_claims(task.name) {
             let words = ["annotate", "pvc", &claim, &record, "--overwrite"];
             task.kubectl.run(&words).await?;
@@ -183,7 +181,7 @@ impl Saved {
     }
 
     /// The backup takes the place of its replica's old volume.
-    async fn upload(&self, workshop: &Workshop<'_>, plain: &Path) -> Result<(), CliError> {
+    async fn upload(&self, recovery_pods: &RecoveryPods<'_>, plain: &Path) -> Result<(), CliError> {
         output::note("sending the backup");
         files::remove_all(&plain.join("shared"))?;
         let (directory, path) = (plain.to_owned(), plain.with_extension("tar"));
@@ -193,7 +191,7 @@ impl Saved {
         let sha256 = packed.map_err(write_error(&path))?;
         let file = tokio::fs::File::open(&path).await;
         let file = file.map_err(read_error(&path))?;
-        let is_whole = workshop.send(file, self.replica, "old").await? == sha256;
+        let is_whole = recovery_pods.send(file, self.replica, "old").await? == sha256;
         is_whole
             .then_some(())
             .ok_or_else(|| cut_short(self.replica))
@@ -221,7 +219,7 @@ fn secrets(name: &str, shared: &Path, later: Option<SecretName>) -> Result<Vec<V
         Ok::<_, CliError>(STANDARD.encode(fs::read(&path).map_err(read_error(&path))?))
     };
     let secret = |suffix: String, data: Value| {
-        let labels = blueprint::lasting_labels(name);
+        let labels = replica_setup::lasting_labels(name);
         json!({
             "apiVersion": "v1", "kind": "Secret", "type": "Opaque", "immutable": true, "data": data,
             "metadata": {"name": format!("{name}-randomness{suffix}"), "labels": labels},

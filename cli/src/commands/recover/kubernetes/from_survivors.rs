@@ -9,17 +9,17 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::remains::{self, ordinal_of, replica_pods};
+use super::pods::{Layout, RecoveryPods};
 use super::scratch::Scratch;
-use super::workshop::{Layout, Workshop};
+use super::survivors::{self, ordinal_of, replica_pods};
 use super::{Recovered, Task};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     REPLICA_LABEL, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of, wait_for,
 };
-use crate::kubernetes::volumes::blueprint::{self, Blueprint, PENDING_LABEL};
 use crate::kubernetes::volumes::copy_pods::CopyPods;
-use crate::kubernetes::volumes::objects::{RECORD, is_going};
+use crate::kubernetes::volumes::objects::{RECORD, is_being_deleted};
+use crate::kubernetes::volumes::replica_setup::{self, PENDING_LABEL, ReplicaSetup};
 use crate::output;
 use crate::signals::Interruptions;
 
@@ -44,7 +44,7 @@ struct Commitment {
 struct Recovery<'a> {
     task: Task<'a>,
     resource: Value,
-    blueprint: Blueprint,
+    setup: ReplicaSetup,
     pods: CopyPods<'a>,
     /// The value with which this command has tried to stop the service.
     attempt: Option<String>,
@@ -115,7 +115,7 @@ impl<'a> Recovery<'a> {
         let pods = CopyPods::new(kubectl, name, task.image);
         pods.check_unused().await?;
         Ok(Self {
-            blueprint: Blueprint::read(kubectl, &resource).await?,
+            setup: ReplicaSetup::read(kubectl, &resource).await?,
             task,
             resource,
             pods,
@@ -132,7 +132,7 @@ impl<'a> Recovery<'a> {
     /// Does all that can be undone, and then commits.
     async fn prepare(&mut self, without: &[usize]) -> Result<Commitment, CliError> {
         let task = self.task;
-        let layout = remains::layout(task, &self.resource, &self.blueprint, without).await?;
+        let layout = survivors::layout(task, &self.resource, &self.setup, without).await?;
         output::note(format_args!("stopping {}", task.name));
         let now = humantime::format_rfc3339_millis(SystemTime::now());
         let attempt = format!("{MARK}at {now}");
@@ -140,17 +140,17 @@ impl<'a> Recovery<'a> {
         replace_mark(task, self.mark(), Some(&attempt)).await?;
         wait_for("the replicas to stop", || activity(task, &layout)).await?;
         self.create_claims(&layout).await?;
-        let workshop = Workshop {
+        let recovery_pods = RecoveryPods {
             task,
-            blueprint: &self.blueprint,
+            setup: &self.setup,
             layout: &layout,
         };
         let scratch = Scratch::Survivors(layout.survivors.len());
-        (workshop.start(&mut self.pods, &self.resource, scratch)).await?;
-        let decision = workshop.decide().await?;
+        (recovery_pods.start(&mut self.pods, &self.resource, scratch)).await?;
+        let decision = recovery_pods.decide().await?;
         output::print(&decision.plan.text);
         task.consent.obtain(decision.plan.may_lose).await?;
-        workshop.prepare(&decision).await?;
+        recovery_pods.prepare(&decision).await?;
         if let Some(found) = activity(task, &layout).await? {
             let why = format!("{} was started meanwhile: {found}", task.name);
             return Err(failure(why, format!("leave {STOPPED} alone, and retry")));
@@ -167,7 +167,7 @@ impl<'a> Recovery<'a> {
 
     async fn create_claims(&mut self, layout: &Layout) -> Result<(), CliError> {
         for (ordinal, incarnation) in layout.incarnations.iter().enumerate() {
-            let mut claim = self.blueprint.claim(&self.resource, ordinal, *incarnation);
+            let mut claim = self.setup.claim(&self.resource, ordinal, *incarnation);
             if let Some(labels) = claim["metadata"]["labels"].as_object_mut() {
                 labels.remove(SERVICE_LABEL);
                 labels.insert(PENDING_LABEL.to_owned(), json!(self.task.name));
@@ -209,26 +209,26 @@ impl<'a> Recovery<'a> {
     /// Starts the pods for a commitment of an earlier run, and returns the volumes that are left.
     async fn resume(&mut self, plan: &Commitment, without: &[usize]) -> Result<Layout, CliError> {
         output::note(format_args!("continuing the recovery {}", plan.digest));
-        let (task, blueprint) = (self.task, &self.blueprint);
-        let layout = remains::remaining(task, blueprint, plan.layout.clone(), without).await?;
-        let workshop = Workshop {
+        let (task, setup) = (self.task, &self.setup);
+        let layout = survivors::remaining(task, setup, plan.layout.clone(), without).await?;
+        let recovery_pods = RecoveryPods {
             task,
-            blueprint,
+            setup,
             layout: &layout,
         };
         // What remains to be done copies no ledger.
-        (workshop.start(&mut self.pods, &self.resource, Scratch::OnNodes)).await?;
+        (recovery_pods.start(&mut self.pods, &self.resource, Scratch::OnNodes)).await?;
         Ok(layout)
     }
 
     async fn complete(&mut self, plan: &Commitment, layout: &Layout) -> Result<(), CliError> {
         let task = self.task;
-        let workshop = Workshop {
+        let recovery_pods = RecoveryPods {
             task,
-            blueprint: &self.blueprint,
+            setup: &self.setup,
             layout,
         };
-        workshop.complete(&plan.digest).await?;
+        recovery_pods.complete(&plan.digest).await?;
         self.pods.remove().await?;
         self.exchange_claims(plan).await?;
         self.pin(&plan.digest).await?;
@@ -256,7 +256,7 @@ impl<'a> Recovery<'a> {
         if kubectl.get(&[&map]).await?.is_null() {
             return Ok(());
         }
-        let patch = json!({"data": {blueprint::pin(digest): digest}});
+        let patch = json!({"data": {replica_setup::pin(digest): digest}});
         let words = ["patch", &map, "--type=merge", &format!("--patch={patch}")];
         kubectl.run(&words).await.map(drop)
     }
@@ -270,7 +270,7 @@ impl<'a> Recovery<'a> {
         let is_new = |claim: &Value| new.iter().any(|it| it == name_of(claim));
         let adopted = json!({
             "labels": {SERVICE_LABEL: name, PENDING_LABEL: null},
-            "annotations": {RECORD: self.blueprint.record_after(&plan.digest)},
+            "annotations": {RECORD: self.setup.record_after(&plan.digest)},
         });
         let aside = json!({
             "labels": {SERVICE_LABEL: null, PENDING_LABEL: null, EARLIER_LABEL: name},
@@ -280,7 +280,7 @@ impl<'a> Recovery<'a> {
         let mut claims = kubectl.list(CLAIMS, &own).await?;
         claims.retain(|it| ordinal_of(it).is_some_and(|it| it < plan.members));
         claims.extend(kubectl.list(CLAIMS, &pending).await?);
-        claims.retain(|it| !is_going(it));
+        claims.retain(|it| !is_being_deleted(it));
         // The service always has a claim with the record.
         claims.sort_by_key(|it| !is_new(it));
         for claim in &claims {

@@ -14,11 +14,11 @@ use super::Task;
 use super::scratch::Scratch;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{KubectlError, failure};
-use crate::kubernetes::volumes::blueprint::{AppVolume, Blueprint, ledger_claim};
 use crate::kubernetes::volumes::copy_pods::{COPY_LABEL, CopyPods, PROGRESS_BYTES};
 use crate::kubernetes::volumes::exec::{Exec, RETRY};
 use crate::kubernetes::volumes::objects::{POD_FIELDS, only};
 use crate::kubernetes::volumes::placement::{allow_avoided_node, keep_to_architecture};
+use crate::kubernetes::volumes::replica_setup::{AppVolume, ReplicaSetup, ledger_claim};
 use crate::output;
 
 const CONTAINER: &str = "recovery";
@@ -44,9 +44,9 @@ pub(super) struct Layout {
     pub(super) absent: BTreeSet<usize>,
 }
 
-pub(super) struct Workshop<'a> {
+pub(super) struct RecoveryPods<'a> {
     pub(super) task: Task<'a>,
-    pub(super) blueprint: &'a Blueprint,
+    pub(super) setup: &'a ReplicaSetup,
     pub(super) layout: &'a Layout,
 }
 
@@ -64,7 +64,7 @@ impl Layout {
     }
 }
 
-impl Workshop<'_> {
+impl RecoveryPods<'_> {
     pub(super) async fn start(
         &self,
         pods: &mut CopyPods<'_>,
@@ -87,22 +87,24 @@ impl Workshop<'_> {
         let mut all: Vec<_> = all
             .map(|it| self.pod(it, image, scratch, resource))
             .collect();
-        keep_to_architecture(self.task.kubectl, &mut all, self.blueprint.record()).await;
+        keep_to_architecture(self.task.kubectl, &mut all, self.setup.record()).await;
         pods.create(all).await
     }
 
     /// Has each pod generate keys and read its old volume, and one of them make the plan.
     pub(super) async fn decide(&self) -> Result<Decision, CliError> {
         output::note("reading the survivors");
-        let inspections = self.ordinals().map(|it| self.ask(it, &["inspect"], &[]));
+        let inspections = self
+            .ordinals()
+            .map(|it| self.run_step(it, &["inspect"], &[]));
         let reports = try_join_all(inspections).await?;
-        let plan = serde_json::from_slice(&self.ask(0, &["plan"], &reports).await?);
+        let plan = serde_json::from_slice(&self.run_step(0, &["plan"], &reports).await?);
         let plan: RecoveryPlan = plan.map_err(|error| {
             let why = format!("the plan is malformed: {error}");
             failure(why, "use the byz of the sidecar's release")
         })?;
         // The operator never goes back, and has published the policies of the later epochs.
-        if plan.configuration <= self.blueprint.configuration() {
+        if plan.configuration <= self.setup.configuration() {
             output::print(&plan.text);
             return Err(failure(
                 "that log ends before the last reconfiguration or app switch",
@@ -120,7 +122,7 @@ impl Workshop<'_> {
             for source in sources.filter(|it| *it != ordinal && ordinal < plan.members) {
                 self.copy_data(source, ordinal).await?;
             }
-            self.ask(ordinal, &["prepare", &plan.digest], reports)
+            self.run_step(ordinal, &["prepare", &plan.digest], reports)
                 .await?;
             output::note(format_args!("replica {ordinal} is prepared"));
             Ok::<_, CliError>(())
@@ -180,7 +182,7 @@ impl Workshop<'_> {
     }
 
     /// Runs a step that reads a request, and returns its output.
-    async fn ask(
+    async fn run_step(
         &self,
         ordinal: usize,
         step: &[&str],
@@ -188,9 +190,9 @@ impl Workshop<'_> {
     ) -> Result<Vec<u8>, CliError> {
         let mut request = RecoveryRequest::default();
         request.replica = u8::try_from(ordinal).unwrap_or(u8::MAX);
-        (request.config).clone_from(&self.blueprint.templates()[ordinal].config);
-        (request.membership).push_str(self.blueprint.membership());
-        request.accepted = self.blueprint.accepted();
+        (request.config).clone_from(&self.setup.templates()[ordinal].config);
+        (request.membership).push_str(self.setup.membership());
+        request.accepted = self.setup.accepted();
         (request.incarnations).clone_from(&self.layout.incarnations);
         request.reports = reports.iter().map(|it| it.len() as u64).collect();
         let line = format!("{}\n", json!(request)).into_bytes();
@@ -222,7 +224,7 @@ impl Workshop<'_> {
 
     /// It has the replica's labels, by which the scheduler spreads the new volumes.
     fn pod(&self, ordinal: usize, image: &str, scratch: Scratch, resource: &Value) -> Value {
-        let (service, template) = (self.task.name, &self.blueprint.templates()[ordinal]);
+        let (service, template) = (self.task.name, &self.setup.templates()[ordinal]);
         let claim =
             |name, claim| json!({"name": name, "persistentVolumeClaim": {"claimName": claim}});
         let old = self.layout.survivors.get(&ordinal).cloned();

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::Task;
-use super::workshop::Layout;
+use super::pods::Layout;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     REPLICA_LABEL, SERVICE_LABEL, STOPPED, admitted_incarnation, failure, has_condition, items,
     mounts, name_of,
 };
-use crate::kubernetes::volumes::blueprint::{
-    AppVolume, Blueprint, INCARNATION, ledger_claim, wanted_incarnation,
-};
 use crate::kubernetes::volumes::copy_pods::COPY_LABEL;
-use crate::kubernetes::volumes::objects::{has_ended, is_going};
+use crate::kubernetes::volumes::objects::{has_ended, is_being_deleted};
+use crate::kubernetes::volumes::replica_setup::{
+    AppVolume, INCARNATION, ReplicaSetup, ledger_claim, wanted_incarnation,
+};
 use crate::kubernetes::volumes::{placement, secrets};
 use crate::output;
 
@@ -23,7 +23,7 @@ use crate::output;
 pub(super) async fn layout(
     task: Task<'_>,
     resource: &Value,
-    blueprint: &Blueprint,
+    setup: &ReplicaSetup,
     without: &[usize],
 ) -> Result<Layout, CliError> {
     let (kubectl, name) = (task.kubectl, task.name);
@@ -35,7 +35,7 @@ pub(super) async fn layout(
     let members = resource["status"]["replicas"].as_u64().unwrap_or_default();
     let members = usize::try_from(members).unwrap_or(usize::MAX);
     // The members may have admitted a replica that the status does not count yet.
-    let known = members.max(blueprint.templates().len());
+    let known = members.max(setup.templates().len());
     let last = (members..known).rfind(|it| !ledgers(name, &claims, *it).is_empty());
     let count = last.map_or(members, |it| it + 1);
     if let Some(unknown) = without.iter().find(|it| **it >= count) {
@@ -45,14 +45,14 @@ pub(super) async fn layout(
     let mut layout = Layout::default();
     for ordinal in 0..count {
         let own = ledgers(name, &claims, ordinal);
-        let seated = admitted_incarnation(resource, ordinal).max(1);
-        let used = [seated, wanted_incarnation(resource, ordinal)];
+        let admitted = admitted_incarnation(resource, ordinal).max(1);
+        let used = [admitted, wanted_incarnation(resource, ordinal)];
         // The claims of earlier attempts keep their names.
         let named = ledgers(name, &all, ordinal).into_iter().map(|it| it.0);
         let used = used.into_iter().chain(named);
-        let highest = used.fold(blueprint.incarnation(ordinal), u64::max);
+        let highest = used.fold(setup.incarnation(ordinal), u64::max);
         layout.incarnations.push(highest + 1);
-        if let Some(claim) = survivor(&own, seated).filter(|_| !without.contains(&ordinal)) {
+        if let Some(claim) = survivor(&own, admitted).filter(|_| !without.contains(&ordinal)) {
             check_claim(claim, ordinal)?;
             layout.survivors.insert(ordinal, name_of(claim).to_owned());
         }
@@ -63,12 +63,12 @@ pub(super) async fn layout(
             "bind one again, or restore an online backup into an empty namespace with --backup",
         ));
     }
-    blueprint.check(count)?;
+    setup.check(count)?;
     check_secrets(task, resource).await?;
-    let barred = barriers(task, blueprint, layout.survivors.clone()).await?;
-    refuse_unless_empty(&barred)?;
+    let obstacles = mount_obstacles(task, setup, layout.survivors.clone()).await?;
+    refuse_unmountable(&obstacles)?;
     if resource["spec"]["app"]["state"]["type"] == "Directory" {
-        layout.apps = app_volumes(task, blueprint, &layout, &claims).await?;
+        layout.apps = app_volumes(task, setup, &layout, &claims).await?;
     }
     Ok(layout)
 }
@@ -76,22 +76,22 @@ pub(super) async fn layout(
 /// Those of the survivors that a pod can mount. A lost one does not keep a ledger from being used.
 async fn app_volumes(
     task: Task<'_>,
-    blueprint: &Blueprint,
+    setup: &ReplicaSetup,
     layout: &Layout,
     claims: &[Value],
 ) -> Result<BTreeMap<usize, AppVolume>, CliError> {
     let is_bound = |name: &str| {
         let mut named = claims.iter().filter(|it| name_of(it) == name);
-        named.any(|it| it["status"]["phase"] == "Bound" && !is_going(it))
+        named.any(|it| it["status"]["phase"] == "Bound" && !is_being_deleted(it))
     };
     let volume = |(ordinal, ledger): (&usize, &String)| {
-        let app = blueprint.templates()[*ordinal].app.clone()?;
+        let app = setup.templates()[*ordinal].app.clone()?;
         (app.ledger == *ledger && is_bound(&app.claim)).then_some((*ordinal, app))
     };
     let mut apps: BTreeMap<_, _> = layout.survivors.iter().filter_map(volume).collect();
     let names = apps.iter().map(|(it, app)| (*it, app.claim.clone()));
-    let barred = barriers(task, blueprint, names.collect()).await?;
-    apps.retain(|it, _| !barred.contains_key(it));
+    let obstacles = mount_obstacles(task, setup, names.collect()).await?;
+    apps.retain(|it, _| !obstacles.contains_key(it));
     for ordinal in layout.survivors.keys().filter(|it| !apps.contains_key(it)) {
         output::warn(format_args!(
             "the app's volume of replica {ordinal} cannot be read, so its files are not carried forward"
@@ -103,21 +103,21 @@ async fn app_volumes(
 /// What is left of the volumes of an interrupted recovery. Every new one has the whole log.
 pub(super) async fn remaining(
     task: Task<'_>,
-    blueprint: &Blueprint,
+    setup: &ReplicaSetup,
     mut layout: Layout,
     without: &[usize],
 ) -> Result<Layout, CliError> {
-    blueprint.check(layout.incarnations.len())?;
+    setup.check(layout.incarnations.len())?;
     let all = task.kubectl.get(&["persistentvolumeclaims"]).await?;
     let exists = |name: &str| {
         let mut named = items(&all["items"]).filter(|it| name_of(it) == name);
-        named.any(|it| it["status"]["phase"] == "Bound" && !is_going(it))
+        named.any(|it| it["status"]["phase"] == "Bound" && !is_being_deleted(it))
     };
     let new = layout.new_claims(task.name).into_iter().enumerate();
     let (new, gone): (BTreeMap<_, _>, _) = new.partition(|(_, it)| exists(it));
-    let mut barred = barriers(task, blueprint, new).await?;
+    let mut obstacles = mount_obstacles(task, setup, new).await?;
     layout.absent.extend(gone.keys());
-    (layout.absent).extend(without.iter().filter(|it| barred.remove(it).is_some()));
+    (layout.absent).extend(without.iter().filter(|it| obstacles.remove(it).is_some()));
     layout.survivors.retain(|ordinal, claim| {
         let stays = exists(claim) && !without.contains(ordinal) && !layout.absent.contains(ordinal);
         if !stays {
@@ -132,8 +132,8 @@ pub(super) async fn remaining(
             "replica {ordinal} has lost its new volume; replace it once the service is ready"
         ));
     }
-    barred.extend(barriers(task, blueprint, layout.survivors.clone()).await?);
-    refuse_unless_empty(&barred).map(|()| layout)
+    obstacles.extend(mount_obstacles(task, setup, layout.survivors.clone()).await?);
+    refuse_unmountable(&obstacles).map(|()| layout)
 }
 
 /// The pods of the replicas, with their ordinals.
@@ -192,11 +192,11 @@ fn ledgers<'a>(service: &str, claims: &'a [Value], ordinal: usize) -> Vec<(u64, 
 }
 
 /// During a replacement a replica has two claims, and the admitted one has its votes.
-fn survivor<'a>(ledgers: &[(u64, &'a Value)], seated: u64) -> Option<&'a Value> {
+fn survivor<'a>(ledgers: &[(u64, &'a Value)], admitted: u64) -> Option<&'a Value> {
     let bound = ledgers
         .iter()
         .filter(|it| it.1["status"]["phase"] == "Bound");
-    let best = bound.max_by_key(|(number, _)| (*number <= seated, *number));
+    let best = bound.max_by_key(|(number, _)| (*number <= admitted, *number));
     best.map(|(_, claim)| *claim)
 }
 
@@ -233,9 +233,9 @@ async fn check_secrets(task: Task<'_>, resource: &Value) -> Result<(), CliError>
 }
 
 /// Why no pod could mount some of these claims, by the ordinals of their replicas.
-async fn barriers(
+async fn mount_obstacles(
     task: Task<'_>,
-    blueprint: &Blueprint,
+    setup: &ReplicaSetup,
     claims: BTreeMap<usize, String>,
 ) -> Result<BTreeMap<usize, String>, CliError> {
     let kubectl = task.kubectl;
@@ -244,27 +244,27 @@ async fn barriers(
         tokio::join!(kubectl.get(&["nodes"]), kubectl.get(&["persistentvolumes"]));
     let (nodes, volumes) = (nodes.unwrap_or_default(), volumes.unwrap_or_default());
     let (nodes, pods): (Vec<_>, _) = (items(&nodes["items"]).collect(), replica_pods(task).await?);
-    let barrier = |(ordinal, claim): (usize, String)| {
+    let mount_obstacle = |(ordinal, claim): (usize, String)| {
         let mut holders = pods.iter().filter(|(_, pod)| mounts(pod, &claim));
         let down = holders.find_map(|(_, pod)| placement::dead_node(pod, &nodes));
         let down = down.map(|it| format!("its node {it} is not ready"));
-        let tolerations = &blueprint.templates()[ordinal].pod["tolerations"];
+        let tolerations = &setup.templates()[ordinal].pod["tolerations"];
         let volume = placement::volume_of(&volumes, kubectl.confirmed_namespace(), &claim);
-        let barred = volume.and_then(|it| placement::barrier(it, &nodes, tolerations));
-        Some((ordinal, down.or(barred)?))
+        let obstacles = volume.and_then(|it| placement::mount_obstacle(it, &nodes, tolerations));
+        Some((ordinal, down.or(obstacles)?))
     };
-    Ok(claims.into_iter().filter_map(barrier).collect())
+    Ok(claims.into_iter().filter_map(mount_obstacle).collect())
 }
 
 /// A volume that no pod can read is left out only if the user says so.
-fn refuse_unless_empty(barred: &BTreeMap<usize, String>) -> Result<(), CliError> {
-    if barred.is_empty() {
+fn refuse_unmountable(obstacles: &BTreeMap<usize, String>) -> Result<(), CliError> {
+    if obstacles.is_empty() {
         return Ok(());
     }
-    let lines = barred
+    let lines = obstacles
         .iter()
         .map(|(it, why)| format!("\n  replica {it}: {why}"));
-    let options = barred.keys().map(|it| format!(" --without {it}"));
+    let options = obstacles.keys().map(|it| format!(" --without {it}"));
     let (lines, options): (Vec<_>, Vec<_>) = lines.zip(options).unzip();
     Err(failure(
         format_args!("no pod can read some ledger volumes:{}", lines.concat()),

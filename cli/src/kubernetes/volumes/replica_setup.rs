@@ -12,7 +12,7 @@ use crate::kubernetes::kubectl::{
 };
 
 /// The name of the blueprint in an online backup.
-pub(crate) const BLUEPRINT_FILE: &str = "replicas.json";
+pub(crate) const REPLICA_SETUP_FILE: &str = "replicas.json";
 
 /// On a ledger claim: the incarnation for which it was made.
 pub(crate) const INCARNATION: &str = "byzantine.dev/incarnation";
@@ -25,7 +25,7 @@ const RECOVERY_PIN: &str = "recovery-";
 
 /// The operator's record of a service, and the settings of its replicas.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Blueprint {
+pub(crate) struct ReplicaSetup {
     record: Value,
     /// By ordinal, without gaps.
     replicas: Vec<Template>,
@@ -55,7 +55,7 @@ pub(crate) struct AppVolume {
     pub(crate) ledger: String,
 }
 
-impl Blueprint {
+impl ReplicaSetup {
     /// Takes what the cluster has of the service, which may not be [enough](Self::check).
     pub(crate) async fn read(kubectl: &Kubectl, resource: &Value) -> Result<Self, CliError> {
         let selector = format!("{SERVICE_LABEL}={}", name_of(resource));
