@@ -1,7 +1,7 @@
 //! `byz doctor`: predicts what would go wrong with a program under `byz run`.
 //!
-//! `examination` runs instances of the program as replicas would be run, and records what they do.
-//! `diagnosis` turns that record into findings (clients would get an error or a wrong response) and
+//! `observations` runs instances of the program as replicas would be run, and records what they do.
+//! `report` turns that record into findings (clients would get an error or a wrong response) and
 //! warnings (they might), and `report` prints it, with the command and the manifest of
 //! `recommendation`.
 
@@ -34,14 +34,14 @@ use crate::host::scratch::Scratch;
 use crate::local::timing::TimingOption;
 use crate::output::{self, OutputFormat};
 use given_manifest::GivenManifest;
-use report::Diagnosis;
+use report::Report;
 use report::recommendation::Recommendation;
 use run::orphans::Orphans;
 use run::reader_options::ReaderOptions;
 use run::recorder::Recorder;
 use run::recording::Recording;
 use run::settings::Settings;
-use steps::Examination;
+use steps::Observations;
 
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]
@@ -179,24 +179,22 @@ pub(crate) async fn execute(mut arguments: DoctorArguments) -> Result<ExitCode, 
     if let Some(file) = arguments.file.clone() {
         arguments.given = Some(GivenManifest::apply(&file, &mut arguments)?);
     }
-    let (settings, examination) = match interruptible(Box::pin(examine(&arguments))).await {
+    let (settings, observations) = match interruptible(Box::pin(examine(&arguments))).await {
         Ok(examined) => examined?,
         Err(code) => return Ok(code),
     };
-    let diagnosis = Diagnosis::new(&settings, &examination);
-    let recommendation = Recommendation::new(&arguments, &settings, &diagnosis);
+    let report = Report::new(&settings, &observations);
+    let recommendation = Recommendation::new(&arguments, &settings, &report);
     let recommended = recommendation.as_ref();
     match arguments.output {
-        OutputFormat::Json => output::print_json(&report::json::render(&diagnosis, recommended)),
-        OutputFormat::Text => {
-            output::print(report::text::render(&settings, &diagnosis, recommended))
-        }
+        OutputFormat::Json => output::print_json(&report::json::render(&report, recommended)),
+        OutputFormat::Text => output::print(report::text::render(&settings, &report, recommended)),
     }
-    Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
+    Ok(ExitCode::from(u8::from(!report.problems.is_empty())))
 }
 
 /// The settings have the requests that were recorded, if any.
-async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination), CliError> {
+async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Observations), CliError> {
     let recorder = match &arguments.record {
         Some(file) => Some(Recorder::bind(file, arguments.port).await?),
         None => None,
@@ -215,6 +213,6 @@ async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination),
         recorder.record(&settings, &copy, recording).await?;
         settings = Settings::new(arguments, Some(recording))?;
     }
-    let examination = steps::examine(&mut settings, &base, scratch.path(), &orphans).await?;
-    Ok((settings, examination))
+    let observations = steps::examine(&mut settings, &base, scratch.path(), &orphans).await?;
+    Ok((settings, observations))
 }

@@ -3,7 +3,7 @@
 use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
 use byzantine_sidecar::relay::OutcallRequest;
 
-use super::problem::{Finding, Kind};
+use super::problem::{Kind, Problem};
 use super::response::Outcome;
 use crate::local::exchange::Exchange;
 
@@ -16,22 +16,22 @@ pub(super) struct Comparison {
 
 impl Comparison {
     /// What differs or failed, each place once a request. Differences get the given `kind`.
-    pub(super) fn findings(
+    pub(super) fn problems(
         &self,
         kind: Kind,
         exchanges: &[Exchange],
         [first, second]: [&[Outcome]; 2],
-    ) -> Vec<Finding> {
-        let mut findings: Vec<Finding> = Vec::new();
+    ) -> Vec<Problem> {
+        let mut problems: Vec<Problem> = Vec::new();
         let pairs = exchanges.iter().cycle().zip(first.iter().zip(second));
         for (exchange, (ours, theirs)) in pairs {
-            for finding in self.compare(kind, exchange, [ours, theirs]) {
-                if !findings.iter().any(|known| known.is_alike(&finding)) {
-                    findings.push(finding);
+            for problem in self.compare(kind, exchange, [ours, theirs]) {
+                if !problems.iter().any(|known| known.is_alike(&problem)) {
+                    problems.push(problem);
                 }
             }
         }
-        findings
+        problems
     }
 
     /// What differs or failed in one request. A different status explains all other differences.
@@ -40,26 +40,26 @@ impl Comparison {
         kind: Kind,
         exchange: &Exchange,
         outcomes: [&Outcome; 2],
-    ) -> Vec<Finding> {
+    ) -> Vec<Problem> {
         let [Some(ours), Some(theirs)] = outcomes.map(Outcome::response) else {
-            return Vec::from_iter(Finding::failure(exchange, outcomes));
+            return Vec::from_iter(Problem::failure(exchange, outcomes));
         };
         let found = differences(&ours.answer, &theirs.answer).into_iter();
         let mut found: Vec<_> = found
-            .map(|differs| Finding::difference(kind, exchange, differs))
+            .map(|differs| Problem::difference(kind, exchange, differs))
             .collect();
-        if found.iter().any(Finding::is_status) || self.excused.contains(exchange) {
-            found.retain(Finding::is_status);
+        if found.iter().any(Problem::is_status) || self.excused.contains(exchange) {
+            found.retain(Problem::is_status);
         }
         let is_reordered = !found.is_empty() && differ_only_in_order(&ours.answer, &theirs.answer);
-        for finding in &mut found {
-            finding.drift = ours.drift.or(theirs.drift);
+        for problem in &mut found {
+            problem.drift = ours.drift.or(theirs.drift);
             if is_reordered {
-                finding.blame_order();
+                problem.blame_order();
             }
         }
         let outcall = outcall_difference([&ours.outcalls, &theirs.outcalls]);
-        found.extend(outcall.map(|place| Finding::other_outcall(kind, exchange, place)));
+        found.extend(outcall.map(|place| Problem::other_outcall(kind, exchange, place)));
         found
     }
 }
@@ -117,12 +117,12 @@ mod tests {
     }
 
     #[test]
-    fn one_cause_is_one_finding_and_only_the_status_of_an_excused_read_counts() {
+    fn one_cause_is_one_problem_and_only_the_status_of_an_excused_read_counts() {
         let exchange = [Exchange::parse("GET /").unwrap()];
         let places = |comparison: &Comparison, theirs| {
             let ours = outcome(200, r#"[{"id":1},{"id":2}]"#);
-            let found = comparison.findings(Kind::Difference, &exchange, [&[ours], &[theirs]]);
-            found.iter().map(Finding::place).collect::<Vec<_>>()
+            let found = comparison.problems(Kind::Difference, &exchange, [&[ours], &[theirs]]);
+            found.iter().map(Problem::place).collect::<Vec<_>>()
         };
         let (strict, other_ids) = (Comparison::default(), r#"[{"id":3},{"id":4}]"#);
         assert_eq!(

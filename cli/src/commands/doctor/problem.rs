@@ -68,7 +68,7 @@ pub(super) enum Kind {
 
 /// A failure of one request.
 #[derive(Debug, Clone)]
-pub(super) struct Finding {
+pub(super) struct Problem {
     pub(super) kind: Kind,
     pub(super) request: String,
     differs: Differs,
@@ -78,7 +78,7 @@ pub(super) struct Finding {
     pub(super) drift: Option<Drift>,
 }
 
-impl Finding {
+impl Problem {
     /// A place where two responses differ; `kind` says which two.
     pub(super) fn difference(kind: Kind, exchange: &Exchange, differs: Differs) -> Self {
         let ([first, second], advice) = sides(kind, &differs);
@@ -129,20 +129,20 @@ impl Finding {
     pub(super) fn failed_start(exchange: &Exchange, error: &str) -> Self {
         let cause = cause(error);
         let message = format!("the app does not start again after a restart point: {cause}");
-        Self::lacking(Kind::RestartPoint, exchange, message, START_AGAIN)
+        Self::without_values(Kind::RestartPoint, exchange, message, START_AGAIN)
     }
 
     /// The app did not start without `addresses`, so `exchange` would wait forever.
     pub(super) fn blocked_start(exchange: &Exchange, addresses: &str) -> Self {
         let message = format!("the app does not start when it cannot connect to {addresses}");
-        Self::lacking(Kind::Restart, exchange, message, IF_BLOCKED)
+        Self::without_values(Kind::Restart, exchange, message, IF_BLOCKED)
     }
 
     pub(super) fn recorded_status(exchange: &Exchange, recorded: u16, status: u16) -> Self {
         let message = format!("the recorded client got {recorded}, but a replay gives {status}");
         Self {
             differs: statuses([recorded, status].map(|it| it.to_string())),
-            ..Self::lacking(Kind::RecordedStatus, exchange, message, AS_RECORDED)
+            ..Self::without_values(Kind::RecordedStatus, exchange, message, AS_RECORDED)
         }
     }
 
@@ -154,23 +154,28 @@ impl Finding {
 
     pub(super) fn unordered_draw(exchange: &Exchange) -> Self {
         let message = "the app draws random numbers for this unordered request".to_owned();
-        Self::lacking(Kind::UnorderedPath, exchange, message, NO_EFFECTS)
+        Self::without_values(Kind::UnorderedPath, exchange, message, NO_EFFECTS)
     }
 
     pub(super) fn not_crash_safe(exchange: &Exchange) -> Self {
         let message = "after SIGKILL the app does not start, or has lost something".to_owned();
         let advice = "remove --crash-safe, and make the app exit cleanly on SIGTERM";
-        Self::lacking(Kind::CrashSafety, exchange, message, advice)
+        Self::without_values(Kind::CrashSafety, exchange, message, advice)
     }
 
     pub(super) fn unfinished(exchange: &Exchange, step: &str) -> Self {
         let message = format!("the doctor reached its time limit while {step}");
         let advice = "raise --time-limit, or send fewer or faster requests";
-        Self::lacking(Kind::Unfinished, exchange, message, advice)
+        Self::without_values(Kind::Unfinished, exchange, message, advice)
     }
 
     /// One without two values to show.
-    pub(super) fn lacking(kind: Kind, exchange: &Exchange, message: String, advice: &str) -> Self {
+    pub(super) fn without_values(
+        kind: Kind,
+        exchange: &Exchange,
+        message: String,
+        advice: &str,
+    ) -> Self {
         let differs = statuses(["a response", "none"].map(str::to_owned));
         Self::new(kind, exchange, differs, message, advice)
     }
@@ -224,10 +229,10 @@ impl Finding {
             && (are_ranges || self.differs.place() == other.differs.place())
     }
 
-    /// As [`Finding::is_same`], but all entries of a JSON array count as one place.
+    /// As [`Problem::is_same`], but all entries of a JSON array count as one place.
     pub(super) fn is_alike(&self, other: &Self) -> bool {
-        let members = |finding: &Self| {
-            let steps = finding.differs.pointer.as_ref()?.split('/');
+        let members = |problem: &Self| {
+            let steps = problem.differs.pointer.as_ref()?.split('/');
             let named = steps.map(|step| step.trim_matches(|it: char| it.is_ascii_digit()));
             Some(named.collect::<Vec<_>>().join("/"))
         };
@@ -289,7 +294,7 @@ impl Finding {
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for Problem {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             Kind::Unfinished

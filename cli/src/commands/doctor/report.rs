@@ -17,16 +17,16 @@ use super::checks::history::History;
 use super::checks::outcalls::{self, Caller};
 use super::checks::readers::ReaderTest;
 use super::checks::reused_connections::Reuse;
-use super::checks::state_type::Choice;
+use super::checks::state_type::StateChoice;
 use super::checks::two_instances::Pair;
 use super::checks::{concurrent_clients, reads_by_post};
-use super::problem::{Finding, Kind};
+use super::problem::{Kind, Problem};
 use super::response::{Outcome, Response};
 use super::run::instance::Activity;
 use super::run::private_files::HOME_PREFIX;
-use super::run::rounds::Series;
+use super::run::rounds::Rounds;
 use super::run::settings::Settings;
-use super::steps::Examination;
+use super::steps::Observations;
 use super::warning::Warning;
 use crate::host::app::options::StateOption;
 use crate::local::exchange::Exchange;
@@ -37,24 +37,24 @@ const SLOW_START: &str = "this was the app's first request: if it listens before
     --health-path, here and in `byz run`";
 
 /// What was found.
-pub(super) struct Diagnosis {
+pub(super) struct Report {
     pub(super) host: String,
     /// Each request with its outcome in every round.
     pub(super) statuses: Vec<(String, Vec<String>)>,
     /// Between instances with their own clock and random numbers.
-    pub(super) own: Vec<Finding>,
+    pub(super) own: Vec<Problem>,
     /// Between instances with the agreed ones, if the app runs with those.
-    pub(super) provided: Option<Vec<Finding>>,
+    pub(super) provided: Option<Vec<Problem>>,
     /// Between an instance and its replay, if there was one.
-    pub(super) replayed: Option<Vec<Finding>>,
+    pub(super) replayed: Option<Vec<Problem>>,
     /// What a restart point loses, if one was tried and the app stopped cleanly.
-    pub(super) restart_point: Option<Vec<Finding>>,
+    pub(super) restart_point: Option<Vec<Problem>>,
     /// What an idle period changes, if one was tried.
-    pub(super) idle: Option<Vec<Finding>>,
+    pub(super) idle: Option<Vec<Problem>>,
     /// What the added traffic shows, if nothing else was wrong before it.
-    pub(super) added: Option<Vec<Finding>>,
+    pub(super) added: Option<Vec<Problem>>,
     /// What requests to unordered paths do, if any were sent.
-    pub(super) unordered: Option<Vec<Finding>>,
+    pub(super) unordered: Option<Vec<Problem>>,
     /// Whether agreed timing ends the differences, if it was tried. If so, all else was found with it.
     pub(super) timing_helps: Option<bool>,
     /// Whether a warm-up or the time limit has ended the examination.
@@ -62,7 +62,7 @@ pub(super) struct Diagnosis {
     /// Whether the health check never passed.
     pub(super) is_unready: bool,
     pub(super) duration: Duration,
-    pub(super) choice: Choice,
+    pub(super) choice: StateChoice,
     pub(super) history: History,
     /// Only for a `Directory` app.
     pub(super) crash_safety: Option<CrashSafety>,
@@ -70,7 +70,7 @@ pub(super) struct Diagnosis {
     pub(super) readers: Option<ReaderTest>,
     pub(super) reuse: Reuse,
     /// All that would fail under `byz run`.
-    pub(super) findings: Vec<Finding>,
+    pub(super) problems: Vec<Problem>,
     pub(super) warnings: Vec<Warning>,
     /// What the app left in its private directory.
     pub(super) files: Vec<PathBuf>,
@@ -86,107 +86,107 @@ pub(super) struct Diagnosis {
     pub(super) callers: Vec<Caller>,
 }
 
-impl Diagnosis {
-    pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
-        let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
-        let choice = examination.choice(settings);
-        let mut diagnosis = Self {
+impl Report {
+    pub(super) fn new(settings: &Settings, observations: &Observations) -> Self {
+        let (exchanges, pair) = (&settings.exchanges, observations.replicas(settings));
+        let choice = observations.choice(settings);
+        let mut report = Self {
             host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
-            statuses: statuses(settings, &pair.series[0]),
+            statuses: statuses(settings, &pair.rounds[0]),
             own: Vec::new(),
             provided: None,
             replayed: None,
             restart_point: None,
             idle: None,
             added: None,
-            unordered: examination.unordered.clone(),
-            timing_helps: examination.timing_helps,
-            is_cut_short: examination.unfinished.is_some(),
-            is_unready: pair.series.iter().any(|it| it.is_unready),
-            duration: examination.duration,
-            history: examination.history(choice.state, settings),
+            unordered: observations.unordered.clone(),
+            timing_helps: observations.timing_helps,
+            is_cut_short: observations.unfinished.is_some(),
+            is_unready: pair.rounds.iter().any(|it| it.is_unready),
+            duration: observations.duration,
+            history: observations.history(choice.state, settings),
             choice,
             crash_safety: None,
             readers: None,
             reuse: Reuse::default(),
-            findings: Vec::new(),
+            problems: Vec::new(),
             warnings: Vec::new(),
             files: pair.written.clone(),
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
             has_differing_data: pair.has_differing_data,
-            destinations: examination.destinations.clone(),
+            destinations: observations.destinations.clone(),
             callers: outcalls::callers(settings),
         };
         // All else that was seen may follow from this.
-        if let Some((index, status)) = examination.warm_up(settings) {
-            diagnosis.findings = vec![Finding::warm_up(&exchanges[index], status)];
-            (diagnosis.is_cut_short, diagnosis.differing_files) = (true, Vec::new());
-            return diagnosis;
+        if let Some((index, status)) = observations.warm_up(settings) {
+            report.problems = vec![Problem::warm_up(&exchanges[index], status)];
+            (report.is_cut_short, report.differing_files) = (true, Vec::new());
+            return report;
         }
-        diagnosis.warnings = warnings(settings, examination);
-        diagnosis.add_comparisons(settings, examination);
-        diagnosis.add_recorded_status(settings, pair);
-        diagnosis.add_traffic(settings, examination);
-        diagnosis.add_causes(settings, examination);
+        report.warnings = warnings(settings, observations);
+        report.add_comparisons(settings, observations);
+        report.add_recorded_status(settings, pair);
+        report.add_concurrent_clients(settings, observations);
+        report.add_causes(settings, observations);
         if settings.determinism == Determinism::Provided {
-            diagnosis.add_generators(pair);
+            report.add_generators(pair);
         }
-        diagnosis.add_outbound(&exchanges[0], examination);
-        diagnosis.add_unordered(settings);
-        diagnosis.add_idle_period(pair, examination);
-        diagnosis.add_restart_point(settings, examination);
-        diagnosis.add_snapshots(settings, examination);
-        diagnosis.findings.extend(outcalls::findings(settings));
-        let unfinished = examination.unfinished.iter();
-        let unfinished = unfinished.map(|step| Finding::unfinished(&exchanges[0], step));
-        diagnosis.findings.extend(unfinished);
-        diagnosis.add_readers(settings, examination);
-        diagnosis.add_reuse(settings, examination);
-        diagnosis
+        report.add_outbound(&exchanges[0], observations);
+        report.add_unordered(settings);
+        report.add_idle_period(pair, observations);
+        report.add_restart_point(settings, observations);
+        report.add_snapshots(settings, observations);
+        report.problems.extend(outcalls::problems(settings));
+        let unfinished = observations.unfinished.iter();
+        let unfinished = unfinished.map(|step| Problem::unfinished(&exchanges[0], step));
+        report.problems.extend(unfinished);
+        report.add_readers(settings, observations);
+        report.add_reuse(settings, observations);
+        report
     }
 
-    fn add_comparisons(&mut self, settings: &Settings, examination: &Examination) {
-        let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
+    fn add_comparisons(&mut self, settings: &Settings, observations: &Observations) {
+        let (exchanges, pair) = (&settings.exchanges, observations.replicas(settings));
         let rejections = pair.rejections.iter();
-        let rejected = rejections.map(|(index, why)| why.finding(&exchanges[*index]));
-        let rejected: Vec<Finding> = rejected.collect();
+        let rejected = rejections.map(|(index, why)| why.problem(&exchanges[*index]));
+        let rejected: Vec<Problem> = rejected.collect();
         // Error pages often hold memory addresses, which say nothing about the app.
         let compare = |kind, outcomes: [&[Outcome]; 2]| {
-            let mut found = settings.comparison.findings(kind, exchanges, outcomes);
-            found.retain(|finding| !has_request(&rejected, finding));
+            let mut found = settings.comparison.problems(kind, exchanges, outcomes);
+            found.retain(|problem| !has_request(&rejected, problem));
             found
         };
-        let replay = |kind, replay: &Option<Series>| {
+        let replay = |kind, replay: &Option<Rounds>| {
             Some(compare(
                 kind,
                 [pair.outcomes()[0], &replay.as_ref()?.outcomes],
             ))
         };
-        self.own = compare(Kind::Difference, examination.own.outcomes());
-        let provided = compare(Kind::Difference, examination.provided.outcomes());
-        self.provided = examination.provided.has_run().then_some(provided);
-        self.replayed = replay(Kind::Restart, &examination.replay);
-        self.findings.clone_from(&rejected);
-        self.findings
+        self.own = compare(Kind::Difference, observations.own.outcomes());
+        let provided = compare(Kind::Difference, observations.provided.outcomes());
+        self.provided = observations.provided.has_run().then_some(provided);
+        self.replayed = replay(Kind::Restart, &observations.replay);
+        self.problems.clone_from(&rejected);
+        self.problems
             .extend(compare(Kind::Difference, pair.outcomes()));
         // What differs in a replay with the original pauses is due to the restart itself.
         for found in [
-            replay(Kind::Restart, &examination.paused_replay),
-            replay(Kind::WorkAfterResponse, &examination.replay),
+            replay(Kind::Restart, &observations.paused_replay),
+            replay(Kind::WorkAfterResponse, &observations.replay),
         ] {
             let mut found = found.unwrap_or_default();
-            found.retain(|finding| !has_request(&self.findings, finding));
-            self.findings.extend(found);
+            found.retain(|problem| !has_request(&self.problems, problem));
+            self.problems.extend(found);
         }
-        for finding in &mut self.findings {
-            finding.adapt_to(settings.state);
+        for problem in &mut self.problems {
+            problem.adapt_to(settings.state);
         }
     }
 
     /// Whether there is no finding that others could follow from.
     fn is_sound(&self) -> bool {
-        self.findings.iter().all(|it| it.kind == Kind::EventStream)
+        self.problems.iter().all(|it| it.kind == Kind::EventStream)
     }
 
     /// Only the first request with another status counts: the later ones may depend on it.
@@ -201,32 +201,32 @@ impl Diagnosis {
             return;
         };
         if settings.has_recorded_times() {
-            let finding = Finding::recorded_status(exchange, recorded, status);
-            self.findings.push(finding);
+            let problem = Problem::recorded_status(exchange, recorded, status);
+            self.problems.push(problem);
         } else {
             let warning = Warning::recorded_status(exchange, recorded, status);
             self.warnings.push(warning);
         }
     }
 
-    fn add_traffic(&mut self, settings: &Settings, examination: &Examination) {
-        let [first, second] = &examination.replicas(settings).series;
+    fn add_concurrent_clients(&mut self, settings: &Settings, observations: &Observations) {
+        let [first, second] = &observations.replicas(settings).rounds;
         if !self.is_sound() || first.added.is_empty() {
             return;
         }
-        let others = [second].into_iter().chain(&examination.replay);
+        let others = [second].into_iter().chain(&observations.replay);
         let mut found =
-            others.map(|it| concurrent_clients::findings(settings, [&first.added, &it.added]));
+            others.map(|it| concurrent_clients::problems(settings, [&first.added, &it.added]));
         let found = found.find(|it| !it.is_empty()).unwrap_or_default();
-        self.findings.extend_from_slice(&found);
+        self.problems.extend_from_slice(&found);
         self.added = Some(found);
     }
 
     /// Puts a cause that was observed before the advice, which is guessed from the differing values.
-    fn add_causes(&mut self, settings: &Settings, examination: &Examination) {
-        let pair = examination.replicas(settings);
-        let [first, second] = &pair.series;
-        let is_shared = [&examination.own, &examination.provided].map(|it| !it.shared.is_empty());
+    fn add_causes(&mut self, settings: &Settings, observations: &Observations) {
+        let pair = observations.replicas(settings);
+        let [first, second] = &pair.rounds;
+        let is_shared = [&observations.own, &observations.provided].map(|it| !it.shared.is_empty());
         let observed = if is_shared.contains(&true) {
             Some("a file that the instances share")
         } else if pair.unreached.is_some() {
@@ -236,31 +236,31 @@ impl Diagnosis {
         } else {
             (!first.late.is_disjoint(&second.late)).then_some("work after a response")
         };
-        let all = [first, second].into_iter().chain(&examination.replay);
+        let all = [first, second].into_iter().chain(&observations.replay);
         let mut firsts = all.filter_map(|it| it.outcomes.first());
         if firsts.any(|it| matches!(it, Outcome::TimedOut(_))) && settings.health.is_none() {
-            for finding in self
-                .findings
+            for problem in self
+                .problems
                 .iter_mut()
                 .filter(|it| it.kind == Kind::NoResponse)
             {
-                finding.advice = format!("{SLOW_START}. If not: {}", finding.advice);
+                problem.advice = format!("{SLOW_START}. If not: {}", problem.advice);
             }
         }
-        let unsteady = examination.unsteady_reads(settings);
-        for finding in self.findings.iter_mut().filter(|it| it.is_difference()) {
-            let observed = observed.filter(|_| finding.kind == Kind::Difference);
+        let unsteady = observations.unsteady_reads(settings);
+        for problem in self.problems.iter_mut().filter(|it| it.is_difference()) {
+            let observed = observed.filter(|_| problem.kind == Kind::Difference);
             let observed = observed.map(|it| format!("{it} (see the warnings)"));
-            let cause = finding.drift.map(|it| format!("that {it}")).or(observed);
+            let cause = problem.drift.map(|it| format!("that {it}")).or(observed);
             if let Some(cause) = cause {
-                finding.advice = format!("the likely cause is {cause}. If not: {}", finding.advice);
+                problem.advice = format!("the likely cause is {cause}. If not: {}", problem.advice);
             }
-            let read = unsteady.iter().find(|it| it.to_string() == finding.request);
+            let read = unsteady.iter().find(|it| it.to_string() == problem.request);
             if let Some(pattern) = read.and_then(|it| reads_by_post::pattern(it)) {
-                finding.advice = format!(
+                problem.advice = format!(
                     "if this request only reads, add --read-path '{pattern}', here and in `byz \
                      run`. If not: {}",
-                    finding.advice
+                    problem.advice
                 );
             }
         }
@@ -270,7 +270,7 @@ impl Diagnosis {
         let Some(found) = &self.unordered else {
             return;
         };
-        self.findings.extend_from_slice(found);
+        self.problems.extend_from_slice(found);
         if found.is_empty() && settings.determinism == Determinism::Provided {
             let first = settings
                 .exchanges
@@ -286,26 +286,26 @@ impl Diagnosis {
     }
 
     /// What speaks against readers is a problem only for a user who has asked for them.
-    fn add_readers(&mut self, settings: &Settings, examination: &Examination) {
+    fn add_readers(&mut self, settings: &Settings, observations: &Observations) {
         if !self.is_sound() || self.choice.state != StateOption::Directory {
             return;
         }
-        self.readers.clone_from(&examination.readers);
+        self.readers.clone_from(&observations.readers);
         if settings.readers.is_asked() {
             let problems = ReaderTest::problems(self.readers.as_ref(), &settings.exchanges[0]);
-            self.findings.extend(problems);
+            self.problems.extend(problems);
             let unwatched = self
                 .readers
                 .as_ref()
-                .filter(|it| it.is_unwatched && it.findings.is_empty());
+                .filter(|it| it.is_unwatched && it.problems.is_empty());
             self.warnings
                 .extend(unwatched.map(|_| Warning::unwatched_readers()));
         }
     }
 
-    fn add_reuse(&mut self, settings: &Settings, examination: &Examination) {
-        if self.findings.is_empty() {
-            self.reuse = examination.reuse.clone();
+    fn add_reuse(&mut self, settings: &Settings, observations: &Observations) {
+        if self.problems.is_empty() {
+            self.reuse = observations.reuse.clone();
         }
         if settings.is_reuse_declared && !self.reuse.is_advised() {
             let warning = Warning::reused_connections(&self.reuse.reason());
@@ -314,44 +314,44 @@ impl Diagnosis {
     }
 
     fn add_generators(&mut self, pair: &Pair) {
-        if pair.unreached.is_none() && self.findings.iter().any(Finding::is_random) {
+        if pair.unreached.is_none() && self.problems.iter().any(Problem::is_random) {
             let found = pair.code.generators().into_iter();
             self.warnings
                 .extend(found.map(|(path, it)| Warning::random_source(path, it)));
         }
     }
 
-    fn add_outbound(&mut self, first: &Exchange, examination: &Examination) {
+    fn add_outbound(&mut self, first: &Exchange, observations: &Observations) {
         let destinations = self.destinations.iter();
         self.warnings
             .extend(destinations.map(|it| Warning::outbound_call(it)));
-        if examination.blocked.is_empty() {
+        if observations.blocked.is_empty() {
             return;
         }
-        let blocked = summary(&examination.blocked);
-        for finding in self
-            .findings
+        let blocked = summary(&observations.blocked);
+        for problem in self
+            .problems
             .iter_mut()
             .filter(|it| it.kind == Kind::Restart)
         {
-            finding.advice = format!(
+            problem.advice = format!(
                 "the likely cause is that the replay ran with --outbound-replays block, and could \
                  not connect to {blocked}: {IF_BLOCKED}"
             );
         }
-        if examination.has_blocked_start {
-            self.findings.push(Finding::blocked_start(first, &blocked));
+        if observations.has_blocked_start {
+            self.problems.push(Problem::blocked_start(first, &blocked));
         }
     }
 
-    fn add_idle_period(&mut self, pair: &Pair, examination: &Examination) {
-        let Some(idle) = &examination.idle else {
+    fn add_idle_period(&mut self, pair: &Pair, observations: &Observations) {
+        let Some(idle) = &observations.idle else {
             return;
         };
         let mut changes = idle.changes.clone();
-        changes.retain(|change| !has_request(&self.findings, change));
-        self.findings.extend(changes);
-        let late = pair.series[0].late.intersection(&pair.series[1].late);
+        changes.retain(|change| !has_request(&self.problems, change));
+        self.problems.extend(changes);
+        let late = pair.rounds[0].late.intersection(&pair.rounds[1].late);
         let reported: Vec<_> = late.map(|(_, activity)| activity).collect();
         let written = idle.written.iter();
         let new = written.filter(|&path| !reported.contains(&&Activity::Wrote(path.clone())));
@@ -359,9 +359,9 @@ impl Diagnosis {
         self.idle = Some(idle.changes.clone());
     }
 
-    fn add_snapshots(&mut self, settings: &Settings, examination: &Examination) {
-        let mut causes = examination.replicas(settings).causes.clone();
-        if let Some(snapshots) = &examination.snapshots {
+    fn add_snapshots(&mut self, settings: &Settings, observations: &Observations) {
+        let mut causes = observations.replicas(settings).causes.clone();
+        if let Some(snapshots) = &observations.snapshots {
             let known: BTreeSet<_> = self.differing_files.drain(..).collect();
             self.differing_files.extend(&known | &snapshots.differing);
             self.logs.extend(snapshots.logs.iter().cloned());
@@ -378,11 +378,11 @@ impl Diagnosis {
     }
 
     /// Its effects are problems only for a `Directory` app.
-    fn add_restart_point(&mut self, settings: &Settings, examination: &Examination) {
-        let Some(effects) = &examination.restart_point else {
+    fn add_restart_point(&mut self, settings: &Settings, observations: &Observations) {
+        let Some(effects) = &observations.restart_point else {
             return;
         };
-        let is_new = |request: &String| self.findings.iter().all(|it| it.request != *request);
+        let is_new = |request: &String| self.problems.iter().all(|it| it.request != *request);
         let mut losses = effects.losses.clone();
         losses.retain(|loss| is_new(&loss.request));
         if self.choice.state == StateOption::Directory {
@@ -392,13 +392,13 @@ impl Diagnosis {
             let restarted = effects.restarted.iter().filter(|it| is_new(&it.request));
             self.warnings
                 .extend(restarted.map(Warning::restarted_counter));
-            self.findings.extend(losses);
-            let (survives, is_declared) = (examination.survives_kill, settings.is_crash_safe);
-            let storage = &examination.replicas(settings).storage;
+            self.problems.extend(losses);
+            let (survives, is_declared) = (observations.survives_kill, settings.is_crash_safe);
+            let storage = &observations.replicas(settings).storage;
             self.crash_safety = Some(CrashSafety::new(storage, survives, is_declared));
             if is_declared && survives == Some(false) {
                 let first = &settings.exchanges[0];
-                self.findings.push(Finding::not_crash_safe(first));
+                self.problems.push(Problem::not_crash_safe(first));
             }
         }
         let failed_stop = effects.failed_stop.as_deref();
@@ -407,48 +407,48 @@ impl Diagnosis {
     }
 }
 
-fn has_request(findings: &[Finding], finding: &Finding) -> bool {
-    findings
+fn has_request(problems: &[Problem], problem: &Problem) -> bool {
+    problems
         .iter()
-        .any(|known| known.request == finding.request)
+        .any(|known| known.request == problem.request)
 }
 
-fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> {
+fn statuses(settings: &Settings, rounds: &Rounds) -> Vec<(String, Vec<String>)> {
     let exchanges = settings.exchanges.iter().enumerate();
     let statuses = exchanges.map(|(index, exchange)| {
-        let outcomes = series.of(index, settings.exchanges.len());
+        let outcomes = rounds.of(index, settings.exchanges.len());
         let labels = outcomes.map(|outcome| outcome.label().to_owned());
         (exchange.to_string(), labels.collect())
     });
     statuses.collect()
 }
 
-fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
-    let pair = examination.replicas(settings);
+fn warnings(settings: &Settings, observations: &Observations) -> Vec<Warning> {
+    let pair = observations.replicas(settings);
     let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
-    warnings.extend((examination.timing_helps == Some(true)).then(Warning::agreed_timing));
+    warnings.extend((observations.timing_helps == Some(true)).then(Warning::agreed_timing));
     warnings.extend(pair.has_workers.then(Warning::workers));
     // A file that is created once is written by the first pair only.
-    let shared = &examination.provided.shared | &examination.own.shared;
+    let shared = &observations.provided.shared | &observations.own.shared;
     warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));
-    let left = examination
+    let left = observations
         .provided
         .left_outside
         .iter()
-        .chain(&examination.own.left_outside);
+        .chain(&observations.own.left_outside);
     let left: BTreeSet<_> = left.filter(|path| !shared.contains(*path)).collect();
     warnings.extend(left.into_iter().map(|path| Warning::outside_file(path)));
     let in_home = pair.written.iter().find(|it| it.starts_with(HOME_PREFIX));
     warnings.extend(in_home.map(|path| Warning::home_file(path)));
     // What only one instance did is more likely a delay on a busy machine.
-    let late = pair.series[0].late.intersection(&pair.series[1].late);
+    let late = pair.rounds[0].late.intersection(&pair.rounds[1].late);
     let exchanges = &settings.exchanges;
     warnings.extend(late.map(|(index, what)| Warning::late_work(&exchanges[*index], what)));
-    let replay = examination.replay.as_ref();
+    let replay = observations.replay.as_ref();
     let failed_stop = replay.and_then(|it| it.failed_stop.as_deref());
     warnings.extend(failed_stop.map(Warning::unclean_stop));
-    warnings.extend(response_warnings(settings, pair, &examination.own));
-    let slow = examination.slow_requests(settings).into_iter();
+    warnings.extend(response_warnings(settings, pair, &observations.own));
+    let slow = observations.slow_requests(settings).into_iter();
     warnings.extend(slow.map(|(index, least)| Warning::slow(&exchanges[index], least)));
     let mut excused: Vec<_> = settings.comparison.excused.iter().collect();
     excused.dedup_by_key(|it| it.to_string());
@@ -466,7 +466,7 @@ fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warnin
     let exchanges = settings.exchanges.iter().enumerate();
     let accepted = exchanges.filter(|(index, _)| !pair.rejections.contains_key(index));
     let warnings = accepted.filter_map(|(index, exchange)| {
-        let outcomes = pair.series[0].of(index, settings.exchanges.len());
+        let outcomes = pair.rounds[0].of(index, settings.exchanges.len());
         let responses: Vec<_> = outcomes.filter_map(Outcome::response).collect();
         let best = responses.iter().map(|response| response.status).min()?;
         if settings.health.as_ref() == Some(exchange) && !best.is_success() {
@@ -474,7 +474,7 @@ fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warnin
         }
         // The 504 of an outcall explains an error.
         if best.as_u16() >= 400 && responses.iter().all(|it| it.outcalls.is_empty()) {
-            let mut unchanged = own.series[0].of(index, settings.exchanges.len());
+            let mut unchanged = own.rounds[0].of(index, settings.exchanges.len());
             if exchange.recorded.is_none() && unchanged.any(Outcome::is_success) {
                 return Some(Warning::agreed_error(exchange, best.as_u16()));
             }
@@ -489,8 +489,8 @@ fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warnin
     warnings.collect()
 }
 
-fn requests(diagnosis: &Diagnosis) -> Vec<&str> {
-    let statuses = diagnosis.statuses.iter();
+fn requests(report: &Report) -> Vec<&str> {
+    let statuses = report.statuses.iter();
     statuses.map(|(request, _)| request.as_str()).collect()
 }
 

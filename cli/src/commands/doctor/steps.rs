@@ -18,19 +18,19 @@ use super::checks::history::History;
 use super::checks::outside_files::Outside;
 use super::checks::readers::{self, ReaderTest};
 use super::checks::replay::restart;
-use super::checks::restart_point::{self, Effects};
+use super::checks::restart_point::{self, PointEffects};
 use super::checks::reused_connections::Reuse;
 use super::checks::slow_requests::slow_requests;
 use super::checks::snapshots::Snapshots;
-use super::checks::state_type::Choice;
-use super::checks::timers::{self, Idled};
+use super::checks::state_type::StateChoice;
+use super::checks::timers::{self, IdlePeriod};
 use super::checks::two_instances::{Pair, differs};
 use super::checks::warm_up::{self, WarmUp};
 use super::checks::{agreed_timing, other_services, reads_by_post, unordered_paths};
-use super::problem::{Finding, Kind};
+use super::problem::{Kind, Problem};
 use super::run::orphans::Orphans;
 use super::run::progress::Progress;
-use super::run::rounds::{Pace, Series};
+use super::run::rounds::{Pace, Rounds};
 use super::run::settings::Settings;
 use super::run::trial;
 use crate::error::CliError;
@@ -41,25 +41,25 @@ use crate::output;
 
 /// Everything that was observed.
 #[derive(Default)]
-pub(super) struct Examination {
+pub(super) struct Observations {
     pub(super) own: Pair,
     pub(super) provided: Pair,
     /// Absent if an instance had got stuck or ended.
-    pub(super) replay: Option<Series>,
+    pub(super) replay: Option<Rounds>,
     /// A second replay with the original pauses; only if the first gave other responses.
-    pub(super) paused_replay: Option<Series>,
+    pub(super) paused_replay: Option<Rounds>,
     /// Whether agreed timing ends the differences; absent if it was not tried.
     pub(super) timing_helps: Option<bool>,
     /// Absent if none was tried.
-    pub(super) restart_point: Option<Effects>,
+    pub(super) restart_point: Option<PointEffects>,
     /// Whether the app responds after a kill as after that point; absent if it was not killed.
     pub(super) survives_kill: Option<bool>,
     /// Absent if a bounded history is out of the question.
     pub(super) snapshots: Option<Snapshots>,
     /// Absent if none was tried.
-    pub(super) idle: Option<Idled>,
+    pub(super) idle: Option<IdlePeriod>,
     /// What the requests to unordered paths do; absent if none was sent.
-    pub(super) unordered: Option<Vec<Finding>>,
+    pub(super) unordered: Option<Vec<Problem>>,
     /// Absent if readers are out of the question.
     pub(super) readers: Option<ReaderTest>,
     pub(super) reuse: Reuse,
@@ -97,31 +97,31 @@ pub(super) async fn examine(
     base: &Arc<Base>,
     directory: &Path,
     orphans: &Orphans,
-) -> Result<Examination, CliError> {
+) -> Result<Observations, CliError> {
     let copy = |name: &str| ProjectCopy::new(base, &directory.join(name));
     let places = Places {
         own: ["own-0", "own-1"].map(copy),
         provided: ["replica-0", "replica-1"].map(copy),
         outside: Outside::named_in(settings.template.words(), base.project(), directory),
     };
-    let (mut examination, limit) = (Examination::default(), settings.time_limit);
+    let (mut observations, limit) = (Observations::default(), settings.time_limit);
     let progress = Progress::start(orphans, limit);
-    let steps = Box::pin(examination.run(settings, &places, &progress));
+    let steps = Box::pin(observations.run(settings, &places, &progress));
     let result = tokio::time::timeout(limit, steps).await;
-    if matches!(result, Ok(Ok(()))) && !examination.differs(settings) {
-        let (pair, copy) = (examination.replicas(settings), copy("reuse"));
-        examination.reuse = Reuse::examine(settings, pair, &copy, &progress).await;
+    if matches!(result, Ok(Ok(()))) && !observations.differs(settings) {
+        let (pair, copy) = (observations.replicas(settings), copy("reuse"));
+        observations.reuse = Reuse::examine(settings, pair, &copy, &progress).await;
     }
-    examination.duration = progress.elapsed();
+    observations.duration = progress.elapsed();
     match result {
         Ok(result) => result?,
-        Err(_) => examination.unfinished = Some(progress.into_step()),
+        Err(_) => observations.unfinished = Some(progress.into_step()),
     }
-    examination.destinations = other_services::destinations(&places.provided[0]);
-    Ok(examination)
+    observations.destinations = other_services::destinations(&places.provided[0]);
+    Ok(observations)
 }
 
-impl Examination {
+impl Observations {
     /// The pair that ran as the replicas of `byz run` would.
     pub(super) const fn replicas(&self, settings: &Settings) -> &Pair {
         match settings.determinism {
@@ -131,21 +131,21 @@ impl Examination {
     }
 
     pub(super) fn unsteady_reads<'a>(&self, settings: &'a Settings) -> Vec<&'a Exchange> {
-        let replicas = &self.replicas(settings).series;
+        let replicas = &self.replicas(settings).rounds;
         reads_by_post::unsteady(settings, replicas, self.replay.as_ref())
     }
 
     /// The requests that were slow in all instances so far.
     pub(super) fn slow_requests(&self, settings: &Settings) -> Vec<(usize, Duration)> {
-        let all = self.own.series.iter().chain(&self.provided.series);
+        let all = self.own.rounds.iter().chain(&self.provided.rounds);
         slow_requests(settings, &all.collect::<Vec<_>>())
     }
 
     pub(super) fn warm_up(&self, settings: &Settings) -> Option<WarmUp> {
         let pair = self.replicas(settings);
-        let first = warm_up::statuses(&pair.series[0]);
+        let first = warm_up::statuses(&pair.rounds[0]);
         let recorded = settings.exchanges.iter().map(Exchange::recorded_status);
-        let others = [&pair.series[1]].into_iter().chain(&self.replay);
+        let others = [&pair.rounds[1]].into_iter().chain(&self.replay);
         let mut others = others.map(warm_up::statuses).chain([recorded.collect()]);
         let count = settings.exchanges.len();
         let between = || others.find_map(|other| warm_up::between(count, [&first, &other]));
@@ -154,7 +154,7 @@ impl Examination {
 
     /// Whether two of the replicas' instances gave different responses.
     fn differs(&self, settings: &Settings) -> bool {
-        let [first, second] = &self.replicas(settings).series;
+        let [first, second] = &self.replicas(settings).rounds;
         let mut others = [second].into_iter().chain(&self.replay);
         others.any(|other| differs(settings, [first, other]))
     }
@@ -194,7 +194,7 @@ impl Examination {
         progress: &Progress<'_>,
     ) -> Result<(), CliError> {
         let pair = self.replicas(settings);
-        if !pair.series.iter().all(Series::is_complete) || self.warm_up(settings).is_some() {
+        if !pair.rounds.iter().all(Rounds::is_complete) || self.warm_up(settings).is_some() {
             return Ok(());
         }
         self.replays(settings, &copies[0], progress).await?;
@@ -218,8 +218,8 @@ impl Examination {
         Ok(())
     }
 
-    pub(super) fn choice(&self, settings: &Settings) -> Choice {
-        Choice::new(
+    pub(super) fn choice(&self, settings: &Settings) -> StateChoice {
+        StateChoice::new(
             settings,
             self.replicas(settings),
             self.restart_point.as_ref(),
@@ -234,7 +234,7 @@ impl Examination {
     /// Whether nothing so far speaks against certified snapshots.
     fn may_prune(&self, settings: &Settings) -> bool {
         let (pair, point) = (self.replicas(settings), self.restart_point.as_ref());
-        point.is_some_and(Effects::has_passed)
+        point.is_some_and(PointEffects::has_passed)
             && self.choice(settings).state == StateOption::Directory
             && settings.exchanges.iter().any(|it| !settings.is_read(it))
             && !pair.has_differing_data
@@ -266,7 +266,7 @@ impl Examination {
                 }
                 other => other?,
             };
-            if pair.series.iter().all(|it| it.is_unready) {
+            if pair.rounds.iter().all(|it| it.is_unready) {
                 settings.expect_no_health();
             }
             match determinism {
@@ -274,7 +274,7 @@ impl Examination {
                 Determinism::Provided => self.provided = pair,
             }
             if determinism != settings.determinism {
-                settings.spare(&self.slow_requests(settings));
+                settings.send_slow_reads_once(&self.slow_requests(settings));
             }
         }
         Ok(())
@@ -309,10 +309,10 @@ impl Examination {
         let [first, second] = self.replicas(settings).outcomes();
         let replayed = self.replay.as_ref().map_or(&[][..], |it| &it.outcomes);
         let (comparison, exchanges) = (&settings.comparison, &settings.exchanges);
-        let known = comparison.findings(Kind::Difference, exchanges, [first, second]);
-        let found = comparison.findings(Kind::Restart, exchanges, [first, replayed]);
+        let known = comparison.problems(Kind::Difference, exchanges, [first, second]);
+        let found = comparison.problems(Kind::Restart, exchanges, [first, replayed]);
         let mut found = found.iter();
-        found.any(|finding| known.iter().all(|other| other.request != finding.request))
+        found.any(|problem| known.iter().all(|other| other.request != problem.request))
     }
 
     /// Runs two instances at different speeds, unless another cause is known.

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::checks::preloaded_library::Unreached;
 use super::checks::random_sources::Generator;
-use super::problem::{FINISH_FIRST, Finding, NO_TIMERS};
+use super::problem::{FINISH_FIRST, NO_TIMERS, Problem};
 use super::run::instance::Activity;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_ALLOWED;
@@ -105,7 +105,7 @@ impl Warning {
         }
     }
 
-    pub(super) fn restarted_counter(change: &Finding) -> Self {
+    pub(super) fn restarted_counter(change: &Problem) -> Self {
         let advice = "that is harmless for a request counter or an uptime, because all replicas \
                       restart after the same request. If clients or stored data rely on the value, \
                       make the app keep it in a file, or use --state memory";

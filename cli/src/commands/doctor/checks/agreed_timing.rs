@@ -1,8 +1,8 @@
 //! Checks whether agreed timing ends the differences between two instances.
 
 use super::two_instances::differs;
-use crate::commands::doctor::run::instance::Subject;
-use crate::commands::doctor::run::rounds::{Pace, Series};
+use crate::commands::doctor::run::instance::Instance;
+use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::Settings;
 use crate::host::project::ProjectCopy;
 
@@ -11,11 +11,11 @@ pub(crate) async fn helps(settings: &Settings, copies: &[ProjectCopy; 2]) -> boo
     let mut timed = settings.clone();
     timed.timing.agreed_timing = true;
     let run = async |number: usize, pace| {
-        let started = Subject::start(&timed, timed.determinism, number, &copies[number]);
-        let mut subject = started.await.ok()?;
-        let series = Series::run(&mut subject, pace, number > 0).await;
-        subject.stop().await;
-        series.ok().filter(Series::is_complete)
+        let started = Instance::start(&timed, timed.determinism, number, &copies[number]);
+        let mut instance = started.await.ok()?;
+        let rounds = Rounds::run(&mut instance, pace, number > 0).await;
+        instance.stop().await;
+        rounds.ok().filter(Rounds::is_complete)
     };
     let helps = async {
         let (first, second) = (run(0, Pace::Paused).await?, run(1, Pace::BackToBack).await?);

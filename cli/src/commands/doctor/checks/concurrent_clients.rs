@@ -1,13 +1,13 @@
 //! Compares the responses to the added requests: errors, a HEAD and concurrent clients.
 
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::added_requests::{Added, requests};
 use crate::commands::doctor::run::settings::Settings;
 
 /// What went wrong first; the rest may follow from that. An error may end in any way that is equal
 /// on all replicas and leaves the app running.
-pub(crate) fn findings(settings: &Settings, [first, second]: [&[Outcome]; 2]) -> Vec<Finding> {
+pub(crate) fn problems(settings: &Settings, [first, second]: [&[Outcome]; 2]) -> Vec<Problem> {
     let pairs = requests(settings).into_iter().zip(first.iter().zip(second));
     let mut found = pairs.map(|(Added { exchange, probe }, (ours, theirs))| {
         if ours.response().is_none() && ours.label() == theirs.label() && !ours.is_final() {
@@ -16,8 +16,8 @@ pub(crate) fn findings(settings: &Settings, [first, second]: [&[Outcome]; 2]) ->
         let kind = probe.map_or(Kind::ConcurrentClients, |_| Kind::Difference);
         let mut found = settings.comparison.compare(kind, &exchange, [ours, theirs]);
         let what = probe.unwrap_or("from concurrent clients");
-        for finding in &mut found {
-            finding.remark(&format!("the doctor added this request: {what}"));
+        for problem in &mut found {
+            problem.remark(&format!("the doctor added this request: {what}"));
         }
         found
     });

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::logs::is_log;
-use super::restart_point::Effects;
+use super::restart_point::PointEffects;
 use crate::commands::doctor::run::private_files::locate;
 use crate::commands::doctor::run::settings::Settings;
 use crate::files;
@@ -60,7 +60,7 @@ impl Storage {
     }
 
     /// Whether a kill would decide the matter, or check what the user has declared.
-    pub(crate) fn needs_kill(&self, settings: &Settings, point: &Effects) -> bool {
+    pub(crate) fn needs_kill(&self, settings: &Settings, point: &PointEffects) -> bool {
         let reads = settings.exchanges.iter().filter(|it| settings.is_read(it));
         let has_both = (1..settings.exchanges.len()).contains(&reads.count());
         let is_journaled = !self.journaled.is_empty() && self.others.is_empty();

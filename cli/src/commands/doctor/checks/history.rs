@@ -1,6 +1,6 @@
 //! Whether the service can prune its history, and what it costs if it cannot.
 
-use super::restart_point::Effects;
+use super::restart_point::PointEffects;
 use super::snapshots::{POINTS, Snapshots};
 use super::two_instances::Pair;
 use crate::host::app::options::StateOption;
@@ -24,7 +24,7 @@ impl History {
     pub(crate) fn new(
         state: StateOption,
         pair: &Pair,
-        point: Option<&Effects>,
+        point: Option<&PointEffects>,
         snapshots: Option<&Snapshots>,
     ) -> Self {
         match state {
@@ -46,7 +46,11 @@ impl History {
         if self.is_bounded { "bounded" } else { "keep" }
     }
 
-    fn of_directory(pair: &Pair, point: Option<&Effects>, snapshots: Option<&Snapshots>) -> Self {
+    fn of_directory(
+        pair: &Pair,
+        point: Option<&PointEffects>,
+        snapshots: Option<&Snapshots>,
+    ) -> Self {
         let unknown = |why| Self::keep(&format!("{why}. {UNLESS_CERTIFIED}"));
         match snapshots {
             _ if point.is_none_or(|it| it.failed_stop.is_some()) => Self::keep(

@@ -8,7 +8,7 @@ use byzantine_proof::SecretKey;
 use byzantine_resource::Outbound;
 use serde::Serialize;
 
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::run::outcall_log::Moment;
 use crate::commands::doctor::run::settings::Settings;
 use crate::local::exchange::Exchange;
@@ -49,13 +49,13 @@ pub(crate) fn callers(settings: &Settings) -> Vec<Caller> {
 }
 
 /// The problems of all outcalls so far, with each message at most once for a request.
-pub(crate) fn findings(settings: &Settings) -> Vec<Finding> {
-    let mut found: Vec<Finding> = Vec::new();
+pub(crate) fn problems(settings: &Settings) -> Vec<Problem> {
+    let mut found: Vec<Problem> = Vec::new();
     for outcall in settings.outcalls.all() {
         let (exchange, name) = (&outcall.exchange, &outcall.upstream);
         let mut add = |kind, message, advice| {
-            let new = Finding::lacking(kind, exchange, message, advice);
-            let is_same = |it: &Finding| it.request == new.request && it.message == new.message;
+            let new = Problem::without_values(kind, exchange, message, advice);
+            let is_same = |it: &Problem| it.request == new.request && it.message == new.message;
             if !found.iter().any(is_same) {
                 found.push(new);
             }

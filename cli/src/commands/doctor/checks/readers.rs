@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::local::exchange::Exchange;
 use crate::output::summary;
 
@@ -21,7 +21,7 @@ const ADD_EVIDENCE: &str = "add a write and a GET that shows its result, with --
 pub(crate) struct ReaderTest {
     pub(crate) is_asked: bool,
     /// At most one for each request.
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) problems: Vec<Problem>,
     /// The requests that readers served.
     pub(crate) reads: BTreeSet<String>,
     /// The reads whose responses changed with a write, in an old reader as in a new one.
@@ -40,25 +40,25 @@ impl ReaderTest {
         }
     }
 
-    pub(crate) fn add(&mut self, finding: Finding) {
-        if self.findings.iter().all(|it| it.request != finding.request) {
-            self.findings.push(finding);
+    pub(crate) fn add(&mut self, problem: Problem) {
+        if self.problems.iter().all(|it| it.request != problem.request) {
+            self.problems.push(problem);
         }
     }
 
     fn has_passed(&self) -> bool {
-        self.findings.is_empty() && !self.followed.is_empty()
+        self.problems.is_empty() && !self.followed.is_empty()
     }
 
     /// What keeps a user who asked for readers from a recommendation.
-    pub(crate) fn problems(test: Option<&Self>, first: &Exchange) -> Vec<Finding> {
+    pub(crate) fn problems(test: Option<&Self>, first: &Exchange) -> Vec<Problem> {
         let (why, advice) = match test {
             None => ("no restart point has succeeded", "see the warnings"),
-            Some(it) if it.findings.is_empty() && !it.has_passed() => (NO_EVIDENCE, ADD_EVIDENCE),
-            Some(it) => return it.findings.clone(),
+            Some(it) if it.problems.is_empty() && !it.has_passed() => (NO_EVIDENCE, ADD_EVIDENCE),
+            Some(it) => return it.problems.clone(),
         };
         let message = format!("readers are not tested: {why}");
-        vec![Finding::lacking(
+        vec![Problem::without_values(
             Kind::ReadersUntested,
             first,
             message,
@@ -70,7 +70,7 @@ impl ReaderTest {
         if let Some(obstacle) = &self.obstacle {
             return format!("not tested: {obstacle}. To test them, add --readers 4");
         }
-        if !self.findings.is_empty() {
+        if !self.problems.is_empty() {
             return "no: with readers, clients would get errors or wrong responses".to_owned();
         }
         if self.followed.is_empty() {
@@ -97,7 +97,7 @@ impl ReaderTest {
         json!({
             "passed": self.has_passed(),
             "reason": self.reason(),
-            "findings": self.findings.iter().map(Finding::to_json).collect::<Value>(),
+            "findings": self.problems.iter().map(Problem::to_json).collect::<Value>(),
             "followed": self.followed,
             "notCovered": self.unchanged(),
         })

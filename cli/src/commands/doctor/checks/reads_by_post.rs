@@ -5,7 +5,7 @@ use byzantine_config::ReadPaths;
 use crate::commands::doctor::problem::Kind;
 use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::added_requests;
-use crate::commands::doctor::run::rounds::Series;
+use crate::commands::doctor::run::rounds::Rounds;
 use crate::commands::doctor::run::settings::Settings;
 use crate::local::exchange::Exchange;
 
@@ -18,11 +18,11 @@ pub(crate) fn pattern(exchange: &Exchange) -> Option<String> {
 /// Where the two instances never agree, clients would get no response at all.
 pub(crate) fn unsteady<'a>(
     settings: &'a Settings,
-    [first, second]: &[Series; 2],
-    replay: Option<&Series>,
+    [first, second]: &[Rounds; 2],
+    replay: Option<&Rounds>,
 ) -> Vec<&'a Exchange> {
     let is_unsteady = |(index, exchange): &(usize, &Exchange)| {
-        let agreements = |other: &Series| -> Option<Vec<bool>> {
+        let agreements = |other: &Rounds| -> Option<Vec<bool>> {
             let [ours, theirs] = [first, other].map(|it| outcomes(settings, *index, it));
             let pairs = ours.into_iter().zip(theirs);
             let agree = |(ours, theirs): (&Outcome, &Outcome)| {
@@ -44,8 +44,8 @@ pub(crate) fn unsteady<'a>(
     declarable.filter(is_unsteady).map(|(_, it)| it).collect()
 }
 
-fn outcomes<'a>(settings: &Settings, index: usize, series: &'a Series) -> Vec<&'a Outcome> {
-    let copies = added_requests::copies_of(settings, &settings.exchanges[index], &series.added);
-    let rounds = series.of(index, settings.exchanges.len());
+fn outcomes<'a>(settings: &Settings, index: usize, rounds: &'a Rounds) -> Vec<&'a Outcome> {
+    let copies = added_requests::copies_of(settings, &settings.exchanges[index], &rounds.added);
+    let rounds = rounds.of(index, settings.exchanges.len());
     rounds.chain(copies).filter(|it| !it.is_omitted()).collect()
 }

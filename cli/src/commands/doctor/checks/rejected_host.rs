@@ -4,9 +4,9 @@ use std::fmt;
 
 use http::{HeaderValue, StatusCode};
 
-use crate::commands::doctor::problem::Finding;
+use crate::commands::doctor::problem::Problem;
 use crate::commands::doctor::response::{Outcome, Response};
-use crate::commands::doctor::run::instance::Subject;
+use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::settings::FIRST_VERSION;
 use crate::error::CliError;
 use crate::local::exchange::{Exchange, GATEWAY};
@@ -33,8 +33,8 @@ pub(crate) struct Rejection {
 }
 
 impl Rejection {
-    pub(crate) fn finding(&self, exchange: &Exchange) -> Finding {
-        Finding::rejected_host(exchange, self.status, self.to_string(), &self.advice())
+    pub(crate) fn problem(&self, exchange: &Exchange) -> Problem {
+        Problem::rejected_host(exchange, self.status, self.to_string(), &self.advice())
     }
 
     fn advice(&self) -> String {
@@ -60,7 +60,7 @@ impl fmt::Display for Rejection {
 
 /// Decides whether the `outcomes` of one request are due to its `host`. May send further requests.
 pub(crate) async fn rejection(
-    subject: &mut Subject<'_>,
+    instance: &mut Instance<'_>,
     exchange: &Exchange,
     host: &HeaderValue,
     outcomes: &[&Outcome],
@@ -72,8 +72,8 @@ pub(crate) async fn rejection(
     let text = String::from_utf8_lossy(host.as_bytes()).into_owned();
     let is_named = status == StatusCode::MISDIRECTED_REQUEST
         || blames_host(&response.text(), &text)
-        || has_phrase(&subject.log());
-    let accepted = accepted_host(subject, exchange, status).await?;
+        || has_phrase(&instance.log());
+    let accepted = accepted_host(instance, exchange, status).await?;
     Ok((is_named || accepted.is_some()).then_some(Rejection {
         status,
         host: text,
@@ -94,22 +94,22 @@ fn has_status(outcome: &Outcome, status: StatusCode) -> bool {
 
 /// A common host that gets another status, while the usual one still gets `refusal` afterwards.
 async fn accepted_host(
-    subject: &mut Subject<'_>,
+    instance: &mut Instance<'_>,
     exchange: &Exchange,
     refusal: StatusCode,
 ) -> Result<Option<String>, CliError> {
-    let own_port = format!("127.0.0.1:{}", subject.port());
+    let own_port = format!("127.0.0.1:{}", instance.port());
     let others = ["localhost:15080", "localhost", "127.0.0.1", FIRST_VERSION];
     for other in [GATEWAY].into_iter().chain(others).chain([&*own_port]) {
         let value = HeaderValue::from_str(other).expect("these are printable");
-        let outcome = subject
-            .send_with(exchange, &value, subject.next_time())
+        let outcome = instance
+            .send_with(exchange, &value, instance.next_time())
             .await?;
         if outcome.is_final() {
             break;
         }
         if !has_status(&outcome, refusal) {
-            let is_still_refused = has_status(&subject.send(exchange).await?, refusal);
+            let is_still_refused = has_status(&instance.send(exchange).await?, refusal);
             let shown = if other == own_port {
                 "127.0.0.1 with its own port"
             } else {

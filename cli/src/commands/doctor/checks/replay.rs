@@ -1,7 +1,7 @@
 //! Step 3: restarts an instance and replays the requests.
 
-use crate::commands::doctor::run::instance::Subject;
-use crate::commands::doctor::run::rounds::{Pace, Series};
+use crate::commands::doctor::run::instance::Instance;
+use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::{ROUNDS, Settings};
 use crate::error::CliError;
 use crate::host::app::options::StateOption;
@@ -11,18 +11,18 @@ pub(crate) async fn restart(
     settings: &Settings,
     copy: &ProjectCopy,
     pace: Pace,
-) -> Result<Series, CliError> {
-    let mut subject = Subject::start_for_replay(settings, copy).await?;
-    let (mut series, later) = (Series::default(), usize::from(!settings.replays()));
-    let mut sent = (series.extend(&mut subject, ROUNDS - later, pace, false)).await;
-    if later > 0 && sent.is_ok() && series.is_complete() {
-        subject = subject.restart().await?;
-        sent = series.extend(&mut subject, later, pace, false).await;
+) -> Result<Rounds, CliError> {
+    let mut instance = Instance::start_for_replay(settings, copy).await?;
+    let (mut rounds, later) = (Rounds::default(), usize::from(!settings.replays()));
+    let mut sent = (rounds.extend(&mut instance, ROUNDS - later, pace, false)).await;
+    if later > 0 && sent.is_ok() && rounds.is_complete() {
+        instance = instance.restart().await?;
+        sent = rounds.extend(&mut instance, later, pace, false).await;
     }
     if settings.state == StateOption::Directory {
-        series.failed_stop = subject.terminate().await;
+        rounds.failed_stop = instance.terminate().await;
     } else {
-        subject.stop().await;
+        instance.stop().await;
     }
-    sent.map(|()| series)
+    sent.map(|()| rounds)
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use http::header::LOCATION;
 
 use super::counters::Counters;
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::{Outcome, Response};
 use crate::commands::doctor::run::instance::Variant;
 use crate::commands::doctor::run::settings::Settings;
@@ -28,25 +28,25 @@ const MAX_LOGINS: usize = 4;
 
 /// The effects of a restart point.
 #[derive(Default)]
-pub(crate) struct Effects {
+pub(crate) struct PointEffects {
     /// How the stop failed; if it did, nothing else is known.
     pub(crate) failed_stop: Option<String>,
     /// At most one for each request.
-    pub(crate) losses: Vec<Finding>,
+    pub(crate) losses: Vec<Problem>,
     /// The requests whose responses only follow the time of the start, or the random numbers.
     pub(crate) redrawn: Vec<String>,
     /// The counters and times that start again; at most one for each request.
-    pub(crate) restarted: Vec<Finding>,
+    pub(crate) restarted: Vec<Problem>,
     /// The sequel of the first trial.
     outcomes: Vec<Outcome>,
 }
 
-impl Effects {
+impl PointEffects {
     pub(crate) const fn has_passed(&self) -> bool {
         self.failed_stop.is_none() && self.losses.is_empty()
     }
 
-    fn add_restarted(&mut self, change: Finding) {
+    fn add_restarted(&mut self, change: Problem) {
         if self.restarted.iter().all(|it| it.request != change.request) {
             self.restarted.push(change);
         }
@@ -66,8 +66,8 @@ pub(crate) async fn examine(
     copy: &ProjectCopy,
     expected: &[Outcome],
     first_round: &[Outcome],
-) -> Result<Effects, CliError> {
-    let (mut effects, mut trials) = (Effects::default(), Vec::new());
+) -> Result<PointEffects, CliError> {
+    let (mut effects, mut trials) = (PointEffects::default(), Vec::new());
     let mut counters = Counters::default();
     for variant in [Variant::Usual, Variant::OtherStart, Variant::OtherRequests] {
         match trial::with_restart_point(settings, copy, variant).await? {
@@ -79,7 +79,7 @@ pub(crate) async fn examine(
             break;
         }
     }
-    if !effects.losses.iter().all(Finding::is_status)
+    if !effects.losses.iter().all(Problem::is_status)
         && let Some((aged, repeated)) = trial::with_aging(settings, copy).await?
     {
         let [usual, aged] = [&trials[0], &aged].map(|it| changes(settings, KIND, [expected, it]));
@@ -108,8 +108,8 @@ async fn within_first_round(
     copy: &ProjectCopy,
     [expected, first_round]: [&[Outcome]; 2],
     counters: &Counters,
-    mut effects: Effects,
-) -> Result<Effects, CliError> {
+    mut effects: PointEffects,
+) -> Result<PointEffects, CliError> {
     let logins = after_logins(&settings.exchanges, &effects.redrawn);
     let unseen = before_last_success(settings, first_round, expected);
     for count in logins
@@ -146,21 +146,21 @@ async fn within_first_round(
     Ok(effects)
 }
 
-fn failed(settings: &Settings, failure: Restarted) -> Effects {
-    let mut effects = Effects::default();
+fn failed(settings: &Settings, failure: Restarted) -> PointEffects {
+    let mut effects = PointEffects::default();
     match failure {
         Restarted::Served(_) => {}
         Restarted::FailedStop(how) => effects.failed_stop = Some(how),
         Restarted::FailedStart(why) => {
             let first = &trial::sequel(settings)[0];
-            effects.losses.push(Finding::failed_start(first, &why));
+            effects.losses.push(Problem::failed_start(first, &why));
         }
     }
     effects
 }
 
-fn changes(settings: &Settings, kind: Kind, both: [&[Outcome]; 2]) -> Vec<Finding> {
-    let mut found = (settings.comparison).findings(kind, &trial::sequel(settings), both);
+fn changes(settings: &Settings, kind: Kind, both: [&[Outcome]; 2]) -> Vec<Problem> {
+    let mut found = (settings.comparison).problems(kind, &trial::sequel(settings), both);
     found.retain(|it| it.kind != Kind::EventStream);
     found
 }
@@ -210,7 +210,7 @@ fn first_loss(
     counters: &Counters,
     count: usize,
     [usual, rest]: [&[Outcome]; 2],
-) -> Option<Finding> {
+) -> Option<Problem> {
     let mut all = settings.exchanges[count..]
         .iter()
         .zip(usual.iter().zip(rest));
@@ -242,11 +242,11 @@ fn judge(
     expected: &[Outcome],
     trials: &[Vec<Outcome>],
     counters: &Counters,
-) -> Effects {
+) -> PointEffects {
     let (sequel, comparison) = (trial::sequel(settings), &settings.comparison);
     let second = trials.get(1).map_or(&[][..], Vec::as_slice);
     let drawn = changes(settings, KIND, [&trials[0], second]);
-    let mut effects = Effects::default();
+    let mut effects = PointEffects::default();
     for (index, (exchange, expected)) in sequel.iter().zip(expected).enumerate() {
         let [Some(found), second, third] = [0, 1, 2].map(|it| trials.get(it)?.get(index)) else {
             break;
@@ -255,17 +255,17 @@ fn judge(
         // Other random values leave the number of words as it is, unlike a missing entry.
         let has_other_shape =
             before.len() != after.len() && second.map(|it| words(it).len()) == Some(after.len());
-        let follows_start = |change: &Finding| drawn.iter().any(|it| it.is_alike(change));
+        let follows_start = |change: &Problem| drawn.iter().any(|it| it.is_alike(change));
         // Other numbers in a request also change what it has drawn itself, such as a nonce beside a
         // lost value. So each word must follow them.
-        let follows_requests = |change: &Finding| {
+        let follows_requests = |change: &Problem| {
             third.is_some_and(|third| {
                 let moved = comparison.compare(KIND, exchange, [found, third]);
                 moved.iter().any(|it| it.is_alike(change))
                     && only_random_words_differ([&before, &after, &words(third)])
             })
         };
-        let is_lost = |change: &&Finding| {
+        let is_lost = |change: &&Problem| {
             has_other_shape
                 || change.is_status()
                 || !follows_start(change) && !follows_requests(change)

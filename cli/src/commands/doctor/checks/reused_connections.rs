@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 use super::two_instances::Pair;
 use crate::commands::doctor::problem::cause;
 use crate::commands::doctor::run::added_requests;
-use crate::commands::doctor::run::instance::{GRACE, Subject, missing};
+use crate::commands::doctor::run::instance::{GRACE, Instance, missing};
 use crate::commands::doctor::run::progress::Progress;
 use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
@@ -89,8 +89,8 @@ fn candidate(settings: &Settings, pair: &Pair) -> Result<Server, String> {
     if settings.timing.agreed_timing {
         return Err("it has no effect with agreed timing".to_owned());
     }
-    let series = pair.series.iter();
-    let mut outcomes = series.flat_map(|it| it.outcomes.iter().chain(&it.added));
+    let rounds = pair.rounds.iter();
+    let mut outcomes = rounds.flat_map(|it| it.outcomes.iter().chain(&it.added));
     if let Some(it) = outcomes.find(|it| it.response().is_none() && !it.is_omitted()) {
         let label = it.label();
         return Err(format!("a request got no complete response ({label})"));
@@ -101,15 +101,15 @@ fn candidate(settings: &Settings, pair: &Pair) -> Result<Server, String> {
 
 async fn trial(settings: &Settings, server: Server, copy: &ProjectCopy) -> Result<(), String> {
     let explain = |error: CliError| cause(&error.to_string());
-    let started = Subject::start(settings, settings.determinism, 0, copy).await;
-    let mut subject = started.map_err(explain)?;
+    let started = Instance::start(settings, settings.determinism, 0, copy).await;
+    let mut instance = started.map_err(explain)?;
     let tried = async {
-        if !server.listens_on(subject.port()).await {
+        if !server.listens_on(instance.port()).await {
             return Err(UNKNOWN.to_owned());
         }
-        let mut connection = Connection::open(subject.port()).await?;
+        let mut connection = Connection::open(instance.port()).await?;
         for exchange in requests(settings) {
-            if let Some(request) = subject.prepare(&exchange).map_err(explain)? {
+            if let Some(request) = instance.prepare(&exchange).map_err(explain)? {
                 let sent = connection.send(request).await;
                 sent.map_err(|what| format!("{exchange} {what}"))?;
             }
@@ -117,7 +117,7 @@ async fn trial(settings: &Settings, server: Server, copy: &ProjectCopy) -> Resul
         Ok(())
     };
     let tried = tried.await;
-    subject.stop().await;
+    instance.stop().await;
     tried
 }
 

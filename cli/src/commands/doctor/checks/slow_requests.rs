@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::commands::doctor::run::rounds::{SLOW, Series};
+use crate::commands::doctor::run::rounds::{Rounds, SLOW};
 use crate::commands::doctor::run::settings::Settings;
 
 /// The requests, by index, that were slow every time, with their shortest duration. What is slow only
 /// sometimes is more likely a cold start, or a delay on a busy machine.
-pub(crate) fn slow_requests(settings: &Settings, all: &[&Series]) -> Vec<(usize, Duration)> {
+pub(crate) fn slow_requests(settings: &Settings, all: &[&Rounds]) -> Vec<(usize, Duration)> {
     let count = settings.exchanges.len();
     let slow = (0..count).filter_map(|index| {
         let durations = all.iter().flat_map(|it| it.durations_of(index, count));

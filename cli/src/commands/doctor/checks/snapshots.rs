@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::differing_files::{self, FileCauses, differing_in_snapshots};
 use super::logs::{is_covered, log_patterns};
-use crate::commands::doctor::run::instance::{Subject, Variant};
+use crate::commands::doctor::run::instance::{Instance, Variant};
 use crate::commands::doctor::run::private_files::listing;
 use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
@@ -93,8 +93,8 @@ impl Snapshots {
     /// Returns whether both still serve.
     async fn send(
         &mut self,
-        first: &mut Subject<'_>,
-        second: &mut Subject<'_>,
+        first: &mut Instance<'_>,
+        second: &mut Instance<'_>,
     ) -> Result<bool, CliError> {
         let (settings, started) = (first.settings(), Instant::now());
         for _ in 0..REQUESTS.div_ceil(settings.exchanges.len()) {
@@ -129,18 +129,18 @@ async fn start<'a>(
     settings: &'a Settings,
     copy: &'a ProjectCopy,
     ordinal: u64,
-) -> Result<Subject<'a>, CliError> {
+) -> Result<Instance<'a>, CliError> {
     if ordinal == 0 {
-        return Subject::start_for_trial(settings, copy).await;
+        return Instance::start_for_trial(settings, copy).await;
     }
     copy.discard_layers()?;
-    Subject::start_at(settings, copy, ordinal, Variant::Usual).await
+    Instance::start_at(settings, copy, ordinal, Variant::Usual).await
 }
 
 /// The files that it has written since its start; `None` if the stop failed.
-async fn stop(subject: Subject<'_>, copy: &ProjectCopy) -> Option<BTreeSet<PathBuf>> {
-    let (before, mut written) = (listing(copy), BTreeSet::from_iter(subject.written()));
-    let failure = subject.terminate().await;
+async fn stop(instance: Instance<'_>, copy: &ProjectCopy) -> Option<BTreeSet<PathBuf>> {
+    let (before, mut written) = (listing(copy), BTreeSet::from_iter(instance.written()));
+    let failure = instance.terminate().await;
     written.extend(listing(copy).changed_since(&before));
     failure.is_none().then_some(written)
 }

@@ -5,19 +5,23 @@
 
 use clap::ValueEnum as _;
 
-use super::restart_point::Effects;
+use super::restart_point::PointEffects;
 use super::two_instances::Pair;
 use crate::commands::doctor::run::settings::Settings;
 use crate::host::app::options::StateOption;
 
 /// A state type, and why it is the one.
-pub(crate) struct Choice {
+pub(crate) struct StateChoice {
     pub(crate) state: StateOption,
     pub(crate) reason: &'static str,
 }
 
-impl Choice {
-    pub(crate) fn new(settings: &Settings, pair: &Pair, restart_point: Option<&Effects>) -> Self {
+impl StateChoice {
+    pub(crate) fn new(
+        settings: &Settings,
+        pair: &Pair,
+        restart_point: Option<&PointEffects>,
+    ) -> Self {
         let mut outcomes = settings.exchanges.iter().zip(pair.outcomes()[0]);
         let has_write =
             outcomes.any(|(exchange, outcome)| !settings.is_read(exchange) && outcome.is_success());

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::logs::is_log;
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::trial::{begin, finish, sequel};
@@ -11,8 +11,8 @@ use crate::error::CliError;
 use crate::host::project::ProjectCopy;
 
 /// The effects of an idle period.
-pub(crate) struct Idled {
-    pub(crate) changes: Vec<Finding>,
+pub(crate) struct IdlePeriod {
+    pub(crate) changes: Vec<Problem>,
     /// The files other than logs that the app wrote meanwhile.
     pub(crate) written: Vec<PathBuf>,
 }
@@ -22,12 +22,12 @@ pub(crate) async fn examine(
     settings: &Settings,
     copy: &ProjectCopy,
     expected: &[Outcome],
-) -> Result<Idled, CliError> {
-    let mut subject = begin(settings, copy).await?;
-    let mut written = subject.idle().await;
+) -> Result<IdlePeriod, CliError> {
+    let mut instance = begin(settings, copy).await?;
+    let mut written = instance.idle().await;
     written.retain(|path| !is_log(copy, path));
-    let (outcomes, sequel) = (finish(subject).await?, sequel(settings));
+    let (outcomes, sequel) = (finish(instance).await?, sequel(settings));
     let comparison = &settings.comparison;
-    let changes = comparison.findings(Kind::Timer, &sequel, [expected, &outcomes]);
-    Ok(Idled { changes, written })
+    let changes = comparison.problems(Kind::Timer, &sequel, [expected, &outcomes]);
+    Ok(IdlePeriod { changes, written })
 }

@@ -16,10 +16,10 @@ use super::preloaded_library::{self, Unreached};
 use super::random_sources::Code;
 use super::rejected_host::{self, Rejection};
 use super::warm_up::{self, WarmUp};
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
-use crate::commands::doctor::run::instance::Subject;
-use crate::commands::doctor::run::rounds::{Pace, Series};
+use crate::commands::doctor::run::instance::Instance;
+use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
 use crate::host::app::shared_files::SharedFiles;
@@ -35,7 +35,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Default)]
 pub(crate) struct Pair {
     /// Empty if the instances could not be run.
-    pub(crate) series: [Series; 2],
+    pub(crate) rounds: [Rounds; 2],
     /// Files outside the private directories that both wrote to.
     pub(crate) shared: BTreeSet<PathBuf>,
     /// Files that changed under the outside paths that the command names.
@@ -66,11 +66,11 @@ pub(crate) struct Pair {
 
 impl Pair {
     pub(crate) fn outcomes(&self) -> [&[Outcome]; 2] {
-        self.series.each_ref().map(|series| &series.outcomes[..])
+        self.rounds.each_ref().map(|rounds| &rounds.outcomes[..])
     }
 
     pub(crate) fn has_run(&self) -> bool {
-        !self.series[0].outcomes.is_empty()
+        !self.rounds[0].outcomes.is_empty()
     }
 
     pub(crate) async fn run(
@@ -87,20 +87,20 @@ impl Pair {
         let directories = copies.iter().map(|copy| copy.directory().to_owned());
         let mut watcher = SharedFiles::new(directories.collect());
         let before = outside.listing();
-        let mut first = Subject::start(settings, determinism, 0, &copies[0]).await?;
+        let mut first = Instance::start(settings, determinism, 0, &copies[0]).await?;
         let (mut second, mut shared, mut by_first) = (None, BTreeSet::new(), Vec::new());
         let ahead = async {
             (
-                Series::run(&mut first, pace, false).await,
+                Rounds::run(&mut first, pace, false).await,
                 outside.listing(),
             )
         };
         let behind = async {
             tokio::time::sleep(LAG).await;
             by_first = outside.listing().changed_since(&before);
-            let started = Subject::start(settings, determinism, 1, &copies[1]).await?;
+            let started = Instance::start(settings, determinism, 1, &copies[1]).await?;
             // Replicas are probed at different times, so only one of these is.
-            Series::run(second.insert(started), pace, true).await
+            Rounds::run(second.insert(started), pace, true).await
         };
         let both = Box::pin(async { tokio::join!(ahead, behind) });
         let ((ours, after_first), theirs) = sampling(&mut watcher, &mut shared, both).await;
@@ -111,7 +111,7 @@ impl Pair {
             (Ok(ours), Ok(theirs)) => inspect(pace, &mut first, [ours, theirs]).await,
             (Err(error), _) | (_, Err(error)) => Err(error),
         };
-        let has_workers = first.has_workers() || second.as_ref().is_some_and(Subject::has_workers);
+        let has_workers = first.has_workers() || second.as_ref().is_some_and(Instance::has_workers);
         let mut written = BTreeSet::from_iter(first.finish(ordinal).await);
         if let Some(second) = second {
             written.extend(second.finish(ordinal).await);
@@ -152,16 +152,16 @@ async fn sampling<T>(
 /// Collects what can only be learned from a running instance.
 async fn inspect(
     pace: Pace,
-    first: &mut Subject<'_>,
-    series: [Series; 2],
+    first: &mut Instance<'_>,
+    rounds: [Rounds; 2],
 ) -> Result<Pair, CliError> {
     let settings = first.settings();
     let mut pair = Pair {
-        series,
+        rounds,
         written: first.written(),
         ..Pair::default()
     };
-    if pace == Pace::Survey || !pair.series[0].is_complete() {
+    if pace == Pace::Survey || !pair.rounds[0].is_complete() {
         return Ok(pair);
     }
     if first.bypasses_library() {
@@ -171,9 +171,9 @@ async fn inspect(
         pair.code = Code::of(&process);
         pair.program = File::open(process.join("exe")).ok();
     }
-    pair.warm_up = warm_up::outlast(first, &pair.series[0]).await?;
+    pair.warm_up = warm_up::outlast(first, &pair.rounds[0]).await?;
     for (index, exchange) in settings.exchanges.iter().enumerate() {
-        let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();
+        let outcomes: Vec<_> = pair.rounds[0].of(index, settings.exchanges.len()).collect();
         let rejection =
             rejected_host::rejection(first, exchange, &settings.host, &outcomes).await?;
         pair.rejections.extend(rejection.map(|one| (index, one)));
@@ -181,12 +181,12 @@ async fn inspect(
     Ok(pair)
 }
 
-pub(crate) fn differs(settings: &Settings, [first, second]: [&Series; 2]) -> bool {
+pub(crate) fn differs(settings: &Settings, [first, second]: [&Rounds; 2]) -> bool {
     let rounds = [&first.outcomes[..], &second.outcomes];
-    let mut found = (settings.comparison).findings(Kind::Difference, &settings.exchanges, rounds);
-    found.extend(concurrent_clients::findings(
+    let mut found = (settings.comparison).problems(Kind::Difference, &settings.exchanges, rounds);
+    found.extend(concurrent_clients::problems(
         settings,
         [&first.added, &second.added],
     ));
-    found.iter().any(Finding::is_difference)
+    found.iter().any(Problem::is_difference)
 }

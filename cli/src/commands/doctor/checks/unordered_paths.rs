@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::instance::GRACE;
 use crate::commands::doctor::run::settings::Settings;
@@ -20,26 +20,26 @@ pub(crate) async fn examine(
     settings: &Settings,
     copy: &ProjectCopy,
     expected: &[Outcome],
-) -> Result<Vec<Finding>, CliError> {
-    let (subject, mut found) = (begin(settings, copy).await?, Vec::<Finding>::new());
+) -> Result<Vec<Problem>, CliError> {
+    let (instance, mut found) = (begin(settings, copy).await?, Vec::<Problem>::new());
     // What the last ordered request still draws is not theirs.
-    subject.watch().await;
+    instance.watch().await;
     let unordered = settings.exchanges.iter();
     for exchange in unordered.filter(|it| settings.is_unordered(it)) {
-        let before = subject.drawn();
-        let response = timeout(UNORDERED_WAIT, subject.pass(exchange).await?).await;
+        let before = instance.drawn();
+        let response = timeout(UNORDERED_WAIT, instance.pass(exchange).await?).await;
         sleep(GRACE).await;
         drop(response);
-        let finding = Finding::unordered_draw(exchange);
-        if subject.drawn() != before && !found.iter().any(|it| it.is_alike(&finding)) {
-            found.push(finding);
+        let problem = Problem::unordered_draw(exchange);
+        if instance.drawn() != before && !found.iter().any(|it| it.is_alike(&problem)) {
+            found.push(problem);
         }
     }
-    let (outcomes, sequel) = (finish(subject).await?, sequel(settings));
+    let (outcomes, sequel) = (finish(instance).await?, sequel(settings));
     if found.is_empty() {
         let comparison = &settings.comparison;
-        found = comparison.findings(Kind::UnorderedPath, &sequel, [expected, &outcomes]);
-        found.retain(Finding::is_difference);
+        found = comparison.problems(Kind::UnorderedPath, &sequel, [expected, &outcomes]);
+        found.retain(Problem::is_difference);
     }
     Ok(found)
 }

@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 
 use super::outcalls;
 use crate::commands::doctor::response::Outcome;
-use crate::commands::doctor::run::instance::Subject;
-use crate::commands::doctor::run::rounds::Series;
+use crate::commands::doctor::run::instance::Instance;
+use crate::commands::doctor::run::rounds::Rounds;
 use crate::error::CliError;
 
 /// How long an error is watched that has outlasted a series, and how often.
@@ -42,15 +42,15 @@ pub(crate) fn between(count: usize, runs: [&[Option<u16>]; 2]) -> Option<WarmUp>
 
 /// Repeats the first request if it got only such errors, to see whether they end by themselves.
 pub(crate) async fn outlast(
-    subject: &mut Subject<'_>,
-    series: &Series,
+    instance: &mut Instance<'_>,
+    rounds: &Rounds,
 ) -> Result<Option<WarmUp>, CliError> {
-    let exchanges = &subject.settings().exchanges;
-    let rounds = series.of(0, exchanges.len());
+    let exchanges = &instance.settings().exchanges;
+    let rounds = rounds.of(0, exchanges.len());
     let errors: Option<Vec<_>> = rounds.map(|it| early_status(it.status())).collect();
     // The doctor's own 504 explains such an error, and more writes would change the instance's files.
     let (callers, first) = (
-        outcalls::callers(subject.settings()),
+        outcalls::callers(instance.settings()),
         exchanges[0].to_string(),
     );
     let errors = errors.filter(|_| callers.iter().all(|it| it.request != first));
@@ -59,7 +59,7 @@ pub(crate) async fn outlast(
     };
     let deadline = Instant::now() + LIMIT;
     while Instant::now() < deadline {
-        match subject.send(&exchanges[0]).await?.status() {
+        match instance.send(&exchanges[0]).await?.status() {
             None => break,
             now if early_status(now).is_none() => return Ok(Some((0, status))),
             Some(_) => sleep(INTERVAL).await,
@@ -68,8 +68,8 @@ pub(crate) async fn outlast(
     Ok(None)
 }
 
-pub(crate) fn statuses(series: &Series) -> Vec<Option<u16>> {
-    series.outcomes.iter().map(Outcome::status).collect()
+pub(crate) fn statuses(rounds: &Rounds) -> Vec<Option<u16>> {
+    rounds.outcomes.iter().map(Outcome::status).collect()
 }
 
 #[cfg(test)]

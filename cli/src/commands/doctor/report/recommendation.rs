@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use byzantine_resource::{Application, Http};
 use serde_json::{Value, json};
 
-use super::{Diagnosis, manifest};
+use super::{Report, manifest};
 use crate::commands::doctor::given_manifest::GivenManifest;
 use crate::commands::doctor::problem::Kind;
 use crate::commands::doctor::run::settings::Settings;
@@ -33,24 +33,24 @@ type Field = (&'static str, Value);
 fn service_settings(
     arguments: &DoctorArguments,
     settings: &Settings,
-    diagnosis: &Diagnosis,
+    report: &Report,
 ) -> Vec<Field> {
-    let (choice, defaults) = (&diagnosis.choice, Application::new(""));
+    let (choice, defaults) = (&report.choice, Application::new(""));
     let mut all = vec![("spec.app.state.type", json!(choice.state))];
     if settings.determinism != choice.state.default_determinism() {
         all.push(("spec.app.determinism", json!(settings.determinism)));
     }
     if choice.state == StateOption::Directory {
-        all.push(("spec.app.state.logs", json!(diagnosis.logs)));
+        all.push(("spec.app.state.logs", json!(report.logs)));
     }
-    if diagnosis.is_crash_safe() || settings.is_crash_safe {
+    if report.is_crash_safe() || settings.is_crash_safe {
         all.push(("spec.app.state.crashSafe", json!(true)));
     }
     if settings.timing.agreed_timing {
         all.push(("spec.app.agreedTiming", json!(true)));
     }
     // Only the user can accept its risk.
-    if settings.is_reuse_declared && diagnosis.reuse.is_advised() {
+    if settings.is_reuse_declared && report.reuse.is_advised() {
         all.push(("spec.app.connections", json!("Reuse")));
     }
     all.extend(arguments.opt_outs.enabled().map(|it| (it, json!(true))));
@@ -60,7 +60,7 @@ fn service_settings(
     }
     let ports = &settings.outbound.database_ports;
     all.push(("spec.outbound.databasePorts", json!(ports)));
-    if diagnosis.history.is_bounded {
+    if report.history.is_bounded {
         all.push(("spec.storage.ledger.history", json!("Bounded")));
     }
     all.push(("spec.http.readPaths", json!(settings.read_paths)));
@@ -96,25 +96,25 @@ impl Recommendation {
     pub(crate) fn new(
         arguments: &DoctorArguments,
         settings: &Settings,
-        diagnosis: &Diagnosis,
+        report: &Report,
     ) -> Option<Self> {
-        let mut findings = diagnosis.findings.iter();
-        if findings.any(|finding| finding.kind != Kind::EventStream) {
+        let mut problems = report.problems.iter();
+        if problems.any(|problem| problem.kind != Kind::EventStream) {
             return None;
         }
-        let all = service_settings(arguments, settings, diagnosis);
+        let all = service_settings(arguments, settings, report);
         if let Some(given) = &arguments.given {
-            return Some(Self::of_given(given, arguments, diagnosis, all));
+            return Some(Self::of_given(given, arguments, report, all));
         }
         let local = with(manifest::local(), &all);
-        let checked = if diagnosis.choice.state == StateOption::Durable {
+        let checked = if report.choice.state == StateOption::Durable {
             Err("a durable app needs its --applied-path, which the doctor does not know".to_owned())
-        } else if diagnosis.is_unready {
+        } else if report.is_unready {
             Err(UNREADY.to_owned())
         } else {
             manifest::check(&local.to_string())
         };
-        let (state, words) = (diagnosis.choice.state, &arguments.command);
+        let (state, words) = (report.choice.state, &arguments.command);
         let mut whole = with(manifest::for_pods(words, state, settings.determinism), &all);
         whole["spec"]["app"]["local"]["command"] = json!(words);
         let text = manifest::yaml(&whole);
@@ -129,7 +129,7 @@ impl Recommendation {
     fn of_given(
         given: &GivenManifest,
         arguments: &DoctorArguments,
-        diagnosis: &Diagnosis,
+        report: &Report,
         mut fields: Vec<Field>,
     ) -> Self {
         fields.retain(|(field, value)| !given.has(field, value));
@@ -143,7 +143,7 @@ impl Recommendation {
             words.extend_from_slice(&arguments.command);
         }
         Self {
-            command: if diagnosis.is_unready {
+            command: if report.is_unready {
                 Err(UNREADY.to_owned())
             } else {
                 Ok(format!("byz run {}", shell::line(&words)))

@@ -3,8 +3,8 @@
 use byzantine_resource::Determinism;
 
 use super::recommendation::Recommendation;
-use super::{Diagnosis, fields, names, requests};
-use crate::commands::doctor::problem::{Finding, Kind};
+use super::{Report, fields, names, requests};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::run::progress;
 use crate::commands::doctor::run::settings::{ROUNDS, Settings};
 use crate::host::app::options::StateOption;
@@ -19,52 +19,52 @@ const OF_A_CAUSE: usize = 3;
 
 pub(crate) fn render(
     settings: &Settings,
-    diagnosis: &Diagnosis,
+    report: &Report,
     recommended: Option<&Recommendation>,
 ) -> String {
-    let (requests, host) = (summary(&requests(diagnosis)), &diagnosis.host);
+    let (requests, host) = (summary(&requests(report)), &report.host);
     let mut lines = vec![format!(
         "requests   {requests}, {ROUNDS} times, as host {host}"
     )];
-    let statuses = diagnosis.statuses.iter();
+    let statuses = report.statuses.iter();
     lines.extend(
         statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
     );
-    lines.extend(outcalls(settings, diagnosis));
-    if !diagnosis.is_cut_short {
-        lines.extend(comparisons(settings, diagnosis));
-        lines.extend(trials(diagnosis));
+    lines.extend(outcalls(settings, report));
+    if !report.is_cut_short {
+        lines.extend(comparisons(settings, report));
+        lines.extend(trials(report));
     }
-    let are_reset = settings.replays() && diagnosis.choice.state != StateOption::Directory;
+    let are_reset = settings.replays() && report.choice.state != StateOption::Directory;
     let files_are = if are_reset { "reset" } else { "kept" };
-    let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
-    if diagnosis.findings.iter().any(is_rejected) {
+    let is_rejected = |problem: &Problem| problem.kind == Kind::RejectedHost;
+    if report.problems.iter().any(is_rejected) {
         lines.push("           (responses that reject the host were not compared)".to_owned());
     }
-    if !diagnosis.files.is_empty() {
-        let files = abridged(&names(&diagnosis.files), IN_A_LINE);
+    if !report.files.is_empty() {
+        let files = abridged(&names(&report.files), IN_A_LINE);
         lines.push(format!(
             "wrote      {files} (private to each replica, {files_are} at a restart)"
         ));
     }
-    lines.extend(differing_files(diagnosis));
-    if !diagnosis.is_cut_short {
-        lines.extend(state(diagnosis));
+    lines.extend(differing_files(report));
+    if !report.is_cut_short {
+        lines.extend(state(report));
     }
-    if diagnosis.reuse.is_advised() {
+    if report.reuse.is_advised() {
         lines.push(format!(
             "optional   --connections reuse is faster under load: {}",
-            diagnosis.reuse.reason()
+            report.reuse.reason()
         ));
     }
-    let time = progress::share(diagnosis.duration, settings.time_limit);
+    let time = progress::share(report.duration, settings.time_limit);
     lines.push(format!("time       {time}"));
-    lines.extend(findings("problems", &diagnosis.findings));
-    let warnings = diagnosis.warnings.iter();
+    lines.extend(problems("problems", &report.problems));
+    let warnings = report.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
     let has_manifest = recommended.is_some_and(|it| it.changes.is_some());
-    let next = format!("next       {}", next(settings, diagnosis, has_manifest));
+    let next = format!("next       {}", next(settings, report, has_manifest));
     // The flags of the app's own command set no field.
     let command = recommended.and_then(|it| it.command.as_deref().ok()?.split(" -- ").next());
     let table = fields::table(&[&lines.join("\n"), command.unwrap_or(""), &next].join("\n"));
@@ -75,11 +75,11 @@ pub(crate) fn render(
 }
 
 /// Nothing for an app without upstreams.
-fn outcalls(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
+fn outcalls(settings: &Settings, report: &Report) -> Vec<String> {
     if settings.outbound.upstreams.is_empty() {
         return Vec::new();
     }
-    let callers = diagnosis.callers.iter().map(|caller| {
+    let callers = report.callers.iter().map(|caller| {
         let upstreams = Vec::from_iter(&caller.upstreams);
         format!(
             "{} calls {}",
@@ -87,7 +87,7 @@ fn outcalls(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
             abridged(&upstreams, IN_A_LINE)
         )
     });
-    let note = if diagnosis.callers.is_empty() {
+    let note = if report.callers.is_empty() {
         "none in a write; add a request at one of spec.outbound.paths"
     } else {
         "each got a 504, so what the app does after a real response was not examined"
@@ -96,27 +96,27 @@ fn outcalls(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
     all.map(|it| format!("outcalls   {it}")).collect()
 }
 
-fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
+fn comparisons(settings: &Settings, report: &Report) -> Vec<String> {
     let restart = if settings.replays() {
         "after a restart and replay"
     } else {
         "after a restart"
     };
-    let line = |title: &str, found: &Option<Vec<Finding>>, absent: &str| {
+    let line = |title: &str, found: &Option<Vec<Problem>>, absent: &str| {
         let result = found.as_deref().map_or(absent.to_owned(), places);
         format!("{title:<33}{result}")
     };
     let mut lines = vec![
-        format!("unchanged  {}", places(&diagnosis.own)),
+        format!("unchanged  {}", places(&report.own)),
         line(
             "with agreed time and randomness",
-            &diagnosis.provided,
+            &report.provided,
             "does not run",
         ),
-        line(restart, &diagnosis.replayed, "not tried"),
+        line(restart, &report.replayed, "not tried"),
         line(
             "with errors, HEAD, concurrency",
-            &diagnosis.added,
+            &report.added,
             "not judged",
         ),
     ];
@@ -129,20 +129,20 @@ fn comparisons(settings: &Settings, diagnosis: &Diagnosis) -> Vec<String> {
     };
     let title = "with --agreed-timing";
     lines.extend(
-        diagnosis
+        report
             .timing_helps
             .map(|it| format!("{title:<33}{}", timing(it))),
     );
     lines
 }
 
-fn trials(diagnosis: &Diagnosis) -> impl Iterator<Item = String> {
+fn trials(report: &Report) -> impl Iterator<Item = String> {
     let trials = [
-        ("after the unordered requests", &diagnosis.unordered),
-        ("after an idle period", &diagnosis.idle),
-        ("after a restart point", &diagnosis.restart_point),
+        ("after the unordered requests", &report.unordered),
+        ("after an idle period", &report.idle),
+        ("after a restart point", &report.restart_point),
     ];
-    let line = |(title, found): (&str, &Option<Vec<Finding>>)| {
+    let line = |(title, found): (&str, &Option<Vec<Problem>>)| {
         Some(format!("{title:<33}{}", places(found.as_ref()?)))
     };
     trials.into_iter().filter_map(line)
@@ -179,38 +179,38 @@ fn recommendation(recommended: &Recommendation) -> Vec<String> {
 }
 
 /// The state type, and what speaks against `Directory` if that was tried in vain.
-fn state(diagnosis: &Diagnosis) -> Vec<String> {
-    let choice = &diagnosis.choice;
+fn state(report: &Report) -> Vec<String> {
+    let choice = &report.choice;
     let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
-    let safety = diagnosis.crash_safety.as_ref();
+    let safety = report.crash_safety.as_ref();
     lines.extend(safety.map(|it| format!("crash-safe {}", it.reason)));
-    if diagnosis.findings.is_empty() {
-        let history = &diagnosis.history;
+    if report.problems.is_empty() {
+        let history = &report.history;
         lines.push(format!("history    {}: {}", history.name(), history.reason));
     }
-    if let Some(test) = &diagnosis.readers {
+    if let Some(test) = &report.readers {
         lines.push(format!("readers    {}", test.reason()));
         if !test.is_asked {
-            lines.extend(findings("only with --readers", &test.findings));
+            lines.extend(problems("only with --readers", &test.problems));
         }
     }
     if choice.state != StateOption::Directory {
-        let losses = diagnosis.restart_point.as_deref().unwrap_or_default();
-        lines.extend(findings("only with --state directory", losses));
+        let losses = report.restart_point.as_deref().unwrap_or_default();
+        lines.extend(problems("only with --state directory", losses));
     }
     lines
 }
 
-fn findings(title: &str, found: &[Finding]) -> Vec<String> {
+fn problems(title: &str, found: &[Problem]) -> Vec<String> {
     let items = found.iter().map(|it| (it.to_string(), it.advice.as_str()));
     list(title, &items.collect::<Vec<_>>())
 }
 
-fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
+fn differing_files(report: &Report) -> Vec<String> {
     let mut lines = Vec::new();
-    if !diagnosis.differing_files.is_empty() {
-        let files = abridged(&names(&diagnosis.differing_files), IN_A_LINE);
-        let effect = if diagnosis.has_differing_data {
+    if !report.differing_files.is_empty() {
+        let files = abridged(&names(&report.differing_files), IN_A_LINE);
+        let effect = if report.has_differing_data {
             "with --state directory, the history is then never pruned; name logs with --state-logs \
              and disposable files with --state-exclude, but never the app's data; if that holds \
              durations, try --agreed-timing"
@@ -219,8 +219,8 @@ fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
         };
         lines.push(format!("differing  {files} ({effect})"));
     }
-    if !diagnosis.logs.is_empty() {
-        let options = diagnosis.logs.iter().map(|it| format!("--state-logs {it}"));
+    if !report.logs.is_empty() {
+        let options = report.logs.iter().map(|it| format!("--state-logs {it}"));
         let options = options.collect::<Vec<_>>().join(" ");
         lines.push(format!(
             "logs       {options} (if the app never reads them: a new replica starts without them; \
@@ -249,9 +249,9 @@ fn status(rounds: &[String]) -> String {
 }
 
 /// `equal`, or each place once, with the request that showed it.
-fn places(found: &[Finding]) -> String {
-    let differences = found.iter().filter(|finding| finding.is_difference());
-    let places: Vec<_> = differences.map(Finding::place).collect();
+fn places(found: &[Problem]) -> String {
+    let differences = found.iter().filter(|problem| problem.is_difference());
+    let places: Vec<_> = differences.map(Problem::place).collect();
     match (places.is_empty(), found.is_empty()) {
         (true, true) => "equal".to_owned(),
         (true, false) => "incomplete: a request got no complete response".to_owned(),
@@ -279,45 +279,42 @@ fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
     lines
 }
 
-fn next(settings: &Settings, diagnosis: &Diagnosis, has_manifest: bool) -> &'static str {
+fn next(settings: &Settings, report: &Report, has_manifest: bool) -> &'static str {
     let is_own = settings.determinism == Determinism::Own;
-    if is_own && !diagnosis.own.is_empty() && diagnosis.provided.as_ref().is_some_and(Vec::is_empty)
-    {
+    if is_own && !report.own.is_empty() && report.provided.as_ref().is_some_and(Vec::is_empty) {
         "the responses are equal with the agreed time and randomness: add --determinism provided, \
          here and in `byz run`"
-    } else if diagnosis.timing_helps == Some(true) && !diagnosis.findings.is_empty() {
+    } else if report.timing_helps == Some(true) && !report.problems.is_empty() {
         "fix the problems above and run `byz doctor` again with --agreed-timing; if a recorded token \
          is refused, record again with that option"
-    } else if diagnosis.timing_helps == Some(true) {
+    } else if report.timing_helps == Some(true) {
         "check the warnings above, and run it with all of the settings shown, including \
          --agreed-timing"
-    } else if diagnosis.readers.is_some()
-        && !diagnosis.findings.is_empty()
-        && settings.readers.is_asked()
+    } else if report.readers.is_some() && !report.problems.is_empty() && settings.readers.is_asked()
     {
         "fix the problems above and run `byz doctor` again, or do without --readers"
     } else if !is_own
         && !settings.timing.agreed_timing
-        && diagnosis.timing_helps.is_none()
-        && diagnosis.findings.iter().any(Finding::is_difference)
+        && report.timing_helps.is_none()
+        && report.problems.iter().any(Problem::is_difference)
     {
         "fix the problems above and run `byz doctor` again; if the app measures durations, or works \
          on after its start or a response, add --agreed-timing"
-    } else if !diagnosis.findings.is_empty() {
+    } else if !report.problems.is_empty() {
         "fix the problems above and run `byz doctor` again"
-    } else if !diagnosis.warnings.is_empty() {
+    } else if !report.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
     } else if has_manifest {
         "run it with the command above; only these requests were checked, so add a write and a read \
          for each kind of state"
-    } else if diagnosis.choice.state == StateOption::Directory {
+    } else if report.choice.state == StateOption::Directory {
         "run it with `byz run` and --state directory; a restart point loses what is only in \
          memory, and only these requests were checked, so add a write and a read for each kind of \
          state"
     } else if is_own || settings.state != StateOption::Memory {
         "run it with `byz run` and the same --state and --determinism; only these requests were \
          checked, so add more with --request, especially writes"
-    } else if diagnosis.own.is_empty() {
+    } else if report.own.is_empty() {
         "run it with `byz run`; only these requests were checked, so add more with --request, \
          especially writes"
     } else {

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use super::instance::{Subject, missing};
+use super::instance::{Instance, missing};
 use super::settings::Settings;
 use crate::commands::doctor::response::Outcome;
 use crate::error::CliError;
@@ -64,14 +64,14 @@ pub(crate) fn probes(settings: &Settings) -> impl Iterator<Item = Exchange> {
 }
 
 /// The outcomes end where the instance gets stuck or ends.
-pub(crate) async fn send(subject: &mut Subject<'_>) -> Result<Vec<Outcome>, CliError> {
-    let (settings, mut outcomes, mut batch_time) = (subject.settings(), Vec::new(), None);
+pub(crate) async fn send(instance: &mut Instance<'_>) -> Result<Vec<Outcome>, CliError> {
+    let (settings, mut outcomes, mut batch_time) = (instance.settings(), Vec::new(), None);
     for Added { exchange, probe } in requests(settings) {
         let time = match probe {
-            Some(_) => subject.next_time(),
-            None => *batch_time.get_or_insert(subject.next_time()),
+            Some(_) => instance.next_time(),
+            None => *batch_time.get_or_insert(instance.next_time()),
         };
-        outcomes.push(subject.send_with(&exchange, &settings.host, time).await?);
+        outcomes.push(instance.send_with(&exchange, &settings.host, time).await?);
         if outcomes.last().is_some_and(Outcome::is_final) {
             break;
         }

@@ -23,7 +23,7 @@ use crate::error::CliError;
 use crate::files::paths::ReplicaDirectory;
 use crate::files::write_error;
 use crate::host::app::control::Control;
-use crate::host::app::instance::{Instance, free_port};
+use crate::host::app::instance::{Instance as Process, free_port};
 use crate::host::app::launch::{AppLaunch, Workspace};
 use crate::host::app::options::StateOption;
 use crate::host::app::reader::ReaderFiles;
@@ -68,7 +68,7 @@ pub(crate) enum Variant {
 /// What an instance is started for.
 #[derive(Debug, Clone, Copy)]
 enum Purpose<'a> {
-    Series,
+    Rounds,
     /// It may be kept from other services.
     Replay,
     /// It can be stopped at a restart point, whatever the state type.
@@ -78,9 +78,9 @@ enum Purpose<'a> {
 }
 
 /// An instance, treated as the app of a replica.
-pub(crate) struct Subject<'a> {
+pub(crate) struct Instance<'a> {
     settings: &'a Settings,
-    instance: Instance,
+    process: Process,
     solo: Box<SoloApp>,
     copy: &'a ProjectCopy,
     control: Control,
@@ -97,7 +97,7 @@ pub(crate) struct Subject<'a> {
     _upstream_ports: UpstreamPorts,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> Instance<'a> {
     /// Starts replica `number` in `copy`. What an earlier instance left there is reset.
     pub(crate) async fn start(
         settings: &'a Settings,
@@ -107,7 +107,7 @@ impl<'a> Subject<'a> {
     ) -> Result<Self, CliError> {
         std::fs::create_dir_all(copy.directory()).map_err(|source| CliError::Runtime { source })?;
         copy.reset()?;
-        Self::launch(settings, determinism, number, copy, Purpose::Series).await
+        Self::launch(settings, determinism, number, copy, Purpose::Rounds).await
     }
 
     /// Starts replica 0 on reset files, as for a rebuild.
@@ -144,19 +144,19 @@ impl<'a> Subject<'a> {
             },
         };
         let purpose = Purpose::Resuming(start);
-        let mut subject = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
+        let mut instance = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
         if variant == Variant::Aged {
             // A secret that the first request draws must not come back.
-            subject.salt = 1;
+            instance.salt = 1;
             for (number, exchange) in (1..=ordinal).zip(&settings.exchanges) {
                 if settings.omits(exchange, number).is_none() {
-                    subject.send_as(&missing(), number).await?;
+                    instance.send_as(&missing(), number).await?;
                 }
             }
         }
-        subject.ordinal = ordinal;
-        subject.salt = u64::from(variant == Variant::OtherRequests);
-        Ok(subject)
+        instance.ordinal = ordinal;
+        instance.salt = u64::from(variant == Variant::OtherRequests);
+        Ok(instance)
     }
 
     /// Starts a reader of replica 0, which must be running since its first start.
@@ -181,7 +181,7 @@ impl<'a> Subject<'a> {
         let (settings, copy, ordinal) = (self.settings, self.copy, self.ordinal);
         self.stop().await;
         let restarted =
-            Self::launch(settings, settings.determinism, 0, copy, Purpose::Series).await?;
+            Self::launch(settings, settings.determinism, 0, copy, Purpose::Rounds).await?;
         Ok(Self {
             ordinal,
             ..restarted
@@ -197,7 +197,7 @@ impl<'a> Subject<'a> {
     ) -> Result<Self, CliError> {
         let mut policy = sidecar::policy(settings, matches!(purpose, Purpose::Replay));
         let (port, mut home) = (free_port()?, ReplicaDirectory(copy.directory().to_owned()));
-        let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
+        let is_trial = !matches!(purpose, Purpose::Rounds | Purpose::Replay);
         let at_start = listing(copy);
         let mut upstream_ports = UpstreamPorts::default();
         let wiring =
@@ -226,9 +226,9 @@ impl<'a> Subject<'a> {
         if let Purpose::Resuming(point) = purpose {
             solo.start_at(point);
         }
-        let mut subject = Self {
+        let mut instance = Self {
             settings,
-            instance: Instance::start(&launch.build()?, port).await?,
+            process: Process::start(&launch.build()?, port).await?,
             solo: Box::new(solo),
             copy,
             control: Control::of(&home),
@@ -240,8 +240,8 @@ impl<'a> Subject<'a> {
             answered: None,
             _upstream_ports: upstream_ports,
         };
-        subject.has_been_healthy = subject.wait_until_healthy().await;
-        Ok(subject)
+        instance.has_been_healthy = instance.wait_until_healthy().await;
+        Ok(instance)
     }
 
     pub(crate) const fn settings(&self) -> &'a Settings {
@@ -384,7 +384,7 @@ impl<'a> Subject<'a> {
     }
 
     pub(crate) fn port(&self) -> u16 {
-        self.instance.port()
+        self.process.port()
     }
 
     /// Whether the instance was started with the preloaded library, which has seen no request.
@@ -420,7 +420,7 @@ impl<'a> Subject<'a> {
     }
 
     pub(crate) async fn stop(self) {
-        self.instance.stop().await;
+        self.process.stop().await;
     }
 
     /// Stops it with the time and randomness of a restart point after request `ordinal`, and returns
@@ -429,7 +429,7 @@ impl<'a> Subject<'a> {
         self.note_stray_outcalls();
         let mut written = self.written();
         self.solo.stop_at(point(self.settings, ordinal)).await;
-        self.instance.stop().await;
+        self.process.stop().await;
         written.extend(listing(self.copy).changed_since(&self.at_start));
         written
     }
@@ -439,7 +439,7 @@ impl<'a> Subject<'a> {
     pub(crate) async fn terminate(mut self) -> Option<String> {
         let control = self.control;
         self.solo.stop_at(point(self.settings, self.ordinal)).await;
-        let failure = self.instance.terminate(control.wait_for_exit()).await;
+        let failure = self.process.terminate(control.wait_for_exit()).await;
         let unsettled = "left files in its home directory that no snapshot can hold";
         let unsettled = (!control.settle_files()).then(|| unsettled.to_owned());
         let failure = failure.filter(|_| !self.settings.is_crash_safe);
@@ -448,14 +448,14 @@ impl<'a> Subject<'a> {
 
     /// Ends a `Directory` app as a crash does.
     pub(crate) async fn kill(self) {
-        self.instance.kill().await;
+        self.process.kill().await;
         // What this cannot settle shows in the responses after the next start.
         self.control.settle_files();
     }
 
     /// Returns once its page is free for another.
     pub(crate) async fn kill_reader(self) {
-        self.instance.kill().await;
+        self.process.kill().await;
         self.control.wait_for_exit().await;
     }
 

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::instance::Subject;
+use super::instance::Instance;
 use super::recording::{MAX_BYTES, MAX_REQUESTS, Recording};
 use super::settings::{Settings, present};
 use crate::commands::doctor::response::Outcome;
@@ -92,7 +92,7 @@ impl Recorder {
         copy: &ProjectCopy,
         recording: &mut Recording,
     ) -> Result<(), CliError> {
-        let mut subject = Subject::start(settings, settings.determinism, 0, copy).await?;
+        let mut instance = Instance::start(settings, settings.determinism, 0, copy).await?;
         recording
             .unordered_paths
             .clone_from(&settings.unordered_paths);
@@ -113,7 +113,7 @@ impl Recorder {
             bytes += size(&request);
             match bytes {
                 ..=MAX_BYTES => {
-                    serve(&mut subject, (request, back), recording, &mut server).await?;
+                    serve(&mut instance, (request, back), recording, &mut server).await?;
                 }
                 _ => answer(back, too_large()),
             }
@@ -124,7 +124,7 @@ impl Recorder {
             }
         }
         drop(server);
-        subject.stop().await;
+        instance.stop().await;
         save(recording, &self.file)
     }
 }
@@ -189,12 +189,12 @@ fn size(request: &Request<Bytes>) -> usize {
 
 /// A request to an unordered path continues among the `tasks`, beside the ordered ones.
 async fn serve(
-    subject: &mut Subject<'_>,
+    instance: &mut Instance<'_>,
     (request, back): Call,
     recording: &mut Recording,
     tasks: &mut JoinSet<()>,
 ) -> Result<(), CliError> {
-    let (settings, (head, body)) = (subject.settings(), request.into_parts());
+    let (settings, (head, body)) = (instance.settings(), request.into_parts());
     let mut fields = end_to_end(head.headers);
     fields.remove(header::HOST);
     fields.remove(header::CONTENT_LENGTH);
@@ -212,10 +212,10 @@ async fn serve(
         return Ok(());
     };
     let time = now_ms().max(recording.times().pop().unwrap_or(recording.start));
-    let outcome = subject.send_with(&exchange, &settings.host, time).await?;
+    let outcome = instance.send_with(&exchange, &settings.host, time).await?;
     if outcome.is_omitted() {
         output::note(format_args!("  {exchange}: {outcome}"));
-        let response = subject.pass(&exchange).await?;
+        let response = instance.pass(&exchange).await?;
         tasks.spawn(async move { answer(back, streamed(response.await)) });
     } else {
         let reply = reply(outcome, head.method == Method::HEAD);

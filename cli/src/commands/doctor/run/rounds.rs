@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::added_requests;
-use super::instance::{Activity, Subject};
+use super::instance::{Activity, Instance};
 use super::settings::ROUNDS;
 use crate::commands::doctor::response::Outcome;
 use crate::error::CliError;
@@ -27,7 +27,7 @@ pub(crate) enum Pace {
 
 /// What one instance did with [`ROUNDS`] rounds of all requests.
 #[derive(Debug, Default)]
-pub(crate) struct Series {
+pub(crate) struct Rounds {
     /// In the order sent; shorter if the instance got stuck or ended.
     pub(crate) outcomes: Vec<Outcome>,
     /// How long each outcome took.
@@ -42,33 +42,33 @@ pub(crate) struct Series {
     pub(crate) failed_stop: Option<String>,
 }
 
-impl Series {
+impl Rounds {
     /// Sends all rounds and the added traffic. With `probed`, the app's health is checked between
     /// the requests.
     pub(crate) async fn run(
-        subject: &mut Subject<'_>,
+        instance: &mut Instance<'_>,
         pace: Pace,
         probed: bool,
     ) -> Result<Self, CliError> {
-        let mut series = Self::default();
-        series.extend(subject, ROUNDS, pace, probed).await?;
-        Ok(series)
+        let mut rounds = Self::default();
+        rounds.extend(instance, ROUNDS, pace, probed).await?;
+        Ok(rounds)
     }
 
-    /// Adds so many `rounds` of all requests, and after the last of all the added traffic.
+    /// Adds so many `round_count` of all requests, and after the last of all the added traffic.
     pub(crate) async fn extend(
         &mut self,
-        subject: &mut Subject<'_>,
-        rounds: usize,
+        instance: &mut Instance<'_>,
+        round_count: usize,
         pace: Pace,
         probed: bool,
     ) -> Result<(), CliError> {
-        let settings = subject.settings();
+        let settings = instance.settings();
         let (exchanges, count) = (settings.exchanges.iter(), settings.exchanges.len());
-        self.is_unready |= !subject.has_been_healthy();
-        for (index, exchange) in exchanges.enumerate().cycle().take(rounds * count) {
+        self.is_unready |= !instance.has_been_healthy();
+        for (index, exchange) in exchanges.enumerate().cycle().take(round_count * count) {
             let sent = Instant::now();
-            let outcome = subject.send(exchange).await?;
+            let outcome = instance.send(exchange).await?;
             let is_watched = pace == Pace::Paused && !outcome.is_omitted();
             self.durations.push(sent.elapsed());
             self.outcomes.push(outcome);
@@ -78,15 +78,15 @@ impl Series {
                 return Ok(());
             }
             if is_watched {
-                let late = subject.watch().await.into_iter();
+                let late = instance.watch().await.into_iter();
                 self.late.extend(late.map(|activity| (index, activity)));
             }
             if probed {
-                subject.probe().await;
+                instance.probe().await;
             }
         }
         if pace != Pace::Survey && self.outcomes.len() == ROUNDS * count {
-            self.added = added_requests::send(subject).await?;
+            self.added = added_requests::send(instance).await?;
         }
         Ok(())
     }

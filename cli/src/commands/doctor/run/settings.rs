@@ -41,7 +41,7 @@ const DEFAULT_TIME: Duration = Duration::from_mins(15);
 const MAX_TIME: Duration = Duration::from_hours(48);
 
 /// How many series of an examination can have pauses.
-const PAUSED_SERIES: usize = 5;
+const PAUSED_RUNS: usize = 5;
 
 /// How long a health check may fail after the app has begun to listen, and the same once it has never
 /// passed.
@@ -142,7 +142,7 @@ impl Settings {
     }
 
     /// Sends the reads among these requests only once from now on.
-    pub(crate) fn spare(&mut self, slow: &[(usize, Duration)]) {
+    pub(crate) fn send_slow_reads_once(&mut self, slow: &[(usize, Duration)]) {
         let slow = slow.iter().map(|(index, _)| &self.exchanges[*index]);
         self.slow = slow.filter(|it| self.is_read(it)).cloned().collect();
     }
@@ -280,7 +280,7 @@ fn responder(arguments: &DoctorArguments, host: &str) -> Result<Responder, CliEr
 
 fn time_limit(arguments: &DoctorArguments, requests: usize) -> Result<Duration, CliError> {
     let Some(given) = arguments.time_limit else {
-        let pauses = u32::try_from(requests * ROUNDS * PAUSED_SERIES).unwrap_or(u32::MAX);
+        let pauses = u32::try_from(requests * ROUNDS * PAUSED_RUNS).unwrap_or(u32::MAX);
         let pauses = arguments.pause.saturating_mul(pauses);
         let all = pauses.saturating_add(DEFAULT_TIME + idle(arguments)?);
         return Ok(Duration::from_mins(

@@ -4,9 +4,9 @@
 //! is compared with that of a trial without an interruption. In all of them the agreed time moves on
 //! by the idle period, as it does in a replay.
 
-use super::instance::{Subject, Variant};
+use super::instance::{Instance, Variant};
 use super::settings::Settings;
-use crate::commands::doctor::problem::{Finding, Kind};
+use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::error::CliError;
 use crate::host::project::ProjectCopy;
@@ -43,7 +43,7 @@ pub(crate) async fn with_restart_point(
 ) -> Result<Restarted, CliError> {
     Ok(
         match pass_point(copy, begin(settings, copy).await?, variant).await? {
-            Ok(subject) => Restarted::Served(finish(subject).await?),
+            Ok(instance) => Restarted::Served(finish(instance).await?),
             Err(failure) => failure,
         },
     )
@@ -54,22 +54,25 @@ pub(crate) async fn with_restart_point(
 pub(crate) async fn with_aging(
     settings: &Settings,
     copy: &ProjectCopy,
-) -> Result<Option<(Vec<Outcome>, Vec<Finding>)>, CliError> {
-    let subject = begin(settings, copy).await?;
-    let Ok(mut subject) = pass_point(copy, subject, Variant::Aged).await? else {
+) -> Result<Option<(Vec<Outcome>, Vec<Problem>)>, CliError> {
+    let instance = begin(settings, copy).await?;
+    let Ok(mut instance) = pass_point(copy, instance, Variant::Aged).await? else {
         return Ok(None);
     };
-    subject.skip(settings.idle);
-    let (outcomes, mut repeated) = (send_all(&mut subject, &sequel(settings)).await?, Vec::new());
+    instance.skip(settings.idle);
+    let (outcomes, mut repeated) = (
+        send_all(&mut instance, &sequel(settings)).await?,
+        Vec::new(),
+    );
     let mut is_serving = !outcomes.last().is_some_and(Outcome::is_final);
     for read in settings.exchanges.iter().filter(|it| settings.is_read(it)) {
         if is_serving {
-            let both = [&subject.send(read).await?, &subject.send(read).await?];
+            let both = [&instance.send(read).await?, &instance.send(read).await?];
             is_serving = !both[1].is_final();
             repeated.extend(settings.comparison.compare(Kind::Difference, read, both));
         }
     }
-    subject.stop().await;
+    instance.stop().await;
     Ok(is_serving.then_some((outcomes, repeated)))
 }
 
@@ -78,11 +81,11 @@ pub(crate) async fn with_kill(
     settings: &Settings,
     copy: &ProjectCopy,
 ) -> Result<Option<Vec<Outcome>>, CliError> {
-    let subject = begin(settings, copy).await?;
-    let ordinal = subject.ordinal();
-    subject.kill().await;
+    let instance = begin(settings, copy).await?;
+    let ordinal = instance.ordinal();
+    instance.kill().await;
     match resume(settings, copy, ordinal, Variant::Usual).await? {
-        Ok(subject) => Ok(Some(finish(subject).await?)),
+        Ok(instance) => Ok(Some(finish(instance).await?)),
         Err(_) => Ok(None),
     }
 }
@@ -95,24 +98,24 @@ pub(crate) async fn with_point_after(
     variant: Variant,
 ) -> Result<Restarted, CliError> {
     let (before, after) = settings.exchanges.split_at(count);
-    let mut subject = Subject::start_for_trial(settings, copy).await?;
-    send_all(&mut subject, before).await?;
-    let mut subject = match pass_point(copy, subject, variant).await? {
-        Ok(subject) => subject,
+    let mut instance = Instance::start_for_trial(settings, copy).await?;
+    send_all(&mut instance, before).await?;
+    let mut instance = match pass_point(copy, instance, variant).await? {
+        Ok(instance) => instance,
         Err(failure) => return Ok(failure),
     };
-    let outcomes = send_all(&mut subject, after).await?;
-    subject.stop().await;
+    let outcomes = send_all(&mut instance, after).await?;
+    instance.stop().await;
     Ok(Restarted::Served(outcomes))
 }
 
 async fn pass_point<'a>(
     copy: &'a ProjectCopy,
-    subject: Subject<'a>,
+    instance: Instance<'a>,
     variant: Variant,
-) -> Result<Result<Subject<'a>, Restarted>, CliError> {
-    let (settings, ordinal) = (subject.settings(), subject.ordinal());
-    if let Some(how) = subject.terminate().await {
+) -> Result<Result<Instance<'a>, Restarted>, CliError> {
+    let (settings, ordinal) = (instance.settings(), instance.ordinal());
+    if let Some(how) = instance.terminate().await {
         return Ok(Err(Restarted::FailedStop(how)));
     }
     resume(settings, copy, ordinal, variant).await
@@ -123,10 +126,10 @@ async fn resume<'a>(
     copy: &'a ProjectCopy,
     ordinal: u64,
     variant: Variant,
-) -> Result<Result<Subject<'a>, Restarted>, CliError> {
+) -> Result<Result<Instance<'a>, Restarted>, CliError> {
     copy.discard_layers()?;
-    match Subject::start_at(settings, copy, ordinal, variant).await {
-        Ok(subject) => Ok(Ok(subject)),
+    match Instance::start_at(settings, copy, ordinal, variant).await {
+        Ok(instance) => Ok(Ok(instance)),
         Err(CliError::App(error)) => Ok(Err(Restarted::FailedStart(error.to_string()))),
         Err(error) => Err(error),
     }
@@ -135,27 +138,27 @@ async fn resume<'a>(
 pub(crate) async fn begin<'a>(
     settings: &'a Settings,
     copy: &'a ProjectCopy,
-) -> Result<Subject<'a>, CliError> {
-    let mut subject = Subject::start_for_trial(settings, copy).await?;
-    send_all(&mut subject, &settings.exchanges).await?;
-    Ok(subject)
+) -> Result<Instance<'a>, CliError> {
+    let mut instance = Instance::start_for_trial(settings, copy).await?;
+    send_all(&mut instance, &settings.exchanges).await?;
+    Ok(instance)
 }
 
-pub(crate) async fn finish(mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
-    let settings = subject.settings();
-    subject.skip(settings.idle);
-    let outcomes = send_all(&mut subject, &sequel(settings)).await?;
-    subject.stop().await;
+pub(crate) async fn finish(mut instance: Instance<'_>) -> Result<Vec<Outcome>, CliError> {
+    let settings = instance.settings();
+    instance.skip(settings.idle);
+    let outcomes = send_all(&mut instance, &sequel(settings)).await?;
+    instance.stop().await;
     Ok(outcomes)
 }
 
 async fn send_all(
-    subject: &mut Subject<'_>,
+    instance: &mut Instance<'_>,
     exchanges: &[Exchange],
 ) -> Result<Vec<Outcome>, CliError> {
     let mut outcomes = Vec::new();
     for exchange in exchanges {
-        outcomes.push(subject.send(exchange).await?);
+        outcomes.push(instance.send(exchange).await?);
         if outcomes.last().is_some_and(Outcome::is_final) {
             break;
         }

@@ -15,9 +15,9 @@ use byzantine_determinism::reader::Reach;
 use super::ReaderTest;
 use crate::commands::doctor::checks::crash_safety::is_in_wal_mode;
 use crate::commands::doctor::checks::logs::is_log;
-use crate::commands::doctor::problem::{Finding, Kind, cause};
+use crate::commands::doctor::problem::{Kind, Problem, cause};
 use crate::commands::doctor::response::Outcome;
-use crate::commands::doctor::run::instance::Subject;
+use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::private_files::listing;
 use crate::commands::doctor::run::progress::Progress;
 use crate::commands::doctor::run::settings::Settings;
@@ -52,7 +52,7 @@ const MAIN_ONLY: &str = "the main process no longer gets the reads, and readers 
 
 /// What an app without readers does with the rounds.
 #[derive(Default)]
-struct Alone {
+struct WithoutReaders {
     outcomes: Vec<Outcome>,
     /// The data that each request changes, by its index.
     written: Vec<BTreeSet<PathBuf>>,
@@ -62,7 +62,7 @@ struct Alone {
 struct Trial<'a> {
     settings: &'a Settings,
     copy: &'a ProjectCopy,
-    alone: Alone,
+    without_readers: WithoutReaders,
     /// The requests that readers serve, each once.
     reads: Vec<&'a Exchange>,
     /// Of the reader that lives through the trial.
@@ -82,7 +82,7 @@ pub(crate) async fn run(
     progress: &Progress<'_>,
 ) -> Result<ReaderTest, CliError> {
     let mut settings = settings.clone();
-    settings.spare(&[]);
+    settings.send_slow_reads_once(&[]);
     let trial = Box::pin(examine(&settings, copy, progress));
     if settings.readers.is_asked() {
         return trial.await;
@@ -110,10 +110,15 @@ async fn examine(
     check_support(copy)?;
     progress.next("looking for reads that write");
     let old = ReaderFiles::create(copy.directory(), 0)?;
-    let mut trial = Trial::new(settings, copy, old, Alone::run(settings, copy).await?);
+    let mut trial = Trial::new(
+        settings,
+        copy,
+        old,
+        WithoutReaders::run(settings, copy).await?,
+    );
     if !trial.reads.is_empty() {
         progress.next("comparing readers after each write");
-        let mut main = Subject::start_for_trial(settings, copy).await?;
+        let mut main = Instance::start_for_trial(settings, copy).await?;
         trial.beside(&mut main, progress).await?;
         main.stop().await;
         trial.explain();
@@ -127,33 +132,40 @@ fn rounds(settings: &Settings) -> impl Iterator<Item = ((usize, &Exchange), u64)
     all.take(ROUNDS * settings.exchanges.len()).zip(1..)
 }
 
-impl Alone {
+impl WithoutReaders {
     async fn run(settings: &Settings, copy: &ProjectCopy) -> Result<Self, CliError> {
-        let mut subject = Subject::start_for_trial(settings, copy).await?;
-        let (mut alone, mut before) = (Self::default(), listing(copy));
-        alone.written = vec![BTreeSet::new(); settings.exchanges.len()];
+        let mut instance = Instance::start_for_trial(settings, copy).await?;
+        let (mut without_readers, mut before) = (Self::default(), listing(copy));
+        without_readers.written = vec![BTreeSet::new(); settings.exchanges.len()];
         for ((index, exchange), _) in rounds(settings) {
-            alone.outcomes.push(subject.send(exchange).await?);
+            without_readers
+                .outcomes
+                .push(instance.send(exchange).await?);
             let after = listing(copy);
             let written = after.written_since(&before);
-            alone.written[index].extend(written.filter(|it| !is_log(copy, it)));
+            without_readers.written[index].extend(written.filter(|it| !is_log(copy, it)));
             before = after;
         }
-        alone.has_wal = subject.written().iter().any(|it| is_in_wal_mode(copy, it));
-        subject.stop().await;
-        Ok(alone)
+        without_readers.has_wal = instance.written().iter().any(|it| is_in_wal_mode(copy, it));
+        instance.stop().await;
+        Ok(without_readers)
     }
 }
 
 impl<'a> Trial<'a> {
     /// A read that writes is reported, and then treated as if it were excluded.
-    fn new(settings: &'a Settings, copy: &'a ProjectCopy, old: ReaderFiles, alone: Alone) -> Self {
+    fn new(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+        old: ReaderFiles,
+        without_readers: WithoutReaders,
+    ) -> Self {
         let (paths, mut reads) = (settings.readers.paths(), Vec::new());
         let mut test = ReaderTest {
             is_asked: settings.readers.is_asked(),
             ..ReaderTest::default()
         };
-        for (exchange, written) in settings.exchanges.iter().zip(&alone.written) {
+        for (exchange, written) in settings.exchanges.iter().zip(&without_readers.written) {
             let is_covered = paths.covers(&exchange.method, &exchange.target);
             if !is_covered || settings.is_unordered(exchange) {
                 continue;
@@ -161,7 +173,7 @@ impl<'a> Trial<'a> {
             if let Some(file) = written.first() {
                 let message = format!("it writes {}, which a reader cannot", file.display());
                 let advice = exclusion(exchange);
-                test.add(Finding::lacking(
+                test.add(Problem::without_values(
                     Kind::ReadWrites,
                     exchange,
                     message,
@@ -175,7 +187,7 @@ impl<'a> Trial<'a> {
         Self {
             settings,
             copy,
-            alone,
+            without_readers,
             reads,
             old,
             test,
@@ -184,7 +196,7 @@ impl<'a> Trial<'a> {
 
     async fn beside(
         &mut self,
-        main: &mut Subject<'a>,
+        main: &mut Instance<'a>,
         progress: &Progress<'_>,
     ) -> Result<(), CliError> {
         let (settings, mut outcomes) = (self.settings, Vec::new());
@@ -195,10 +207,11 @@ impl<'a> Trial<'a> {
             let total = ROUNDS * settings.exchanges.len();
             progress.remind(&format!("request {ordinal} of {total}"));
             let is_read = self.reads.contains(&exchange);
-            let is_write = !settings.is_read(exchange) || !self.alone.written[index].is_empty();
+            let is_write =
+                !settings.is_read(exchange) || !self.without_readers.written[index].is_empty();
             let mut before = None;
             if is_write && !is_read {
-                before = Some(self.sweep(&mut old, ordinal).await?);
+                before = Some(self.send_reads(&mut old, ordinal).await?);
             }
             let server = if is_read { &mut old } else { &mut *main };
             outcomes.push(server.send_as(exchange, ordinal).await?);
@@ -209,15 +222,15 @@ impl<'a> Trial<'a> {
             let Some(mut new) = self.reader(1).await? else {
                 break;
             };
-            let after = self.sweep(&mut old, ordinal).await?;
-            let truth = self.sweep(&mut new, ordinal).await?;
+            let after = self.send_reads(&mut old, ordinal).await?;
+            let truth = self.send_reads(&mut new, ordinal).await?;
             new.kill_reader().await;
             if !self.judge(exchange, [&before, &after, &truth]) {
                 break;
             }
         }
         old.kill_reader().await;
-        self.compare_with_alone(&outcomes);
+        self.compare_with_plain_run(&outcomes);
         Ok(())
     }
 
@@ -225,14 +238,14 @@ impl<'a> Trial<'a> {
     fn explain(&mut self) {
         let (reach, files) = (self.old.reach(), self.old.temporary_files());
         self.test.is_unwatched = reach == Reach::Unwatched;
-        for finding in &mut self.test.findings {
-            match (finding.kind, &reach) {
+        for problem in &mut self.test.problems {
+            match (problem.kind, &reach) {
                 (Kind::ReaderStart | Kind::WithReaders, Reach::Foreign(address)) => {
-                    finding.remark(&format!("it was refused the use of {address}"));
-                    OWN_SOCKETS.clone_into(&mut finding.advice);
+                    problem.remark(&format!("it was refused the use of {address}"));
+                    OWN_SOCKETS.clone_into(&mut problem.advice);
                 }
                 (Kind::StaleReader, _) if !files.is_empty() => {
-                    finding.remark(&format!("its own TMPDIR has {}", summary(&files)));
+                    problem.remark(&format!("its own TMPDIR has {}", summary(&files)));
                 }
                 _ => {}
             }
@@ -240,8 +253,8 @@ impl<'a> Trial<'a> {
     }
 
     /// `None`, with a finding, if it does not come up.
-    async fn reader(&mut self, number: usize) -> Result<Option<Subject<'a>>, CliError> {
-        let how = match Subject::start_reader(self.settings, self.copy, number).await {
+    async fn reader(&mut self, number: usize) -> Result<Option<Instance<'a>>, CliError> {
+        let how = match Instance::start_reader(self.settings, self.copy, number).await {
             Ok(reader) if reader.has_been_healthy() => return Ok(Some(reader)),
             Ok(_) => "its health check fails".to_owned(),
             Err(CliError::App(error @ (AppError::Ended { .. } | AppError::Unhealthy { .. }))) => {
@@ -254,16 +267,16 @@ impl<'a> Trial<'a> {
             &self.settings.exchanges[0],
             self.unless_wal(START_READ_ONLY),
         );
-        let finding = Finding::lacking(Kind::ReaderStart, first, message, &advice);
-        self.test.findings.push(finding);
+        let problem = Problem::without_values(Kind::ReaderStart, first, message, &advice);
+        self.test.problems.push(problem);
         Ok(None)
     }
 
     /// Sends every read with the time and randomness of request `ordinal`, so that no cache expires,
     /// and only the state can change a response.
-    async fn sweep(
+    async fn send_reads(
         &self,
-        reader: &mut Subject<'_>,
+        reader: &mut Instance<'_>,
         ordinal: u64,
     ) -> Result<Vec<Outcome>, CliError> {
         let mut outcomes = Vec::new();
@@ -276,13 +289,13 @@ impl<'a> Trial<'a> {
     /// Compares the old reader's responses around a `write` with the new one's. Returns whether the
     /// readers have survived.
     fn judge(&mut self, write: &Exchange, sweeps: [&[Outcome]; 3]) -> bool {
-        for sweep in sweeps {
-            let mut all = self.reads.iter().zip(sweep);
+        for send_reads in sweeps {
+            let mut all = self.reads.iter().zip(send_reads);
             if let Some((read, outcome)) = all.find(|(_, it)| it.is_final()) {
                 let message = format!("a reader does not survive it: {outcome}");
                 let advice = self.unless_wal(&exclusion(read));
-                let finding = Finding::lacking(Kind::WithReaders, read, message, &advice);
-                self.test.add(finding);
+                let problem = Problem::without_values(Kind::WithReaders, read, message, &advice);
+                self.test.add(problem);
                 return false;
             }
         }
@@ -296,50 +309,50 @@ impl<'a> Trial<'a> {
             } else {
                 Kind::StaleReader
             };
-            if let Some(mut finding) = self.change(kind, read, [after, truth]) {
-                finding.remark(&format!("after {write}"));
-                self.test.add(finding);
+            if let Some(mut problem) = self.change(kind, read, [after, truth]) {
+                problem.remark(&format!("after {write}"));
+                self.test.add(problem);
             } else if has_changed && truth.status().is_some_and(|it| it < 500) {
                 self.test.followed.insert(read.to_string());
             }
         }
-        let failed = |read: &String| self.test.findings.iter().any(|it| it.request == *read);
+        let failed = |read: &String| self.test.problems.iter().any(|it| it.request == *read);
         self.test.followed.retain(|it| !failed(it));
         true
     }
 
     /// Only the first difference counts: the later ones may follow from it. Random values may differ,
     /// because the main process no longer draws any for reads.
-    fn compare_with_alone(&mut self, outcomes: &[Outcome]) {
-        let pairs = self.alone.outcomes.iter().zip(outcomes);
+    fn compare_with_plain_run(&mut self, outcomes: &[Outcome]) {
+        let pairs = self.without_readers.outcomes.iter().zip(outcomes);
         let mut all = self.settings.exchanges.iter().cycle().zip(pairs);
         let first = all.find_map(|(exchange, pair)| {
             let found = self.change(Kind::WithReaders, exchange, pair.into());
             Some((exchange, found.filter(|it| !it.has_random_values())?))
         });
-        if let Some((exchange, mut finding)) = first {
-            finding.advice = if self.reads.contains(&exchange) {
-                self.unless_wal(&format!("{}. Or {}", finding.advice, exclusion(exchange)))
+        if let Some((exchange, mut problem)) = first {
+            problem.advice = if self.reads.contains(&exchange) {
+                self.unless_wal(&format!("{}. Or {}", problem.advice, exclusion(exchange)))
             } else {
                 MAIN_ONLY.to_owned()
             };
-            self.test.add(finding);
+            self.test.add(problem);
         }
     }
 
     /// A place where two outcomes differ, preferably not a random one. Error pages are not compared.
-    fn change(&self, kind: Kind, exchange: &Exchange, outcomes: [&Outcome; 2]) -> Option<Finding> {
+    fn change(&self, kind: Kind, exchange: &Exchange, outcomes: [&Outcome; 2]) -> Option<Problem> {
         let [first, second] = outcomes;
         if first.label() != second.label() {
-            return Some(Finding::other_outcome(kind, exchange, outcomes));
+            return Some(Problem::other_outcome(kind, exchange, outcomes));
         }
         first.status().filter(|it| *it < 500)?;
         let found = self.settings.comparison.compare(kind, exchange, outcomes);
-        found.into_iter().min_by_key(Finding::has_random_values)
+        found.into_iter().min_by_key(Problem::has_random_values)
     }
 
     fn unless_wal(&self, advice: &str) -> String {
-        if self.alone.has_wal {
+        if self.without_readers.has_wal {
             return format!("{KEEP_OPEN}. If it does: {advice}");
         }
         advice.to_owned()
