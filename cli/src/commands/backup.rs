@@ -27,7 +27,8 @@ use crate::service::target::Replicas;
 use crate::signals::Interruptions;
 use source::Source;
 
-/// Precedes the time that a backup adds to the annotation of a service that is already stopped.
+/// The text before the time that a backup appends to the annotation of a service that is already
+/// stopped.
 const SAVED_MARK: &str = ", backed up at ";
 
 /// How long a backup waits for a snapshot before it goes on without one.
@@ -94,7 +95,7 @@ struct Backup<'a> {
     kubectl: &'a Kubectl,
     name: &'a str,
     pods: CopyPods<'a>,
-    /// When this command stopped the service, if it tried to, and with which value.
+    /// The time and the annotation value with which this command has tried to stop the service.
     stop: Option<(Instant, String)>,
 }
 
@@ -158,8 +159,11 @@ impl Backup<'_> {
         })
     }
 
-    /// Sidecars take a snapshot as they stop only if all are signaled together, and only within
-    /// seconds. Without one the backup is still complete, so a failure only earns a warning.
+    /// Asks the replicas for a snapshot, and only warns if that fails: a backup is complete without
+    /// one.
+    ///
+    /// Sidecars also take a snapshot as they stop, but only if all are signaled together and it
+    /// takes seconds.
     async fn take_snapshot(&self) {
         output::note(format_args!("taking a snapshot of {}", self.name));
         let taken = async {
@@ -174,7 +178,8 @@ impl Backup<'_> {
         }
     }
 
-    /// Starting the service removes the value, so a restore can tell this stop from a later one.
+    /// Appends the time to the annotation of a service that is already stopped. Starting the
+    /// service removes the annotation, so a restore can tell this stop from a later one.
     async fn mark_stop(&self, stopped: Option<String>, time: &str) -> Result<(), CliError> {
         let is_plain = |it: &String| !it.contains(SAVED_MARK) && !it.starts_with(BACKUP_MARK);
         if let Some(value) = stopped.filter(is_plain) {
@@ -194,7 +199,7 @@ impl Backup<'_> {
         self.kubectl.run(&words).await.map(drop)
     }
 
-    /// Finds out what it can before the service is stopped.
+    /// Runs the checks that are possible before the service is stopped.
     async fn check(&self) -> Result<Source, CliError> {
         let source = Source::read(self.kubectl, self.name).await?;
         // Sidecars that report no configuration are older than the subcommand `volume`.
@@ -252,7 +257,8 @@ impl Backup<'_> {
         Ok((secret, lasting.collect()))
     }
 
-    /// Frees the volumes, and starts the service if this command has stopped it, and nobody else.
+    /// Deletes the copy pods, and starts the service if this command's annotation is the one that
+    /// stops it.
     async fn release(&mut self) -> Result<(), CliError> {
         let (name, removed) = (self.name, self.pods.remove().await);
         let Some((stopped_at, mark)) = &self.stop else {
@@ -273,7 +279,8 @@ impl Backup<'_> {
         removed
     }
 
-    /// The removal of `mark` has failed, which does no harm if the service does not have it.
+    /// Handles a failure to remove the annotation value `mark`. That is an error only if the
+    /// service may still have this value.
     async fn check_unmarked(&self, mark: &str, error: CliError) -> Result<(), CliError> {
         let name = self.name;
         if let Ok(now) = self.kubectl.get(&[RESOURCE, name]).await {

@@ -31,7 +31,8 @@ impl Pods {
         Ok(Self(pods))
     }
 
-    /// A claim that is being deleted lasts only as long as its pod.
+    /// Fails if a pod mounts a claim that is being deleted. Such a claim lasts only as long as the
+    /// pod.
     pub(super) fn check_claims(&self, claims: &[Value]) -> Result<(), CliError> {
         for claim in claims.iter().filter(|it| is_being_deleted(it)).map(name_of) {
             if let Some(pod) = self.0.iter().find(|it| mounts(it, claim)).map(name_of) {
@@ -46,14 +47,15 @@ impl Pods {
         Ok(())
     }
 
-    /// `is_stopping` says that the service has been told to stop already.
+    /// Fails if a pod, node or volume would keep the copy from finishing. `is_stopping` is true if
+    /// the service already has the stop annotation.
     pub(super) async fn check(
         &self,
         kubectl: &Kubectl,
         replicas: &[Replica],
         is_stopping: bool,
     ) -> Result<(), CliError> {
-        // The user may lack the right to read these.
+        // The user may lack the right to list nodes and volumes.
         let (nodes, volumes) =
             tokio::join!(kubectl.get(&["nodes"]), kubectl.get(&["persistentvolumes"]));
         let (nodes, volumes) = (nodes.unwrap_or_default(), volumes.unwrap_or_default());
@@ -117,8 +119,8 @@ fn check_pod(
     Ok(())
 }
 
-/// Kubernetes reports a dead node as ready for most of a minute. Other failures, such as that of
-/// a sidecar that crashes, do not hinder a backup.
+/// Checks that `kubectl exec` reaches the pod, because Kubernetes reports a dead node as ready for
+/// most of a minute. Other failures, such as a crashing sidecar, do not hinder a backup.
 async fn check_exec(kubectl: &Kubectl, pod: &Value) -> Result<(), CliError> {
     let (name, node) = (name_of(pod), &pod["spec"]["nodeName"]);
     let Err(error) = kubectl

@@ -1,4 +1,4 @@
-//! What a backup takes from the API server.
+//! Reads the resource, claims and pod templates of the service to back up.
 
 use serde_json::Value;
 
@@ -16,7 +16,7 @@ pub(super) struct Source {
     pub(super) resource: Value,
     /// The members whose ledger volumes exist.
     pub(super) replicas: Vec<Replica>,
-    /// The others.
+    /// The ordinals of the members without a ledger volume.
     pub(super) lost: Vec<u64>,
     pub(super) pods: Pods,
 }
@@ -56,7 +56,7 @@ impl Source {
         source.check_volumes().map(|()| source)
     }
 
-    /// The value of the annotation that stops it.
+    /// The value of the service's stop annotation.
     pub(super) fn stopped(&self) -> Option<&str> {
         self.resource["metadata"]["annotations"][STOPPED].as_str()
     }
@@ -132,8 +132,10 @@ fn check_settled(resource: &Value) -> Result<(), CliError> {
     Err(failure(format_args!("{name} {why}"), next))
 }
 
-/// A replica as its newest revision has it. Of the app's volumes only the serving one of a `Durable`
-/// app is needed: the sidecar restores a `Directory` from the snapshots beside its ledger.
+/// Describes a replica from its newest revision, or returns `None` without a bound ledger claim.
+///
+/// The app's volume is included only for a `Durable` app: the sidecar restores a `Directory` app
+/// from the snapshots beside its ledger.
 fn replica(
     resource: &Value,
     ordinal: u64,

@@ -6,7 +6,7 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
 use crate::output::prompt;
 
-/// What the user has consented to beforehand.
+/// The options that give consent in advance.
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct Consent {
     /// Do not ask, if no acknowledged request can be lost
@@ -39,11 +39,11 @@ impl Consent {
         Err(failure("the service is not recovered", next))
     }
 
-    /// Like `check`, for a command that has to notice an interruption while it waits for the
-    /// answer.
+    /// Runs `check` on another thread, so that the command can notice a signal while it waits for
+    /// the answer.
     pub(super) async fn obtain(self, may_lose: bool) -> Result<(), CliError> {
         let (sender, answer) = tokio::sync::oneshot::channel();
-        // The runtime would wait for a blocking task at its end.
+        // A blocking task would keep the runtime from shutting down.
         std::thread::spawn(move || sender.send(self.check(may_lose)));
         answer.await.expect("asking does not panic")
     }

@@ -1,7 +1,9 @@
-//! `byz recover NAME`: a service on Kubernetes that has lost its quorum continues on new volumes.
+//! `byz recover NAME`: continues a service on Kubernetes on new volumes, after it has lost its
+//! quorum.
 //!
 //! Every member gets the claim of a new incarnation, so the survivors' claims keep their data and
-//! the apps start empty. The operator learns the new epoch from the sidecars, as it does any other.
+//! the apps start empty. The operator learns the new epoch from the sidecars, as it does after a
+//! reconfiguration.
 
 #[cfg(target_os = "linux")]
 mod from_backup;
@@ -22,9 +24,9 @@ use crate::kubernetes::kubectl::Kubectl;
 pub(super) struct Task<'a> {
     pub(super) kubectl: &'a Kubectl,
     pub(super) name: &'a str,
-    /// The sidecar image of the pods that do the work.
+    /// The sidecar image of the recovery pods.
     pub(super) image: Option<&'a str>,
-    /// Whether those pods keep their copies of ledgers on the nodes' disks.
+    /// Whether the recovery pods keep their copies of ledgers on the nodes' disks.
     pub(super) scratch_on_nodes: bool,
     pub(super) consent: Consent,
 }

@@ -1,4 +1,5 @@
-//! The directory of a backup. `backup.json` is written last, and has the digests of the other files.
+//! The directory of a cold backup. Its catalog, `backup.json`, is written last and lists the
+//! checksums of the other files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,7 +20,8 @@ pub(crate) const FORMAT: &str = "byzantine-backup/1";
 
 const CATALOG: &str = "backup.json";
 
-/// The resource. It has no digest, so that storage classes and images can be edited.
+/// The file with the `ByzantineService`. It has no checksum, so that a user can edit storage
+/// classes and images.
 pub(crate) const RESOURCE_FILE: &str = "resource.json";
 pub(crate) const SECRET_FILE: &str = "secret.json";
 pub(crate) const LATER_SECRET_PREFIX: &str = "secret-";
@@ -28,7 +30,7 @@ pub(crate) const POLICY_FILE: &str = "policy";
 /// The largest JSON file of a backup.
 const MAX_JSON_BYTES: u64 = 16 << 20;
 
-/// What a backup holds.
+/// The contents of `backup.json`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Catalog {
@@ -39,7 +41,8 @@ pub(crate) struct Catalog {
     pub(crate) time: String,
     /// Whether the service was started again afterwards.
     pub(crate) continued: bool,
-    /// The annotation of a service that stayed stopped. It is unique to that stop.
+    /// The stop annotation of a service that stayed stopped after the backup. Its value is unique
+    /// to that stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) stop_mark: Option<String>,
     /// The digest of the first membership, which identifies the service.
@@ -113,12 +116,13 @@ pub(crate) struct Checksum {
     pub(crate) sha256: String,
 }
 
-/// The directory.
+/// The directory of a cold backup.
 #[derive(Debug, Clone)]
 pub(crate) struct Folder(PathBuf);
 
 impl Folder {
-    /// Creates one that only its owner can read. On Windows it has the rights of its parent.
+    /// Creates the directory so that only its owner can read it. On Windows it inherits its
+    /// parent's permissions.
     pub(crate) fn create(path: &Path) -> Result<Self, CliError> {
         let builder = &mut fs::DirBuilder::new();
         #[cfg(unix)]
@@ -191,7 +195,7 @@ impl Folder {
             .map_err(|source| unwritable(&self.path(name), source))
     }
 
-    /// Makes it a backup.
+    /// Writes the catalog, which marks the backup as complete.
     pub(crate) fn complete(&self, catalog: &Catalog) -> Result<(), CliError> {
         self.write(CATALOG, &format!("{:#}\n", serde_json::json!(catalog)))?;
         let synced = byzantine_files::sync_directory(&self.0);

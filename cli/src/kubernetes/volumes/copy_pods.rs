@@ -15,14 +15,14 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, annotation, failure, items, name_of, wait_for};
 use crate::output;
 
-/// Marks these pods, with the service's name.
+/// The label of a pod that copies volumes. Its value is the service's name.
 pub(crate) const COPY_LABEL: &str = "byzantine.dev/copy";
 
 const MOUNT: &str = "/volume";
 
 const CHUNK_BYTES: usize = 1 << 16;
 
-/// Progress is reported after each of these.
+/// The number of bytes between two progress messages.
 pub(crate) const PROGRESS_BYTES: u64 = 256 << 20;
 
 /// One pod for each replica, with one container for each volume.
@@ -43,12 +43,12 @@ impl<'a> CopyPods<'a> {
         }
     }
 
-    /// Whether the user has named their image.
+    /// Returns true if the user gave `--image`.
     pub(crate) fn has_own_image(&self) -> bool {
         self.image.is_some()
     }
 
-    /// Fails if another command has such pods.
+    /// Fails if another command has copy pods for this service.
     pub(crate) async fn check_unused(&self) -> Result<(), CliError> {
         let selector = format!("{COPY_LABEL}={}", self.service);
         let pods = self.kubectl.list("pods", &selector).await?;
@@ -67,8 +67,8 @@ impl<'a> CopyPods<'a> {
         ))
     }
 
-    /// Starts them. Where they decide the nodes of new volumes, they need the replicas' labels, by
-    /// which the scheduler spreads them.
+    /// Starts a pod for each replica. Set `spread` if the volumes are new: the pods then decide
+    /// their nodes, and need the replicas' labels so that the scheduler spreads them.
     pub(crate) async fn start(
         &mut self,
         replicas: &[Replica],
@@ -98,7 +98,7 @@ impl<'a> CopyPods<'a> {
         wait_for("the pods that copy the volumes", pending).await
     }
 
-    /// Deletes those that it has started, and waits until their volumes are free.
+    /// Deletes the pods that this command has created, and waits until their volumes are free.
     pub(crate) async fn remove(&mut self) -> Result<(), CliError> {
         if self.created.is_empty() {
             return Ok(());
@@ -110,7 +110,7 @@ impl<'a> CopyPods<'a> {
         Ok(())
     }
 
-    /// Copies all volumes at once, in the direction that `copy` has.
+    /// Runs `copy` for all volumes concurrently, and returns the checksum of each file.
     pub(crate) async fn copy<F>(
         &self,
         replicas: &[Replica],
@@ -217,7 +217,7 @@ fn obstacle(pods: &[Value], created: &[Value]) -> Result<Option<String>, CliErro
     Ok(None)
 }
 
-/// The connection between one volume and its file.
+/// The transfer between one volume and its file in the backup.
 pub(crate) struct Stream {
     kubectl: Kubectl,
     pod: String,
@@ -227,7 +227,7 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
-    /// From the volume to the file.
+    /// Copies the volume to the file.
     pub(crate) async fn export(self) -> Result<Checksum, CliError> {
         let mut child = self.exec(&["volume", "export", MOUNT], false).await?;
         let mut source = child.stdout.take().expect("it is piped");
@@ -252,7 +252,7 @@ impl Stream {
         Ok(Checksum { bytes, sha256 })
     }
 
-    /// From the file to the volume. The pod checks what it receives.
+    /// Copies the file to the volume. The pod verifies the length and the checksum.
     pub(crate) async fn import(self, checksum: Checksum) -> Result<Checksum, CliError> {
         let length = format!("--bytes={}", checksum.bytes);
         let digest = format!("--sha256={}", checksum.sha256);
@@ -264,7 +264,7 @@ impl Stream {
         let mut sink = child.stdin.take().expect("it is piped");
         let (mut bytes, mut buffer) = (0, vec![0; CHUNK_BYTES]);
         while let count @ 1.. = file.read(&mut buffer).await.map_err(unreadable)? {
-            // If it stops reading, its exit status says why.
+            // If the command in the pod stops reading, its exit status says why.
             if sink.write_all(&buffer[..count]).await.is_err() {
                 break;
             }

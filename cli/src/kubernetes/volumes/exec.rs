@@ -1,8 +1,9 @@
-//! A subcommand of the sidecar's program in a pod that copies volumes.
+//! Runs a subcommand of the sidecar's program in a copy pod, through `kubectl exec`.
 //!
-//! Kubernetes may drop the output that is in transit when a command exits. So the subcommand runs under
-//! `volume relay`, which frames its streams, appends its result, and exits only when its input is
-//! closed. The sidecar's module `relay` has the format. An image that lacks it runs the subcommand itself.
+//! Kubernetes may drop the output that is in transit when a command exits. So the subcommand runs
+//! under `volume relay`, which frames its streams, appends its result, and exits only when its
+//! input is closed. The sidecar's module `relay` defines the format. With an image that lacks
+//! `volume relay`, the subcommand runs directly.
 
 use std::io;
 use std::time::Duration;
@@ -17,10 +18,10 @@ use crate::kubernetes::kubectl::{
 /// The longest frame of the input, and of standard error.
 const FRAME_BYTES: usize = 1 << 16;
 
-/// How long `kubectl` may take to end once the result is here.
+/// How long `kubectl` may take to exit after the result has arrived.
 const CLOSING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The next step after a stream has lost its end.
+/// The advice for a stream that was cut short.
 pub(crate) const RETRY: &str = "check the connection to the cluster, and retry; over a slow link, \
      name the sidecar image of this release with --image";
 
@@ -39,8 +40,9 @@ pub(crate) struct Printed {
 }
 
 impl Exec {
-    /// The container is always named, because a mesh may have put its own first.
-    /// `reads` says whether the subcommand has an input.
+    /// Starts the subcommand. `reads` is true if it reads standard input.
+    ///
+    /// The container is always named, because a service mesh may have put its own first.
     pub(crate) async fn start(
         kubectl: &Kubectl,
         pod: &str,
@@ -76,12 +78,12 @@ impl Exec {
         })
     }
 
-    /// Waits for its end, which must be a success.
+    /// Waits for the subcommand to exit, and fails unless it succeeded.
     pub(crate) async fn finish(mut self) -> Result<Printed, KubectlError> {
         drop(self.stdin);
         let mut stdout = Vec::new();
         if let Some(mut rest) = self.stdout {
-            // It fails only with its writer, whose result says why.
+            // The read fails only if the writing task has failed, and that task returns the cause.
             let _ = rest.read_to_end(&mut stdout).await;
         }
         let ended = self.ending.join_next().await.expect("there is one task");
@@ -112,7 +114,7 @@ async fn relay_streams(
     let mut sink = process.stdin.take().expect("it is piped");
     let source = process.stdout.take().expect("it is piped");
     let send = async {
-        // If it stops reading, the result says why.
+        // If the subcommand stops reading, its result says why.
         let _ = frame(input, &mut sink).await;
         std::future::pending().await
     };
@@ -129,7 +131,7 @@ async fn relay_streams(
         process.finish().await?;
         return Err(failed("the connection has ended before the command"));
     };
-    // However `kubectl` ends, the result stands.
+    // The subcommand's result has arrived, so the exit status of `kubectl` does not matter.
     let _ = tokio::time::timeout(CLOSING_LIMIT, process.finish()).await;
     if has_succeeded {
         return Ok(stderr);

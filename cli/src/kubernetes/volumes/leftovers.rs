@@ -1,5 +1,7 @@
-//! What is in the way of a restore in its namespace. That may be another service of the same name,
-//! reached with a wrong option, so its deletion is not always advised.
+//! Checks that the namespace of a restore has no objects of a service with the same name.
+//!
+//! Such objects may belong to another service, reached with a wrong `--namespace` or `--context`.
+//! So the error does not always advise deleting them.
 
 use serde_json::Value;
 
@@ -66,7 +68,8 @@ pub(crate) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
     Err(failure(why, next))
 }
 
-/// Whether the status and all records have this genesis. `None` if there is neither.
+/// Returns whether the resource's status and the records on all claims have this genesis digest, or
+/// `None` if there is neither a status nor a record.
 fn is_of_backup(resource: &Value, others: &[Value], genesis: &str) -> Option<bool> {
     let status = resource["status"]["membership"]["genesis"].as_str();
     let records = others.iter();

@@ -5,9 +5,10 @@ use serde_json::{Map, Value, json};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, SERVICE_LABEL, STOPPED, name_of};
 
-/// The operator's record on a ledger claim, from which it resumes the service.
+/// The annotation on a ledger claim in which the operator keeps its record of the service. The
+/// operator resumes the service from that record.
 pub(crate) const RECORD: &str = "byzantine.dev/record";
-/// Begins the value of the annotation by which a backup stops a service.
+/// The prefix of the annotation value with which a backup stops a service.
 pub(crate) const BACKUP_MARK: &str = "byz backup at";
 /// The fields of a pod's spec that decide its node, its user and its access to images.
 pub(crate) const POD_FIELDS: [&str; 9] = [
@@ -27,17 +28,19 @@ pub(crate) fn secret_owner(service: &str) -> String {
     format!("{service}-randomness-owner")
 }
 
-/// What a replica is assigned to run.
+/// Returns the data of a replica's newest `ControllerRevision`, which has its pod template and
+/// sidecar configuration.
 pub(crate) fn newest_revision(revisions: &[Value], ordinal: u64) -> Option<&Value> {
     let label = json!(ordinal.to_string());
     let own = revisions.iter();
     let own = own.filter(|it| it["metadata"]["labels"][REPLICA_LABEL] == label);
-    // Those of the StatefulSet have the same labels.
+    // The StatefulSet's own revisions have the same labels.
     let own = own.filter(|it| it["data"]["template"].is_object());
     Some(&own.max_by_key(|it| it["revision"].as_i64())?["data"])
 }
 
-/// An object with these fields, and without what ties it to its cluster, namespace or owner.
+/// Copies an object with only these fields, and without the metadata that ties it to its cluster,
+/// namespace or owner.
 pub(crate) fn portable(object: &Value, fields: &[&str]) -> Value {
     let mut kept = only(object, &[&["apiVersion", "kind"], fields].concat());
     kept["metadata"] = only(&object["metadata"], &["name", "labels", "annotations"]);
@@ -63,7 +66,8 @@ pub(crate) fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
-/// What shows that a replica may still write to its volumes.
+/// Describes a `StatefulSet` or pod through which a replica may still write to its volumes, if one
+/// exists.
 pub(crate) async fn activity(kubectl: &Kubectl, name: &str) -> Result<Option<String>, CliError> {
     let selector = format!("{SERVICE_LABEL}={name},{REPLICA_LABEL}");
     let found = kubectl.list("statefulsets,pods", &selector).await?;

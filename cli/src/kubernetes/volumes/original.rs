@@ -1,5 +1,5 @@
-//! What is left of a backup's service in the cluster. Two copies that run would sign conflicting
-//! logs with the same keys.
+//! Keeps the original of a restored service from running beside its copy. Both have the same keys,
+//! so they would sign conflicting logs.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::output;
 
 const CLAIMS: &str = "persistentvolumeclaims";
 
-/// Begins the value of the annotation on the claims of an original.
+/// The prefix of the stop annotation that a restore puts on the original's claims.
 const MOVED_MARK: &str = "moved to ";
 
 /// How long after a backup began its service may have become unready: the wait for the pods to
@@ -141,7 +141,7 @@ fn rollback(why: impl std::fmt::Display) -> CliError {
     failure(why, next)
 }
 
-/// Objects in all namespaces, or else in the original one.
+/// Lists objects in all namespaces. If that fails, lists those in the original's namespace.
 async fn find(kubectl: &Kubectl, catalog: &Catalog, kind: &str, selector: &str) -> Vec<Value> {
     let mut found = kubectl.get(&[kind, selector, "--all-namespaces"]).await;
     if found.is_err() {

@@ -1,4 +1,4 @@
-//! Where a pod that works on a replica's volumes may run.
+//! Decides on which nodes a pod that mounts a replica's volumes can run.
 
 use serde_json::{Value, json};
 
@@ -23,7 +23,8 @@ pub(crate) async fn keep_to_architecture(kubectl: &Kubectl, pods: &mut [Value], 
     }
 }
 
-/// A backup can also be restored where its architecture is missing.
+/// Requires the architecture if the cluster has such a node. Otherwise only prefers it, so that a
+/// backup can be restored on another architecture.
 fn choose(pod: &mut Value, architecture: &str, is_present: bool) {
     if pod["nodeSelector"][ARCHITECTURE].is_string() {
         return;
@@ -63,7 +64,7 @@ pub(crate) fn allow_avoided_node(mut pod: Value, resource: &Value, ordinal: u64)
     pod
 }
 
-/// A pod's node, if that is not ready.
+/// Returns the name of the pod's node if that node is not ready.
 pub(crate) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str> {
     let is_down = |node: &&str| {
         nodes
@@ -73,7 +74,7 @@ pub(crate) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str>
     pod["spec"]["nodeName"].as_str().filter(is_down)
 }
 
-/// The one in a list of volumes that is bound to a claim.
+/// Returns the `PersistentVolume` that is bound to `claim`.
 pub(crate) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) -> Option<&'a Value> {
     items(&volumes["items"]).find(|volume| {
         let bound = &volume["spec"]["claimRef"];
@@ -83,7 +84,8 @@ pub(crate) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) ->
     })
 }
 
-/// Why no new pod could mount a volume. One on a node's own disk needs that node to take new pods.
+/// Returns the reason why no new pod could mount the volume, if there is one. A volume on a node's
+/// own disk requires that this node accepts new pods.
 pub(crate) fn mount_obstacle(
     volume: &Value,
     nodes: &[&Value],
@@ -107,7 +109,8 @@ pub(crate) fn mount_obstacle(
     Some(why)
 }
 
-/// Volumes select their nodes with `In`. Any other requirement is taken as met.
+/// Returns true if the node may match a term of a volume's node affinity. Volumes use the operator
+/// `In`; any other requirement counts as met.
 fn may_select(term: &Value, node: &Value) -> bool {
     let mut required = items(&term["matchExpressions"]).filter(|it| it["operator"] == "In");
     required.all(|it| {

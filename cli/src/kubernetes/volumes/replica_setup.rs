@@ -1,4 +1,5 @@
-//! What it takes to make a replica's volume without the operator. An online backup includes it.
+//! The data that a recovery needs to create the replicas' volumes without the operator. An online
+//! backup includes it.
 
 use std::collections::BTreeMap;
 
@@ -11,23 +12,24 @@ use crate::kubernetes::kubectl::{
     Kubectl, REPLICA_LABEL, SERVICE_LABEL, annotation, failure, incarnation_in, items, name_of,
 };
 
-/// The name of the blueprint in an online backup.
+/// The file of a [`ReplicaSetup`] in an online backup.
 pub(crate) const REPLICA_SETUP_FILE: &str = "replicas.json";
 
-/// On a ledger claim: the incarnation for which it was made.
+/// The annotation of a ledger claim that gives the incarnation for which the claim was created.
 pub(crate) const INCARNATION: &str = "byzantine.dev/incarnation";
 
-/// Has the service's name on a new claim, until that is the service's.
+/// The label of a new claim until the recovery hands the claim to the service. Its value is the
+/// service's name.
 pub(crate) const PENDING_LABEL: &str = "byzantine.dev/recovering";
 
-/// Begins the keys under which the operator's pins have the digests of recoveries.
+/// The prefix of the keys under which the operator pins the digests of recoveries.
 const RECOVERY_PIN: &str = "recovery-";
 
 /// The operator's record of a service, and the settings of its replicas.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReplicaSetup {
     record: Value,
-    /// By ordinal, without gaps.
+    /// The template of each replica, indexed by ordinal.
     replicas: Vec<Template>,
 }
 
@@ -41,7 +43,7 @@ pub(crate) struct Template {
     pub(crate) security_context: Value,
     /// The text of the sidecar's configuration file.
     pub(crate) config: String,
-    /// Only a survivor has one, so a backup leaves it out.
+    /// Only a recovery from survivors reads the app's volume, so a backup omits this field.
     #[serde(skip)]
     pub(crate) app: Option<AppVolume>,
 }
@@ -51,12 +53,13 @@ pub(crate) struct Template {
 pub(crate) struct AppVolume {
     pub(crate) claim: String,
     pub(crate) path: String,
-    /// The claim with the record of what this one holds.
+    /// The ledger claim that records what the app's volume holds.
     pub(crate) ledger: String,
 }
 
 impl ReplicaSetup {
-    /// Takes what the cluster has of the service, which may not be [enough](Self::check).
+    /// Reads the record and the templates from the cluster. The result may be incomplete; see
+    /// [`Self::check`].
     pub(crate) async fn read(kubectl: &Kubectl, resource: &Value) -> Result<Self, CliError> {
         let selector = format!("{SERVICE_LABEL}={}", name_of(resource));
         // The old claims may all be lost while a recovery is interrupted.
@@ -82,7 +85,7 @@ impl ReplicaSetup {
         &self.record
     }
 
-    /// Fails unless it has the record, and so many replicas.
+    /// Fails unless there is a record, and a template for each of the first `members` replicas.
     pub(crate) fn check(&self, members: usize) -> Result<(), CliError> {
         let why = if self.membership().is_empty() || !self.record["pins"].is_object() {
             format!("no ledger claim has the annotation {RECORD}")
@@ -190,12 +193,13 @@ impl AppVolume {
     }
 }
 
-/// The key of a recovery among the pins, from which the operator tells joining replicas of it.
+/// The key under which a recovery's digest is pinned. The operator passes the pinned digests to
+/// replicas that join.
 pub(crate) fn pin(digest: &str) -> String {
     format!("{RECOVERY_PIN}{digest:.16}")
 }
 
-/// The labels of what may outlive the resource.
+/// The labels of objects that may outlive the resource.
 pub(crate) fn lasting_labels(service: &str) -> Value {
     json!({
         "app.kubernetes.io/name": "byzantine",

@@ -15,7 +15,8 @@ use crate::output;
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// The resource for that namespace. Elsewhere than before, it keeps signing under its old name.
+/// Adapts the resource to `namespace`. In a new namespace, the service keeps signing with the name
+/// of the original one.
 pub(crate) fn relocated(
     mut resource: Value,
     catalog: &Catalog,
@@ -44,11 +45,11 @@ pub(crate) struct Restore<'a> {
     kubectl: &'a Kubectl,
     pub(crate) pods: CopyPods<'a>,
     name: &'a str,
-    /// What it has created besides pods, as `KIND/NAME`.
+    /// The objects that the restore has created, other than pods, as `KIND/NAME`.
     created: Vec<String>,
-    /// The `ConfigMap` that is to own the Secret under `Delete`.
+    /// The `ConfigMap` that will own the Secret if `spec.storage.retention` is `Delete`.
     secret_owner: Value,
-    /// The original, once its claims may have been marked.
+    /// The original service. It is set before its claims are marked as moved.
     pub(crate) original: Option<Original>,
 }
 
@@ -64,8 +65,8 @@ impl<'a> Restore<'a> {
         }
     }
 
-    /// Creates everything but the resource. The claims stop the service, so that no replica starts
-    /// on half a volume even if somebody else applies the resource.
+    /// Creates and fills everything but the resource. The claims have the stop annotation, so that
+    /// no replica starts on a partly filled volume even if somebody else applies the resource.
     pub(crate) async fn fill(
         &mut self,
         folder: &Folder,
@@ -98,7 +99,7 @@ impl<'a> Restore<'a> {
         self.pods.remove().await
     }
 
-    /// Creates these objects, and what is to own the Secrets among them.
+    /// Creates these objects, and the `ConfigMap` that will own the Secrets if one is needed.
     pub(crate) async fn create(
         &mut self,
         objects: Vec<Value>,
@@ -118,7 +119,8 @@ impl<'a> Restore<'a> {
         Ok(())
     }
 
-    /// Gives up a copy that cannot have started, because its claims still stop it.
+    /// Deletes what the restore has created, and removes its marks from the original. The copy
+    /// cannot have started, because its claims still have the stop annotation.
     pub(crate) async fn undo(&mut self) {
         if let Some(original) = &self.original {
             let reinstated = original.reinstate(self.kubectl).await;
@@ -186,7 +188,8 @@ impl<'a> Restore<'a> {
         owned
     }
 
-    /// The operator adopts the claims and the `ConfigMap`, but it never changes a Secret.
+    /// Sets the owners of the Secrets. The operator adopts the claims and the `ConfigMap`, but
+    /// never changes a Secret.
     async fn own_secret(&self, resource: &Value) -> Result<(), CliError> {
         if resource["spec"]["storage"]["retention"] != "Delete" || self.secret_owner.is_null() {
             return Ok(());
@@ -212,7 +215,7 @@ impl<'a> Restore<'a> {
         Ok(())
     }
 
-    /// The volumes are complete, and only the last steps are missing.
+    /// Returns the error for a restore that has filled the volumes but could not start the service.
     fn unfinished(&self, error: CliError) -> CliError {
         output::warn(error);
         let (name, options) = (self.name, self.kubectl.options());

@@ -1,4 +1,4 @@
-//! The Secrets that rotations have created. Each is a file of the backup, beside the first.
+//! Reads the Secrets that rotations have created. A backup stores each in a file of its own.
 
 use byzantine_config::SecretName;
 use serde_json::Value;
@@ -11,8 +11,9 @@ use crate::kubernetes::kubectl::{Kubectl, SERVICE_LABEL, failure, name_of};
 /// The fields of a Secret that a backup keeps.
 pub(crate) const FIELDS: [&str; 3] = ["type", "immutable", "data"];
 
-/// The later Secrets of a resource, by the names of their files. Earlier ones are only for audits,
-/// but no replica starts without that of the serving version.
+/// Returns the Secrets from rotations, each with the name of its file. Fails if the Secret of the
+/// serving version is missing, because no replica starts without it. Only audits need the earlier
+/// ones.
 pub(crate) async fn later(
     kubectl: &Kubectl,
     resource: &Value,
@@ -30,7 +31,7 @@ pub(crate) async fn later(
     let mut all = kubectl.list("secrets", &selector).await?;
     let needed = format!("{prefix}{serving}");
     if all.iter().all(|it| name_of(it) != needed) {
-        // One that was created again by hand may lack the label.
+        // A Secret that was created again by hand may lack the label.
         all.push(kubectl.get(&["secret", &needed]).await?);
     }
     if all.iter().any(Value::is_null) {

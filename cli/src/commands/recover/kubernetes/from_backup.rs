@@ -1,4 +1,4 @@
-//! A recovery into an empty namespace, with an online backup as the only survivor.
+//! Recovers a service into an empty namespace, with an online backup as the only survivor.
 
 use std::fs::{self, File};
 use std::io::BufWriter;
@@ -30,21 +30,22 @@ use crate::signals::Interruptions;
 /// The keys of a service's first Secret.
 const SECRET_KEYS: [&str; 5] = ["secret", "behavior", "start", "restart-at-most", "replaces"];
 
-/// What a backup says about the service on Kubernetes. Only its replica vouches for that.
+/// The service's Kubernetes objects and settings, as the backup has them. They are not certified:
+/// only the replica that made the backup vouches for them.
 struct Saved {
-    /// With its status.
+    /// The `ByzantineService`, including its status.
     resource: Value,
     setup: ReplicaSetup,
     /// The Secrets and `ConfigMap`s to create.
     objects: Vec<Value>,
     layout: Layout,
-    /// The replica whose ledger it has.
+    /// The replica that made the backup.
     replica: usize,
-    /// What the checks of a restore compare the cluster with.
+    /// The backup in the form that the checks of `byz restore` take.
     catalog: Catalog,
 }
 
-/// Creates the service from the backup that is unpacked in `plain`, and uses that directory up.
+/// Creates the service from the backup that is unpacked in `plain`. Deletes part of that directory.
 pub(crate) async fn recover_from_backup(
     task: Task<'_>,
     plain: &Path,
@@ -130,7 +131,7 @@ impl Saved {
         })
     }
 
-    /// What a person needs to know before anything is created.
+    /// The text that the user sees before being asked for consent.
     fn warning(&self, task: Task<'_>) -> String {
         let (time, replica) = (&self.catalog.time, self.replica);
         let own = self.resource["status"]["sidecarImage"].as_str();
@@ -180,7 +181,8 @@ impl Saved {
         Ok(decision.plan.digest)
     }
 
-    /// The backup takes the place of its replica's old volume.
+    /// Sends the backup to the pod of the replica that made it, in place of that replica's old
+    /// volume.
     async fn upload(&self, recovery_pods: &RecoveryPods<'_>, plain: &Path) -> Result<(), CliError> {
         output::note("sending the backup");
         files::remove_all(&plain.join("shared"))?;
@@ -212,7 +214,8 @@ fn document<T: DeserializeOwned>(shared: &Path, name: &str) -> Result<T, CliErro
     })
 }
 
-/// The first Secret, and that of the serving version if it has its own.
+/// Builds the service's first Secret, and the Secret of the serving version if that version has its
+/// own.
 fn secrets(name: &str, shared: &Path, later: Option<SecretName>) -> Result<Vec<Value>, CliError> {
     let encoded = |file: &str| {
         let path = shared.join(file);

@@ -1,8 +1,9 @@
-//! A recovery in the service's own namespace.
+//! Recovers a service in its own namespace, from the volumes of its survivors.
 //!
-//! The annotation that stops the service also says how far the recovery is. Until it has a
+//! The annotation that stops the service also records the recovery's progress. Until it holds a
 //! [`Commitment`], only new claims have changed, and the operator does not count them as the
-//! service's. From then on every step can be repeated, and the next `byz recover` does that.
+//! service's. After that, every step can be repeated, so the next `byz recover` completes an
+//! interrupted one.
 
 use std::time::SystemTime;
 
@@ -23,10 +24,10 @@ use crate::kubernetes::volumes::replica_setup::{self, PENDING_LABEL, ReplicaSetu
 use crate::output;
 use crate::signals::Interruptions;
 
-/// Begins the value of the annotation.
+/// The prefix of the annotation value with which a recovery stops a service.
 const MARK: &str = "byz recover ";
 
-/// Has the service's name on the claims that a recovery has left behind.
+/// The label of the old claims after a recovery. Its value is the service's name.
 const EARLIER_LABEL: &str = "byzantine.dev/before-recovery";
 
 const CLAIMS: &str = "persistentvolumeclaims";
@@ -46,13 +47,14 @@ struct Recovery<'a> {
     resource: Value,
     setup: ReplicaSetup,
     pods: CopyPods<'a>,
-    /// The value with which this command has tried to stop the service.
+    /// The annotation value with which this command has tried to stop the service.
     attempt: Option<String>,
-    /// The claims that it has created. It deletes no others.
+    /// The claims that this command has created. It deletes no others.
     created: Vec<String>,
 }
 
-/// Recovers the service, or completes an interrupted recovery. `without` are left out as lost.
+/// Recovers the service, or completes an interrupted recovery. The replicas in `without` count as
+/// lost.
 pub(crate) async fn recover_from_survivors(
     task: Task<'_>,
     without: &[usize],
@@ -124,12 +126,13 @@ impl<'a> Recovery<'a> {
         })
     }
 
-    /// The value that the annotation had at first.
+    /// The value of the stop annotation when this command began.
     fn mark(&self) -> Option<&str> {
         self.resource["metadata"]["annotations"][STOPPED].as_str()
     }
 
-    /// Does all that can be undone, and then commits.
+    /// Stops the service, obtains consent and fills the new volumes, all of which can be undone.
+    /// Then stores the commitment.
     async fn prepare(&mut self, without: &[usize]) -> Result<Commitment, CliError> {
         let task = self.task;
         let layout = survivors::layout(task, &self.resource, &self.setup, without).await?;
@@ -178,7 +181,8 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Puts everything back, unless the commitment was stored after all, or another attempt has begun.
+    /// Deletes the new claims and restores the annotation, unless the commitment was stored after
+    /// all or another attempt has begun.
     async fn abandon(&mut self) -> Result<(), CliError> {
         let Some(attempt) = self.attempt.take() else {
             return Ok(());
@@ -189,7 +193,7 @@ impl<'a> Recovery<'a> {
         if now["metadata"]["annotations"][STOPPED] != attempt {
             return Ok(());
         }
-        // A commitment that is still on its way fails from here on.
+        // Changing the annotation makes a delayed request to store the commitment fail.
         let undoing = format!("{attempt}, abandoned");
         replace_mark(task, Some(&attempt), Some(&undoing)).await?;
         for claim in &self.created {
@@ -216,7 +220,7 @@ impl<'a> Recovery<'a> {
             setup,
             layout: &layout,
         };
-        // What remains to be done copies no ledger.
+        // The remaining steps copy no ledger, so the pods need no scratch volumes.
         (recovery_pods.start(&mut self.pods, &self.resource, Scratch::OnNodes)).await?;
         Ok(layout)
     }
@@ -240,7 +244,8 @@ impl<'a> Recovery<'a> {
                 task.kubectl.run(&words).await?;
             }
         }
-        // A pod on a dead node would keep its name from its successor, with which it shares nothing.
+        // A pod on a dead node would block the name of its successor. The two share no volume, so
+        // deleting it by force is safe.
         for (_, pod) in replica_pods(task).await? {
             let force = ["--force", "--grace-period=0", "--ignore-not-found"];
             let words = [&["delete", "pod", name_of(&pod)], &force[..]].concat();
@@ -249,7 +254,8 @@ impl<'a> Recovery<'a> {
         replace_mark(task, Some(&plan.mark()), None).await
     }
 
-    /// Without the `ConfigMap`, the operator takes the pins from the record.
+    /// Pins the recovery's digest in the enrolment `ConfigMap`, if that exists. Otherwise the
+    /// operator takes the pins from the record.
     async fn pin(&self, digest: &str) -> Result<(), CliError> {
         let kubectl = self.task.kubectl;
         let map = format!("configmap/{}-enrolment", self.task.name);
@@ -261,8 +267,8 @@ impl<'a> Recovery<'a> {
         kubectl.run(&words).await.map(drop)
     }
 
-    /// Gives the service the members' new claims. The operator would delete the old ones, so those
-    /// are set aside, and so are the claims of attempts that were killed.
+    /// Hands the new claims to the service. Relabels the old claims and those of killed attempts,
+    /// so that the operator does not delete them.
     async fn exchange_claims(&self, plan: &Commitment) -> Result<(), CliError> {
         let (kubectl, name) = (self.task.kubectl, self.task.name);
         let mut new = plan.layout.new_claims(name);
@@ -281,7 +287,7 @@ impl<'a> Recovery<'a> {
         claims.retain(|it| ordinal_of(it).is_some_and(|it| it < plan.members));
         claims.extend(kubectl.list(CLAIMS, &pending).await?);
         claims.retain(|it| !is_being_deleted(it));
-        // The service always has a claim with the record.
+        // The new claims come first, so that the service always has a claim with the record.
         claims.sort_by_key(|it| !is_new(it));
         for claim in &claims {
             let metadata = if is_new(claim) { &adopted } else { &aside };
@@ -299,7 +305,7 @@ impl Commitment {
     }
 }
 
-/// Changes the annotation, if it still has the value `before`.
+/// Changes the stop annotation to `after`, if it still has the value `before`.
 async fn replace_mark(
     task: Task<'_>,
     before: Option<&str>,
@@ -321,7 +327,8 @@ async fn replace_mark(
     task.kubectl.run(&words).await.map(drop)
 }
 
-/// What shows that a survivor may still write to its volume.
+/// Describes a `StatefulSet` or pod through which a survivor may still write to its volume, if one
+/// exists.
 async fn activity(task: Task<'_>, layout: &Layout) -> Result<Option<String>, CliError> {
     let selector = format!("{SERVICE_LABEL}={},{REPLICA_LABEL}", task.name);
     if let Some(set) = task.kubectl.list("statefulsets", &selector).await?.first() {

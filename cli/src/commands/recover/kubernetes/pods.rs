@@ -1,4 +1,5 @@
-//! The pods in which a recovery runs. Each has a replica's new volume, and its old ones if those are left.
+//! The pods in which a recovery runs. Each mounts one replica's new volume, and that replica's old
+//! volumes if it is a survivor.
 //!
 //! Private keys never leave a pod. Reports and ledgers pass through this process, and are not stored.
 
@@ -23,7 +24,7 @@ use crate::output;
 
 const CONTAINER: &str = "recovery";
 
-/// Has the mounts `old`, `new` and `scratch`.
+/// The directory in which the volumes `old`, `new` and `scratch` are mounted.
 const ROOT: &str = "/recovery";
 
 /// Where a sidecar's configuration expects the Secret.
@@ -36,7 +37,7 @@ pub(super) struct Layout {
     pub(super) incarnations: Vec<u64>,
     /// The old ledger claims that are read.
     pub(super) survivors: BTreeMap<usize, String>,
-    /// The volumes of the survivors' `Directory` apps. Only an inspection reads them.
+    /// The volumes of the survivors' `Directory` apps. Only the step `inspect` reads them.
     #[serde(skip)]
     pub(super) apps: BTreeMap<usize, AppVolume>,
     /// The replicas that have lost their new volumes since those were prepared.
@@ -91,7 +92,8 @@ impl RecoveryPods<'_> {
         pods.create(all).await
     }
 
-    /// Has each pod generate keys and read its old volume, and one of them make the plan.
+    /// Makes the plan. Each pod generates keys and reports on its old volume, and the first pod
+    /// decides from those reports.
     pub(super) async fn decide(&self) -> Result<Decision, CliError> {
         output::note("reading the survivors");
         let inspections = self
@@ -103,7 +105,8 @@ impl RecoveryPods<'_> {
             let why = format!("the plan is malformed: {error}");
             failure(why, "use the byz of the sidecar's release")
         })?;
-        // The operator never goes back, and has published the policies of the later epochs.
+        // The operator never returns to an earlier configuration, and has already published the
+        // policies of later epochs.
         if plan.configuration <= self.setup.configuration() {
             output::print(&plan.text);
             return Err(failure(
@@ -114,7 +117,7 @@ impl RecoveryPods<'_> {
         Ok(Decision { plan, reports })
     }
 
-    /// Fills the new volumes. It changes no old one.
+    /// Fills the new volumes, without changing the old ones.
     pub(super) async fn prepare(&self, decision: &Decision) -> Result<(), CliError> {
         let (plan, reports) = (&decision.plan, &decision.reports);
         let prepare = async |ordinal: usize| {
@@ -131,7 +134,7 @@ impl RecoveryPods<'_> {
         try_join_all(self.ordinals().map(prepare)).await.map(drop)
     }
 
-    /// Erases the old keys, and makes the new volumes those of members. It can be repeated.
+    /// Erases the old keys, and activates the new volumes. This step can be repeated.
     pub(super) async fn complete(&self, digest: &str) -> Result<(), CliError> {
         let complete = async |ordinal| {
             let words = ["recover", ROOT, "complete", digest];
@@ -152,7 +155,7 @@ impl RecoveryPods<'_> {
         let mut process = self.exec(ordinal, &words).await?;
         let mut sink = process.stdin.take().expect("it is piped");
         let mut sent = 0;
-        // If either side ends early, its exit status or the digest says so.
+        // If either side ends early, its exit status or the digest shows the failure.
         while let Ok(count @ 1..) =
             tokio::io::copy(&mut (&mut stream).take(PROGRESS_BYTES), &mut sink).await
         {
@@ -181,7 +184,8 @@ impl RecoveryPods<'_> {
         is_whole.then_some(()).ok_or_else(|| cut_short(ordinal))
     }
 
-    /// Runs a step that reads a request, and returns its output.
+    /// Runs a step of the recovery in a replica's pod, with a request and the `reports` as its
+    /// input, and returns its output.
     async fn run_step(
         &self,
         ordinal: usize,
@@ -200,10 +204,11 @@ impl RecoveryPods<'_> {
         let mut process = self.exec(ordinal, &words).await?;
         let mut input = process.stdin.take().expect("it is piped");
         for part in std::iter::once(&line).chain(reports) {
-            // If it stops reading, its exit status says why.
+            // If the step stops reading, its exit status says why.
             let _ = input.write_all(part).await;
         }
-        // Without the relay, the end of the input makes some runtimes cut the output short.
+        // Without `volume relay`, some container runtimes cut the output short when the input is
+        // closed, so the input stays open.
         let output = process.finish().await.map_err(in_pod(ordinal))?;
         Ok(output.stdout)
     }
@@ -222,7 +227,8 @@ impl RecoveryPods<'_> {
         format!("{}-{ordinal}-volume-copy", self.task.name)
     }
 
-    /// It has the replica's labels, by which the scheduler spreads the new volumes.
+    /// Builds a replica's recovery pod. It has the replica's labels, so that the scheduler spreads
+    /// the new volumes as it spreads replicas.
     fn pod(&self, ordinal: usize, image: &str, scratch: Scratch, resource: &Value) -> Value {
         let (service, template) = (self.task.name, &self.setup.templates()[ordinal]);
         let claim =
@@ -273,7 +279,8 @@ pub(super) fn cut_short(ordinal: usize) -> CliError {
     failure(why, RETRY)
 }
 
-/// A step's own refusal has its next step, which is worded for hosts.
+/// Converts the failure of a step in a pod. The step's advice is worded for plain hosts, and is
+/// adapted to Kubernetes.
 fn in_pod(ordinal: usize) -> impl Fn(KubectlError) -> CliError {
     move |error| {
         let KubectlError::Failed { said, .. } = &error else {

@@ -1,4 +1,4 @@
-//! Where the pods of a recovery keep their copies of ledgers.
+//! The temporary volumes in which the recovery pods keep their copies of ledgers.
 //!
 //! A pod that exceeds its share of the node's disk is evicted, and that share may be far less than a
 //! ledger. So the copies go to volumes of the ledger's class, which Kubernetes deletes with the pod.
@@ -6,14 +6,15 @@
 use byzantine_resource::Quantity;
 use serde_json::{Value, json};
 
-/// What the pods hold.
+/// What the temporary volumes must hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scratch {
-    /// Nothing large, or all of it on the nodes.
+    /// Nothing large, or `--scratch-on-nodes` was given. The pods use the nodes' disks.
     OnNodes,
-    /// Copies of so many survivors. The plan, which may need them all, is made later.
+    /// Copies of this many survivors. The plan is made later, and may need them all.
     Survivors(usize),
-    /// A copy of a backup, which the pod of this replica also has in place of its old volume.
+    /// A copy of the backup. The pod of this replica also gets the backup in place of its old
+    /// volume.
     #[cfg_attr(
         not(target_os = "linux"),
         allow(dead_code, reason = "only Linux reads backups")
@@ -22,8 +23,8 @@ pub(super) enum Scratch {
 }
 
 impl Scratch {
-    /// The volume `scratch` of each pod. The room of one more ledger is for the journal and the
-    /// snapshots, which are copied again when a survivor is read.
+    /// The volume `scratch` of each pod. It has room for one more ledger than it receives, because
+    /// the journal and the snapshots are copied again when a survivor is read.
     pub(super) fn volume(self, resource: &Value) -> Value {
         let ledgers = match self {
             Self::OnNodes => 0,
@@ -39,7 +40,7 @@ impl Scratch {
     }
 }
 
-/// A volume as large as so many ledger volumes.
+/// A temporary volume with the size of `ledgers` ledger volumes, or an `emptyDir` for none.
 fn volume(name: &str, ledgers: u64, resource: &Value) -> Value {
     if ledgers == 0 {
         return json!({"name": name, "emptyDir": {}});

@@ -1,4 +1,4 @@
-//! Finds what is left of a service, before anything is stopped.
+//! Finds the survivors' volumes, and checks that a recovery can use them.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ use crate::kubernetes::volumes::replica_setup::{
 use crate::kubernetes::volumes::{placement, secrets};
 use crate::output;
 
-/// Which claims are read, and which are made. The replicas in `without` count as lost.
+/// Chooses the old claims to read and the new ones to create. The replicas in `without` count as
+/// lost.
 pub(super) async fn layout(
     task: Task<'_>,
     resource: &Value,
@@ -47,7 +48,7 @@ pub(super) async fn layout(
         let own = ledgers(name, &claims, ordinal);
         let admitted = admitted_incarnation(resource, ordinal).max(1);
         let used = [admitted, wanted_incarnation(resource, ordinal)];
-        // The claims of earlier attempts keep their names.
+        // The claims of earlier attempts still exist, so their names cannot be used again.
         let named = ledgers(name, &all, ordinal).into_iter().map(|it| it.0);
         let used = used.into_iter().chain(named);
         let highest = used.fold(setup.incarnation(ordinal), u64::max);
@@ -73,7 +74,8 @@ pub(super) async fn layout(
     Ok(layout)
 }
 
-/// Those of the survivors that a pod can mount. A lost one does not keep a ledger from being used.
+/// Returns the survivors' app volumes that a pod can mount. A survivor's ledger is used even if its
+/// app volume is lost.
 async fn app_volumes(
     task: Task<'_>,
     setup: &ReplicaSetup,
@@ -100,7 +102,8 @@ async fn app_volumes(
     Ok(apps)
 }
 
-/// What is left of the volumes of an interrupted recovery. Every new one has the whole log.
+/// Removes from the layout of an interrupted recovery the volumes that have been lost since. Every
+/// new volume has the whole log.
 pub(super) async fn remaining(
     task: Task<'_>,
     setup: &ReplicaSetup,
@@ -191,7 +194,8 @@ fn ledgers<'a>(service: &str, claims: &'a [Value], ordinal: usize) -> Vec<(u64, 
     claims.iter().filter_map(numbered).collect()
 }
 
-/// During a replacement a replica has two claims, and the admitted one has its votes.
+/// Chooses a replica's surviving claim. During a replacement it has two, and the claim of the
+/// admitted incarnation has its votes.
 fn survivor<'a>(ledgers: &[(u64, &'a Value)], admitted: u64) -> Option<&'a Value> {
     let bound = ledgers
         .iter()
@@ -232,14 +236,14 @@ async fn check_secrets(task: Task<'_>, resource: &Value) -> Result<(), CliError>
     secrets::later(task.kubectl, resource).await.map(drop)
 }
 
-/// Why no pod could mount some of these claims, by the ordinals of their replicas.
+/// Returns, by ordinal, the reason for each of these claims that no pod could mount.
 async fn mount_obstacles(
     task: Task<'_>,
     setup: &ReplicaSetup,
     claims: BTreeMap<usize, String>,
 ) -> Result<BTreeMap<usize, String>, CliError> {
     let kubectl = task.kubectl;
-    // The user may lack the right to read these.
+    // The user may lack the right to list nodes and volumes.
     let (nodes, volumes) =
         tokio::join!(kubectl.get(&["nodes"]), kubectl.get(&["persistentvolumes"]));
     let (nodes, volumes) = (nodes.unwrap_or_default(), volumes.unwrap_or_default());
@@ -256,7 +260,7 @@ async fn mount_obstacles(
     Ok(claims.into_iter().filter_map(mount_obstacle).collect())
 }
 
-/// A volume that no pod can read is left out only if the user says so.
+/// Fails if any volume cannot be mounted. Only `--without` leaves such a volume out.
 fn refuse_unmountable(obstacles: &BTreeMap<usize, String>) -> Result<(), CliError> {
     if obstacles.is_empty() {
         return Ok(());
