@@ -1,9 +1,9 @@
 //! `byz doctor`: predicts what would go wrong with a program under `byz run`.
 //!
-//! `observations` runs instances of the program as replicas would be run, and records what they do.
-//! `report` turns that record into findings (clients would get an error or a wrong response) and
-//! warnings (they might), and `report` prints it, with the command and the manifest of
-//! `recommendation`.
+//! `steps` runs the steps of docs/reference/doctor.md in order. `run` starts and calls instances of
+//! the app, and `checks` has a module for each thing that the steps look for. `report` turns the
+//! observations into problems (clients would get an error or a wrong response) and warnings (they
+//! might), and prints them with the recommended command and manifest.
 
 mod checks;
 mod comparison;
@@ -193,7 +193,8 @@ pub(crate) async fn execute(mut arguments: DoctorArguments) -> Result<ExitCode, 
     Ok(ExitCode::from(u8::from(!report.problems.is_empty())))
 }
 
-/// The settings have the requests that were recorded, if any.
+/// Records requests if `--record` was given, and runs the steps. The returned settings include the
+/// recorded requests.
 async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Observations), CliError> {
     let recorder = match &arguments.record {
         Some(file) => Some(Recorder::bind(file, arguments.port).await?),
@@ -206,7 +207,7 @@ async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Observations)
     let mut settings = Settings::new(arguments, recording.as_ref())?;
     let (scratch, layout) = (Scratch::create()?, settings.template.layout());
     let base = Base::record(&arguments.project, scratch.path(), layout)?;
-    // It is dropped after the instances, and before their files.
+    // `orphans` is dropped after the instances, and before their files are deleted.
     let orphans = Orphans::adopt()?;
     if let (Some(recorder), Some(recording)) = (recorder, &mut recording) {
         let copy = ProjectCopy::new(&base, &scratch.path().join("replica-0"));

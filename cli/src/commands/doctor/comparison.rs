@@ -1,4 +1,4 @@
-//! The differences between two series of responses, as replicas would see them.
+//! Compares the responses of two executions, as replicas would.
 
 use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
 use byzantine_sidecar::relay::OutcallRequest;
@@ -7,7 +7,7 @@ use super::problem::{Kind, Problem};
 use super::response::Outcome;
 use crate::local::exchange::Exchange;
 
-/// Compares outcomes.
+/// The rules of a comparison.
 #[derive(Clone, Default)]
 pub(super) struct Comparison {
     /// Declared reads whose responses are known to vary. Only their statuses count.
@@ -15,7 +15,8 @@ pub(super) struct Comparison {
 }
 
 impl Comparison {
-    /// What differs or failed, each place once a request. Differences get the given `kind`.
+    /// Returns the differences and failures in two lists of outcomes, with each place at most once
+    /// for a request. Differences get the given `kind`.
     pub(super) fn problems(
         &self,
         kind: Kind,
@@ -34,7 +35,8 @@ impl Comparison {
         problems
     }
 
-    /// What differs or failed in one request. A different status explains all other differences.
+    /// Returns the differences or the failure of one request. If the status differs, the response's
+    /// other differences are omitted.
     pub(super) fn compare(
         &self,
         kind: Kind,
@@ -64,7 +66,7 @@ impl Comparison {
     }
 }
 
-/// The first thing in which the outcalls of two instances differ, without any value.
+/// Names the first place where the outcalls of two instances differ, without its values.
 fn outcall_difference([ours, theirs]: [&[OutcallRequest]; 2]) -> Option<String> {
     let mut pairs = (1..).zip(ours.iter().zip(theirs));
     let first = pairs.find_map(|(number, (ours, theirs))| {

@@ -1,4 +1,4 @@
-//! The manifest of `byz doctor -f`, whose fields stand in for the options that were not given.
+//! The manifest of `byz doctor -f`, whose fields supply the options that were not given.
 
 use std::path::{Path, PathBuf};
 
@@ -15,16 +15,17 @@ use crate::local::manifest;
 use crate::local::settings::get;
 use crate::local::timing::TimingOption;
 
-/// What no option stands for.
+/// The parts of the manifest that no option of the doctor represents.
 #[derive(Debug)]
 pub(super) struct GivenManifest {
     pub(super) path: PathBuf,
     pub(super) variables: Variables,
     pub(super) outbound: Outbound,
-    /// Whether the command came from it.
+    /// Whether the app's command came from the manifest.
     pub(super) has_command: bool,
     document: Value,
-    /// The fields that the doctor has taken from it in another form.
+    /// The fields whose values the doctor has converted to options. The report never asks to change
+    /// them.
     taken: Vec<&'static str>,
 }
 
@@ -91,7 +92,7 @@ impl GivenManifest {
         })
     }
 
-    /// Whether it already has this setting.
+    /// Returns true if the manifest already has this value in `field`.
     pub(super) fn has(&self, field: &str, value: &Value) -> bool {
         self.taken.contains(&field) || get(&self.document, field) == value
     }
@@ -103,7 +104,7 @@ fn fill(given: &mut Vec<String>, listed: &[String]) {
     }
 }
 
-/// The files that `byz run` would refuse to copy too.
+/// The credential files of the upstreams, which `byz run` also keeps out of the replicas' copies.
 fn credentials(outbound: &Outbound, manifest: &Path) -> Vec<PathBuf> {
     let beside = manifest.parent().unwrap_or(Path::new(""));
     let all = outbound

@@ -1,4 +1,5 @@
-//! Something that would give clients an error or a wrong response, and what to do about it.
+//! A problem: something that would give clients an error or a wrong response, with the advice for
+//! it.
 
 use std::fmt;
 
@@ -14,7 +15,7 @@ use crate::host::app::options::StateOption;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_BLOCKED;
 
-/// The classes of findings. Their names are part of the JSON output.
+/// The kinds of problems. Their names are part of the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Kind {
@@ -51,7 +52,7 @@ pub(super) enum Kind {
     ReadersUntested,
     /// The app calls an upstream outside a write.
     MisplacedOutcall,
-    /// It does so while it starts.
+    /// The app calls an upstream while it starts.
     StartUpOutcall,
     /// A write calls an upstream, and is not at one of `spec.outbound.paths`.
     OutcallPath,
@@ -66,7 +67,7 @@ pub(super) enum Kind {
     OnlyHttp2,
 }
 
-/// A failure of one request.
+/// A problem, and the request that showed it.
 #[derive(Debug, Clone)]
 pub(super) struct Problem {
     pub(super) kind: Kind,
@@ -74,12 +75,12 @@ pub(super) struct Problem {
     differs: Differs,
     pub(super) message: String,
     pub(super) advice: String,
-    /// What the library saw of the cause.
+    /// The machine-dependent behavior that the preloaded library saw, which is a likely cause.
     pub(super) drift: Option<Drift>,
 }
 
 impl Problem {
-    /// A place where two responses differ; `kind` says which two.
+    /// A place where two responses differ. `kind` says which two executions were compared.
     pub(super) fn difference(kind: Kind, exchange: &Exchange, differs: Differs) -> Self {
         let ([first, second], advice) = sides(kind, &differs);
         let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
@@ -87,7 +88,8 @@ impl Problem {
         Self::new(kind, exchange, differs, message, advice)
     }
 
-    /// A `place` where the outcalls of two executions differ. Their values may be secrets.
+    /// A `place` where the outcalls of two executions differ. The values are omitted, because they
+    /// may be secrets.
     pub(super) fn other_outcall(kind: Kind, exchange: &Exchange, place: String) -> Self {
         let ([first, second], _) = sides(kind, &statuses(Default::default()));
         let message = format!("{place} is not the same {first} and {second}");
@@ -169,7 +171,7 @@ impl Problem {
         Self::without_values(Kind::Unfinished, exchange, message, advice)
     }
 
-    /// One without two values to show.
+    /// A problem that is not a difference between two values.
     pub(super) fn without_values(
         kind: Kind,
         exchange: &Exchange,
@@ -206,7 +208,7 @@ impl Problem {
         advice.clone_into(&mut self.advice);
     }
 
-    /// Whether it compares two complete responses.
+    /// Returns true if the problem is a difference between two complete responses.
     pub(super) fn is_difference(&self) -> bool {
         matches!(
             self.kind,
@@ -220,8 +222,8 @@ impl Problem {
         )
     }
 
-    /// Whether it names the same place, whatever the values are. Byte ranges in one content move
-    /// from round to round, and count as one place.
+    /// Returns true if both problems name the same place, whatever the values are. Byte ranges move
+    /// from round to round, so all ranges in one content count as one place.
     fn is_same(&self, other: &Self) -> bool {
         let are_ranges = self.is_byte_range() && other.is_byte_range();
         self.request == other.request
@@ -254,7 +256,8 @@ impl Problem {
         pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
     }
 
-    /// Says that the responses have the same parts. Other kinds have a better known cause.
+    /// Notes that only the order of the response's parts differs. Replaces the advice unless the
+    /// kind already implies a cause.
     pub(super) fn blame_order(&mut self) {
         self.remark("only the order of the response's parts differs");
         if matches!(self.kind, Kind::Difference | Kind::Restart) {
@@ -262,7 +265,7 @@ impl Problem {
         }
     }
 
-    /// Makes it the effect of a restart point that has followed a login.
+    /// Attributes the problem to a restart point that followed a login.
     pub(super) fn blame_lost_login(&mut self) {
         self.kind = Kind::RestartPoint;
         LOST_LOGIN.clone_into(&mut self.advice);
@@ -279,7 +282,7 @@ impl Problem {
         values.into_iter().all(|it| is_random(it) && !is_time(it))
     }
 
-    /// `/id of POST /orders`.
+    /// The place and the request, as in `/id of POST /orders`.
     pub(super) fn place(&self) -> String {
         format!("{} of {}", self.differs.place(), self.request)
     }
@@ -503,7 +506,7 @@ fn plain(excerpt: &str) -> &str {
     excerpt.trim_matches(['`', '"'])
 }
 
-/// A point in time near now, in seconds down to nanoseconds, or a date.
+/// Returns true for a date, or for a plausible Unix time in seconds down to nanoseconds.
 fn is_time(text: &str) -> bool {
     let digits = text.bytes().filter(u8::is_ascii_digit).count();
     let date = text.matches(':').count() >= 2 && (4..=20).contains(&digits) && text.len() < 50;
@@ -513,7 +516,7 @@ fn is_time(text: &str) -> bool {
     date || near && matches!(whole.len(), 10 | 13 | 16 | 19)
 }
 
-/// A UUID, a long hexadecimal or base64 string, or a fraction.
+/// Returns true for a UUID, a long hexadecimal or base64 string, or a fraction.
 fn is_random(text: &str) -> bool {
     let fraction = text.starts_with("0.") && text.len() > 10;
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_+/=".contains(&byte);

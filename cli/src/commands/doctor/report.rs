@@ -1,4 +1,4 @@
-//! From observations to findings and warnings, each under its most likely cause.
+//! Turns the observations into problems and warnings, each under its most likely cause.
 
 mod fields;
 pub(super) mod json;
@@ -36,26 +36,28 @@ use crate::service::outbound_advice::IF_BLOCKED;
 const SLOW_START: &str = "this was the app's first request: if it listens before it can serve, add \
     --health-path, here and in `byz run`";
 
-/// What was found.
+/// The result of an examination, from which the text and the JSON are rendered.
 pub(super) struct Report {
     pub(super) host: String,
     /// Each request with its outcome in every round.
     pub(super) statuses: Vec<(String, Vec<String>)>,
-    /// Between instances with their own clock and random numbers.
+    /// The differences between instances with their own clock and random numbers.
     pub(super) own: Vec<Problem>,
-    /// Between instances with the agreed ones, if the app runs with those.
+    /// The differences between instances with the agreed time and randomness, if the app runs with
+    /// those.
     pub(super) provided: Option<Vec<Problem>>,
-    /// Between an instance and its replay, if there was one.
+    /// The differences between an instance and its replay, if there was one.
     pub(super) replayed: Option<Vec<Problem>>,
     /// What a restart point loses, if one was tried and the app stopped cleanly.
     pub(super) restart_point: Option<Vec<Problem>>,
     /// What an idle period changes, if one was tried.
     pub(super) idle: Option<Vec<Problem>>,
-    /// What the added traffic shows, if nothing else was wrong before it.
+    /// The problems of the added requests, if no earlier problem was found.
     pub(super) added: Option<Vec<Problem>>,
     /// What requests to unordered paths do, if any were sent.
     pub(super) unordered: Option<Vec<Problem>>,
-    /// Whether agreed timing ends the differences, if it was tried. If so, all else was found with it.
+    /// Whether agreed timing ends the differences, if it was tried. If true, the other fields
+    /// describe the app with agreed timing.
     pub(super) timing_helps: Option<bool>,
     /// Whether a warm-up or the time limit has ended the examination.
     pub(super) is_cut_short: bool,
@@ -64,21 +66,21 @@ pub(super) struct Report {
     pub(super) duration: Duration,
     pub(super) choice: StateChoice,
     pub(super) history: History,
-    /// Only for a `Directory` app.
+    /// The advice on crash safety, for a `Directory` app.
     pub(super) crash_safety: Option<CrashSafety>,
-    /// Only for an app that passes without them.
+    /// The test of readers, for a `Directory` app that has no other problem.
     pub(super) readers: Option<ReaderTest>,
     pub(super) reuse: Reuse,
-    /// All that would fail under `byz run`.
+    /// Everything that would fail under `byz run`.
     pub(super) problems: Vec<Problem>,
     pub(super) warnings: Vec<Warning>,
     /// What the app left in its private directory.
     pub(super) files: Vec<PathBuf>,
     /// Files that differ between replicas, and keep a directory's snapshots from being certified.
     pub(super) differing_files: Vec<PathBuf>,
-    /// The values of `--state-logs` for the logs among them.
+    /// The values of `--state-logs` for the logs among the differing files.
     pub(super) logs: BTreeSet<String>,
-    /// Whether these leave any.
+    /// Whether a file other than those logs differs.
     pub(super) has_differing_data: bool,
     /// The other services to which the app connected.
     pub(super) destinations: Vec<String>,
@@ -118,7 +120,7 @@ impl Report {
             destinations: observations.destinations.clone(),
             callers: outcalls::callers(settings),
         };
-        // All else that was seen may follow from this.
+        // A warm-up may explain all other observations, so nothing else is reported.
         if let Some((index, status)) = observations.warm_up(settings) {
             report.problems = vec![Problem::warm_up(&exchanges[index], status)];
             (report.is_cut_short, report.differing_files) = (true, Vec::new());
@@ -184,12 +186,13 @@ impl Report {
         }
     }
 
-    /// Whether there is no finding that others could follow from.
+    /// Returns true if no problem has been found that could cause others.
     fn is_sound(&self) -> bool {
         self.problems.iter().all(|it| it.kind == Kind::EventStream)
     }
 
-    /// Only the first request with another status counts: the later ones may depend on it.
+    /// Reports the first request whose status differs from the recorded one. Later differences may
+    /// follow from it.
     fn add_recorded_status(&mut self, settings: &Settings, pair: &Pair) {
         let mut first_round = settings.exchanges.iter().zip(pair.outcomes()[0]);
         let changed = first_round.find_map(|(exchange, outcome)| {
@@ -222,7 +225,8 @@ impl Report {
         self.added = Some(found);
     }
 
-    /// Puts a cause that was observed before the advice, which is guessed from the differing values.
+    /// Prefixes the advice, which is guessed from the differing values, with a cause that was
+    /// observed.
     fn add_causes(&mut self, settings: &Settings, observations: &Observations) {
         let pair = observations.replicas(settings);
         let [first, second] = &pair.rounds;
@@ -285,7 +289,7 @@ impl Report {
         self.crash_safety.as_ref().is_some_and(|it| it.is_shown)
     }
 
-    /// What speaks against readers is a problem only for a user who has asked for them.
+    /// Adds the test of readers. Its failures are problems only if the user gave `--readers`.
     fn add_readers(&mut self, settings: &Settings, observations: &Observations) {
         if !self.is_sound() || self.choice.state != StateOption::Directory {
             return;
@@ -377,7 +381,7 @@ impl Report {
             .extend(causes.map(|(path, cause)| Warning::differing_file(path, *cause)));
     }
 
-    /// Its effects are problems only for a `Directory` app.
+    /// Adds the effects of the restart point. They are problems only for a `Directory` app.
     fn add_restart_point(&mut self, settings: &Settings, observations: &Observations) {
         let Some(effects) = &observations.restart_point else {
             return;
@@ -456,7 +460,8 @@ fn warnings(settings: &Settings, observations: &Observations) -> Vec<Warning> {
     warnings
 }
 
-/// Responses that are equal everywhere but of no use.
+/// Warns of responses that all instances agree on but that are errors, or that a replica would
+/// refuse.
 fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warning> {
     let mut statuses = settings
         .exchanges

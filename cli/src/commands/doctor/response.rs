@@ -1,4 +1,4 @@
-//! How a request to an instance ended.
+//! The response of an instance to one request, or the way in which the request failed.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,14 +15,14 @@ use serde_json::Value;
 /// A complete response.
 #[derive(Debug)]
 pub(super) struct Response {
-    /// As the app sent it.
+    /// The status that the app sent.
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     /// What a replica would vote for.
     pub(super) answer: Answer,
-    /// Why it may depend on the machine.
+    /// The machine-dependent behavior that the preloaded library saw, if any.
     pub(super) drift: Option<Drift>,
-    /// What the app asked of its upstreams meanwhile.
+    /// The outcalls that the app made during the request.
     pub(super) outcalls: Vec<OutcallRequest>,
 }
 
@@ -30,9 +30,9 @@ pub(super) struct Response {
 #[derive(Debug)]
 pub(super) enum Outcome {
     Response(Box<Response>),
-    /// It was left out of the order; the words say why.
+    /// The doctor did not send the request in the order, for this reason.
     Omitted(&'static str),
-    /// A gateway would not pass it on.
+    /// A gateway would refuse the request.
     Refused(Problem),
     /// The response to a GET is an event stream, which is not read.
     EventStream,
@@ -47,7 +47,7 @@ pub(super) enum Outcome {
 }
 
 impl Response {
-    /// Why a replica would replace it with an error, if it would.
+    /// Returns the reason why a replica would replace this response with an error, if it would.
     pub(super) fn refusal(&self) -> Option<String> {
         let leaf = ResponseLeaf::parse(std::str::from_utf8(&self.answer.leaf).ok()?).ok()?;
         if leaf.status == self.status.as_u16() {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::output::printable;
 
-/// The words, each quoted if it needs that.
+/// Joins the words, and quotes those that need it.
 pub(super) fn line(words: &[String]) -> String {
     let quoted = words.iter().map(|word| {
         if printable(word) == *word && !word.contains(['\t', '\n']) {
@@ -24,7 +24,7 @@ fn quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// For a word with characters that a terminal would obey, or would not give back as they are.
+/// Quotes a word as `$'…'`, for characters that a terminal would interpret or alter.
 fn escape(word: &str) -> String {
     let mut text = "$'".to_owned();
     for byte in word.bytes() {

@@ -1,12 +1,11 @@
-//! Runs the steps of an examination, and records what the instances do.
+//! Runs the steps of an examination in order, and collects what the checks observe.
 //!
-//! A [pair](super::pair) runs twice: with its own clock and randomness, and with the agreed ones. One
-//! instance is then restarted and gets the same requests without pauses, as in a replay. An app that
-//! is never replayed is instead restarted before the last round, with the files that it has by then.
-//! If responses differ, agreed timing is tried, and these steps are repeated with it if it helps. If
-//! none differ, the [trials](super::trial) follow, then a comparison of [snapshots](super::snapshots),
-//! and for an app that survives a kill the [trial with readers](super::reader_trial).
-//! The trial of [reused connections](super::reuse) is the last.
+//! [Two instances](super::checks::two_instances) run twice: with their own clock and randomness,
+//! and with the agreed ones. One instance is then restarted for a [replay](super::checks::replay).
+//! If responses differ, [agreed timing](agreed_timing) is tried, and these steps are repeated with
+//! it if it helps. If none differ, the [trials](trial) follow, then a comparison of
+//! [snapshots](super::checks::snapshots), and [readers] for an app that survives a kill. [Reused
+//! connections](super::checks::reused_connections) are tried last.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,30 +43,31 @@ use crate::output;
 pub(super) struct Observations {
     pub(super) own: Pair,
     pub(super) provided: Pair,
-    /// Absent if an instance had got stuck or ended.
+    /// The replay of step 3; `None` if an instance had hung or exited earlier.
     pub(super) replay: Option<Rounds>,
     /// A second replay with the original pauses; only if the first gave other responses.
     pub(super) paused_replay: Option<Rounds>,
     /// Whether agreed timing ends the differences; absent if it was not tried.
     pub(super) timing_helps: Option<bool>,
-    /// Absent if none was tried.
+    /// The result of step 5, if it ran.
     pub(super) restart_point: Option<PointEffects>,
-    /// Whether the app responds after a kill as after that point; absent if it was not killed.
+    /// Whether the app responds after a kill as it does after a clean stop; `None` if it was not
+    /// killed.
     pub(super) survives_kill: Option<bool>,
-    /// Absent if a bounded history is out of the question.
+    /// The result of step 6; `None` if a bounded history was already ruled out.
     pub(super) snapshots: Option<Snapshots>,
-    /// Absent if none was tried.
+    /// The result of step 4, if it ran.
     pub(super) idle: Option<IdlePeriod>,
-    /// What the requests to unordered paths do; absent if none was sent.
+    /// The problems that requests to unordered paths cause; `None` if none was sent.
     pub(super) unordered: Option<Vec<Problem>>,
-    /// Absent if readers are out of the question.
+    /// The result of step 7; `None` unless the app survived a kill.
     pub(super) readers: Option<ReaderTest>,
     pub(super) reuse: Reuse,
     /// The other services to which the app connected.
     pub(super) destinations: Vec<String>,
     /// The destinations that the replay could not reach.
     pub(super) blocked: Vec<String>,
-    /// Whether the app failed to start without them.
+    /// Whether the app failed to start without the blocked destinations.
     pub(super) has_blocked_start: bool,
     /// The step that the time limit ended.
     pub(super) unfinished: Option<String>,
@@ -90,8 +90,8 @@ impl Places {
     }
 }
 
-/// Examines the program, with the instances' files under `directory`. The `settings` take up what
-/// the first steps show of the requests.
+/// Runs all steps, with the instances' files under `directory`. Updates `settings` with what the
+/// first steps show, such as slow reads and the need for agreed timing.
 pub(super) async fn examine(
     settings: &mut Settings,
     base: &Arc<Base>,
@@ -186,7 +186,7 @@ impl Observations {
         self.follow_up(settings, copies, progress).await
     }
 
-    /// The steps after the pairs.
+    /// Runs steps 3 to 7.
     async fn follow_up(
         &mut self,
         settings: &mut Settings,
@@ -231,7 +231,7 @@ impl Observations {
         History::new(state, self.replicas(settings), point, snapshots)
     }
 
-    /// Whether nothing so far speaks against certified snapshots.
+    /// Returns true if nothing observed so far rules out certified snapshots.
     fn may_prune(&self, settings: &Settings) -> bool {
         let (pair, point) = (self.replicas(settings), self.restart_point.as_ref());
         point.is_some_and(PointEffects::has_passed)
@@ -241,7 +241,8 @@ impl Observations {
             && !pair.storage.is_compacted
     }
 
-    /// The pair that is only for information comes first, and shows what takes long.
+    /// Runs steps 1 and 2. The pair whose differences are only for information runs first, and
+    /// shows which requests are slow.
     async fn pairs(
         &mut self,
         settings: &mut Settings,
@@ -257,7 +258,8 @@ impl Observations {
             });
             let copies = places.of(determinism);
             let pair = match Pair::run(settings, determinism, copies, &places.outside).await {
-                // That is one of the reasons to choose `--determinism own`.
+                // An app that fails with the agreed values is one reason to choose `--determinism
+                // own`.
                 Err(error)
                     if determinism != settings.determinism && order[1] == Determinism::Own =>
                 {
@@ -315,7 +317,7 @@ impl Observations {
         found.any(|problem| known.iter().all(|other| other.request != problem.request))
     }
 
-    /// Runs two instances at different speeds, unless another cause is known.
+    /// Tries agreed timing, unless the differences have another known cause.
     async fn try_timing(
         &mut self,
         settings: &Settings,

@@ -1,4 +1,4 @@
-//! Something that may cause trouble although no response differed because of it.
+//! A warning: something that may cause trouble with other requests, with the advice for it.
 
 use std::fmt;
 use std::path::Path;

@@ -5,8 +5,8 @@ use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::added_requests::{Added, requests};
 use crate::commands::doctor::run::settings::Settings;
 
-/// What went wrong first; the rest may follow from that. An error may end in any way that is equal
-/// on all replicas and leaves the app running.
+/// Returns the problems of the first added request that has any, since later ones may follow from
+/// it. A request may fail in any way that is equal on both instances and leaves the app running.
 pub(crate) fn problems(settings: &Settings, [first, second]: [&[Outcome]; 2]) -> Vec<Problem> {
     let pairs = requests(settings).into_iter().zip(first.iter().zip(second));
     let mut found = pairs.map(|(Added { exchange, probe }, (ours, theirs))| {

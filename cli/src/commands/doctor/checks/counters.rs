@@ -1,9 +1,10 @@
-//! Tells what only starts again at a restart point, such as a request counter or an uptime, from lost
-//! data. All replicas restart after the same request, so they still agree on such a value.
+//! Tells counters and times that start again at a restart point from lost data. All replicas
+//! restart after the same request, so they still agree on such a value.
 //!
-//! The evidence comes from an [aged](super::instances::Variant::Aged) instance. A value is no data if
-//! it comes back there without any of the user's requests, or if it is in a header field that
-//! changes from one read to the same read again.
+//! The evidence comes from an [aged](crate::commands::doctor::run::instance::Variant::Aged)
+//! instance. A value is not data if it returns in that instance, which gets none of the user's
+//! earlier requests again. Nor is it data if it is in a header field that changes between two equal
+//! reads.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +23,8 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    /// `usual` are the changes after a restart point, and `aged` those in the aged instance. `repeated`
-    /// are the differences between its reads and their repetitions.
+    /// `usual` are the changes after a restart point, and `aged` the changes in the aged instance.
+    /// `repeated` are the differences between that instance's reads and their repetitions.
     pub(crate) fn new(usual: &[Problem], aged: &[Problem], repeated: &[Problem]) -> Self {
         let names = repeated.iter().filter_map(Problem::header);
         let names = names.filter(|name| !OF_DATA.contains(name));
@@ -32,7 +33,8 @@ impl Counters {
             restored: Vec::new(),
         };
         let has = |all: &[Problem], change: &Problem| all.iter().any(|it| it.is_alike(change));
-        // Another status or a failure hides all other changes, and a list of changes has a limit.
+        // The aged instance is evidence only if it has no new changes: a failure hides all others,
+        // and a list of changes has a limit.
         let is_comparable = aged
             .iter()
             .all(|it| it.is_difference() && (has(usual, it) || counters.is_in_header(it)));
@@ -47,7 +49,7 @@ impl Counters {
         counters
     }
 
-    /// Whether a change is only that of a counter or a time.
+    /// Returns true if the change is only that of a counter or a time.
     pub(crate) fn explain(&self, change: &Problem) -> bool {
         self.is_in_header(change) || self.restored.iter().any(|it| it.is_alike(change))
     }
@@ -56,7 +58,7 @@ impl Counters {
         change.header().is_some_and(|it| self.headers.contains(it))
     }
 
-    /// Whether some of them can be told from data only in an aged instance.
+    /// Returns true if some counters can be told from data only in an aged instance.
     pub(crate) const fn need_aging(&self) -> bool {
         !self.restored.is_empty()
     }

@@ -1,7 +1,8 @@
-//! Whether an app may be declared crash-safe.
+//! Decides whether to recommend `--crash-safe`.
 //!
-//! A wrong declaration loses writes, so it takes two kinds of evidence. A journal makes a database
-//! whole at every moment, and a kill shows that the app has committed what it has acknowledged.
+//! A wrong declaration loses writes, so the recommendation needs two kinds of evidence. A database
+//! with a journal is consistent at every moment, and surviving a kill shows that the app commits
+//! what it acknowledges.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -30,11 +31,11 @@ const BENEFIT: &str = "the repair of a replica from the live ones needs that";
 pub(crate) struct Storage {
     journaled: BTreeSet<PathBuf>,
     others: BTreeSet<PathBuf>,
-    /// Whether it has a database that compacts its files in the background.
+    /// Whether the app has a database that compacts its files in the background.
     pub(crate) is_compacted: bool,
 }
 
-/// The advice.
+/// Whether the app was shown to be crash-safe, and the reason for the report.
 pub(crate) struct CrashSafety {
     pub(crate) is_shown: bool,
     pub(crate) reason: String,
@@ -59,7 +60,8 @@ impl Storage {
         self.journaled.is_empty() && self.others.is_empty()
     }
 
-    /// Whether a kill would decide the matter, or check what the user has declared.
+    /// Returns true if the app should be killed, either to decide the recommendation or to check
+    /// the user's `--crash-safe`.
     pub(crate) fn needs_kill(&self, settings: &Settings, point: &PointEffects) -> bool {
         let reads = settings.exchanges.iter().filter(|it| settings.is_read(it));
         let has_both = (1..settings.exchanges.len()).contains(&reads.count());
@@ -110,7 +112,7 @@ impl CrashSafety {
 pub(crate) fn is_in_wal_mode(copy: &ProjectCopy, name: &Path) -> bool {
     let (root, inside) = locate(copy, name);
     let start = database(&root, inside).map(|it| files::read_start(&root.join(it), 20));
-    // The page size lies between the header and the two versions of the format.
+    // Bytes 18 and 19 are the format's write and read versions, which are 2 in WAL mode.
     matches!(start, Some(Ok(bytes)) if bytes.get(18..20) == Some(&[2, 2]))
 }
 

@@ -1,4 +1,5 @@
-//! Why a file differs between two stopped instances.
+//! Finds the files that differ between two stopped instances, and the causes that the doctor
+//! recognizes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -17,10 +18,10 @@ use crate::host::project::{ProjectCopy, digest_of};
 /// A longer file is not compared for its order.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// The files whose difference has a known form.
+/// The cause of each differing file that has a known one.
 pub(crate) type FileCauses = BTreeMap<PathBuf, FileCause>;
 
-/// Explains what it can of the `differing` files, other than logs.
+/// Returns the known causes of the `differing` files, other than logs.
 pub(crate) fn causes(copies: &[ProjectCopy; 2], differing: &[PathBuf]) -> FileCauses {
     let data = differing.iter().filter(|it| !is_log(&copies[0], it));
     data.filter_map(|it| Some((it.clone(), cause(copies, it)?)))
@@ -50,7 +51,8 @@ pub(crate) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -
     differing_in(copies, written, |path| digest_of(path).ok())
 }
 
-/// The same, with the modification times that the library has set, which a snapshot keeps.
+/// Like [`differing`], but also compares the modification times that the preloaded library has set,
+/// because a snapshot keeps them.
 pub(crate) fn differing_in_snapshots(
     copies: &[ProjectCopy; 2],
     written: BTreeSet<PathBuf>,

@@ -1,4 +1,5 @@
-//! Whether the service can prune its history, and what it costs if it cannot.
+//! Recommends a value for `--history`: `bounded` if the service can prune its history, and
+//! otherwise `keep`.
 
 use super::restart_point::PointEffects;
 use super::snapshots::{POINTS, Snapshots};

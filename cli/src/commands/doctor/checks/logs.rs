@@ -1,6 +1,7 @@
-//! Picks the logs among the files that differ, as patterns for `--state-logs`.
+//! Recognizes logs among the app's files, and builds their patterns for `--state-logs`.
 //!
-//! A log is in no snapshot, so a new replica does not get it. Only what is evidently one counts.
+//! A log is left out of snapshots, so a new replica does not get it. A file therefore counts only
+//! if it is evidently a log.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -37,8 +38,8 @@ fn sample(path: &Path) -> Option<Vec<u8>> {
     files::read_start(path, SAMPLE_BYTES).ok()
 }
 
-/// Whether this is an `SQLite` database with a table of logs, and no other but for its migrations.
-/// The schema is stored as text, so all of it is seen in a file that is read to its end.
+/// Returns true for an `SQLite` database whose only table, apart from its migrations, is one of
+/// logs. The schema is stored as text, so reading the whole file shows all tables.
 fn holds_only_logs(path: &Path) -> bool {
     let mut bytes = Vec::new();
     for file in [path.to_owned(), format!("{}-wal", path.display()).into()] {

@@ -1,4 +1,4 @@
-//! The other services to which the instances have connected.
+//! Lists the other services to which the instances have connected, or tried to.
 
 use byzantine_determinism::Connections;
 

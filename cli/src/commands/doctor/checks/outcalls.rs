@@ -1,6 +1,6 @@
-//! The outcalls of the instances: which requests make them, and which a service could not send.
+//! Finds the requests that make outcalls, and the outcalls that a service could not send.
 //!
-//! Each gets a 504, as it does without a relay, so nothing reaches an upstream.
+//! The outcalls come from the [log](crate::commands::doctor::run::outcall_log) of all instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ const LIST_PATH: &str = "add the path, or one above it, to spec.outbound.paths; 
 pub(crate) struct Caller {
     pub(crate) request: String,
     pub(crate) upstreams: BTreeSet<String>,
-    /// Whether `spec.outbound.paths` covers it.
+    /// Whether `spec.outbound.paths` covers the request.
     listed: bool,
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn problems(settings: &Settings) -> Vec<Problem> {
 }
 
 fn is_listed(outbound: &Outbound, exchange: &Exchange) -> bool {
-    // The relay's key has no part in this.
+    // The relay's key does not affect which paths are listed, so any key will do.
     let agreed = outbound.agreed(SecretKey::from_seed(&[0; 32]).public_key());
     let agreed = agreed.ok().flatten();
     agreed.is_some_and(|it| it.is_calling(&exchange.method, &exchange.target))

@@ -1,4 +1,5 @@
-//! The paths outside the project that a command names.
+//! Watches the paths outside the project that the app's command names, for the warnings
+//! `shared-file` and `outside-file`.
 //!
 //! They are compared before and after each instance's requests. That finds files which only one
 //! instance writes, and those that a static binary opens briefly.
@@ -11,13 +12,13 @@ use crate::commands::doctor::run::listing::Listing;
 /// Kernel interfaces, which hold no state of the app.
 const IGNORED: [&str; 3] = ["/proc", "/sys", "/dev"];
 
-/// Files and directories that no view makes private. They need not exist yet.
+/// Files and directories that all instances share. They need not exist yet.
 pub(crate) struct Outside(BTreeSet<PathBuf>);
 
 impl Outside {
-    /// Finds paths in arguments such as `/srv/data`, `--db=sqlite:////srv/db` or a shell script.
-    /// The paths that `words` name. A path that contains the project or the doctor's `own`
-    /// directory is too general to watch.
+    /// Finds the paths in `words`, such as `/srv/data`, `--db=sqlite:////srv/db` or those in a
+    /// shell script. A path that overlaps the project or the doctor's `own` directory is not
+    /// watched.
     pub(crate) fn named_in(words: &[String], project: Option<&Path>, own: &Path) -> Self {
         let is_separator = |letter: char| letter.is_whitespace() || "=:,;'\"<>".contains(letter);
         let parts = words.iter().flat_map(|word| {

@@ -1,4 +1,5 @@
-//! Why the preloaded library did not see an app's requests.
+//! Finds out why the preloaded library did not see an app's requests, for the warnings
+//! `static-binary`, `library-bypassed` and `library-not-loaded`.
 //!
 //! The command may be a script or a launcher, so this looks at the process that listens.
 
@@ -12,11 +13,12 @@ use crate::host::app::{launcher, listeners};
 /// Why a program has its own clock and random numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Unreached {
-    /// With the reason that the launcher cannot serve it; without one, the launcher was not used.
+    /// The program is static. The text says why the launcher cannot serve it; `None` means that the
+    /// launcher was not used.
     Static(PathBuf, Option<String>),
-    /// It is linked dynamically, but was started without the library.
+    /// The program is linked dynamically, but was started without the library.
     NotLoaded(PathBuf),
-    /// It has the library, but makes system calls directly. The reason is as above.
+    /// The program has the library, but makes system calls directly. The text is as for `Static`.
     Bypassed(PathBuf, Option<String>),
     /// The listening process cannot be inspected, as with a server in a container.
     Unknown,
@@ -33,7 +35,8 @@ impl Unreached {
         let Some((program, is_static, mapped)) = inspected else {
             return Some(Self::Unknown);
         };
-        // The launcher does not see a static program read, unless it is written in Go.
+        // The launcher sees the reads only of Go programs. Another static program that maps the
+        // page is served by it nonetheless.
         let has_page = mapped.lines().any(|line| line.ends_with("/page"));
         if is_static && has_page {
             return None;

@@ -1,6 +1,8 @@
-//! Finds generators of random numbers that bypass the preloaded library in an app's code.
+//! The warning `random-source`: finds generators of random numbers in the app's code that bypass
+//! the preloaded library.
 //!
-//! That a program has one does not show that it uses it, so these only explain a difference.
+//! A program may contain such a generator without using it, so one is reported only to explain a
+//! difference.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +14,7 @@ use memchr::memmem;
 /// Larger files are not read.
 pub(crate) const MAX_BYTES: u64 = 512 << 20;
 
-/// The names of files whose generators the library replaces begin with one of these.
+/// The name prefixes of the files whose generators the preloaded library replaces.
 const REPLACED: [&str; 4] = ["libcrypto.so", "libstdc++.so", "libnode", "node"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +34,7 @@ const MARKS: [(&str, Generator); 4] = [
 ];
 
 impl Generator {
-    /// What the file has, and what to do about it.
+    /// Describes the generator, and gives the advice for it.
     pub(crate) const fn explain(self) -> (&'static str, &'static str) {
         match self {
             Self::Processor => (
@@ -61,7 +63,7 @@ impl Generator {
 pub(crate) struct Code(BTreeMap<PathBuf, Vec<Range<usize>>>);
 
 impl Code {
-    /// Takes the directory of a process in `/proc`.
+    /// Reads the mappings of the process whose directory in `/proc` is `process`.
     pub(crate) fn of(process: &Path) -> Self {
         let mut files = BTreeMap::<_, Vec<_>>::new();
         let table = fs::read_to_string(process.join("maps")).unwrap_or_default();
@@ -71,12 +73,12 @@ impl Code {
         Self(files)
     }
 
-    /// Reads all the files.
+    /// Reads each mapped file, and returns those that contain a generator.
     pub(crate) fn generators(&self) -> Vec<(&Path, Generator)> {
         let found = self.0.iter().filter_map(|(path, code)| {
             let name = path.file_name()?.to_string_lossy();
             let is_replaced = REPLACED.iter().any(|it| name.starts_with(it));
-            // Ruby's extensions only call that function.
+            // Ruby's extensions name `rb_random_real` only to call it.
             let is_possible = |it: &Generator| *it != Generator::Ruby || name.contains("ruby");
             let is_read = !is_replaced && fs::metadata(path).ok()?.len() <= MAX_BYTES;
             let bytes = is_read.then(|| fs::read(path))?.ok()?;
@@ -112,7 +114,8 @@ fn generator(file: &[u8], code: &[Range<usize>]) -> Option<Generator> {
     }
 }
 
-/// Both instructions report a failure in the carry flag, so a test of that follows them.
+/// Returns true if x86-64 code seems to contain `RDRAND` or `RDSEED`. Both report a failure in the
+/// carry flag, so a test of that flag follows them.
 fn asks_processor(code: &[u8]) -> bool {
     let tests_carry = |it: &[u8]| {
         matches!(
@@ -121,7 +124,7 @@ fn asks_processor(code: &[u8]) -> bool {
         )
     };
     memmem::find_iter(code, b"\x0f\xc7").any(|at| match &code[at + 2..] {
-        // With 0xff, these bytes are usually part of a negative distance.
+        // Followed by 0xff, these bytes are usually part of a negative displacement.
         [0xf0..=0xfe, rest @ ..] if rest.first() != Some(&0xff) => {
             rest.windows(2).take(8).any(tests_carry)
         }

@@ -1,4 +1,4 @@
-//! Whether an app may have readers, and the options that ask for them.
+//! Step 7: decides whether an app may have readers.
 //!
 //! A stale response of a reader is certified, so the absence of a difference is not enough: a write
 //! must have changed a response, and the readers must have followed.
@@ -20,13 +20,13 @@ const ADD_EVIDENCE: &str = "add a write and a GET that shows its result, with --
 #[derive(Clone, Default)]
 pub(crate) struct ReaderTest {
     pub(crate) is_asked: bool,
-    /// At most one for each request.
+    /// The problems, at most one for each request.
     pub(crate) problems: Vec<Problem>,
     /// The requests that readers served.
     pub(crate) reads: BTreeSet<String>,
     /// The reads whose responses changed with a write, in an old reader as in a new one.
     pub(crate) followed: BTreeSet<String>,
-    /// Whether nothing would block their connections.
+    /// Whether nothing would block the readers' connections.
     pub(crate) is_unwatched: bool,
     /// Why a test that the user did not ask for was not completed.
     pub(crate) obstacle: Option<String>,
@@ -50,7 +50,7 @@ impl ReaderTest {
         self.problems.is_empty() && !self.followed.is_empty()
     }
 
-    /// What keeps a user who asked for readers from a recommendation.
+    /// The problems for a user who gave `--readers`. A lack of evidence is one.
     pub(crate) fn problems(test: Option<&Self>, first: &Exchange) -> Vec<Problem> {
         let (why, advice) = match test {
             None => ("no restart point has succeeded", "see the warnings"),

@@ -1,4 +1,4 @@
-//! Requests by POST whose responses differ only sometimes, which a read path can excuse.
+//! Finds reads by POST whose responses differ only sometimes, which `--read-path` can excuse.
 
 use byzantine_config::ReadPaths;
 
@@ -9,13 +9,14 @@ use crate::commands::doctor::run::rounds::Rounds;
 use crate::commands::doctor::run::settings::Settings;
 use crate::local::exchange::Exchange;
 
-/// The pattern that would declare a request, if it is evidently a read.
+/// The `--read-path` pattern for a request, if it is evidently a read.
 pub(crate) fn pattern(exchange: &Exchange) -> Option<String> {
     ReadPaths::suggestion(&exchange.method, &exchange.target, exchange.content())
 }
 
-/// The requests that could be declared, and that always got 200 but not always the same response.
-/// Where the two instances never agree, clients would get no response at all.
+/// Returns the requests that are or could be declared as reads, and that always got 200 but not
+/// always the same response. A request on which the two instances never agree is left out, because
+/// clients would always get a 502.
 pub(crate) fn unsteady<'a>(
     settings: &'a Settings,
     [first, second]: &[Rounds; 2],

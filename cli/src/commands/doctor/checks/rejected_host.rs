@@ -1,4 +1,4 @@
-//! Recognises an app that rejects the `Host` of its requests.
+//! The problem `rejected-host`: recognizes an app that rejects the `Host` of its requests.
 
 use std::fmt;
 
@@ -81,7 +81,8 @@ pub(crate) async fn rejection(
     }))
 }
 
-/// The first response, if all have one status that apps use for a wrong host.
+/// Returns the first response if all have the same status, and apps use that status for a wrong
+/// host.
 fn constant_refusal<'a>(outcomes: &[&'a Outcome]) -> Option<&'a Response> {
     let first = outcomes.first()?.response()?;
     let is_constant = outcomes.iter().all(|other| has_status(other, first.status));
@@ -92,7 +93,8 @@ fn has_status(outcome: &Outcome, status: StatusCode) -> bool {
     outcome.response().map(|response| response.status) == Some(status)
 }
 
-/// A common host that gets another status, while the usual one still gets `refusal` afterwards.
+/// Returns a common host that gets another status, if the usual host still gets `refusal`
+/// afterwards.
 async fn accepted_host(
     instance: &mut Instance<'_>,
     exchange: &Exchange,

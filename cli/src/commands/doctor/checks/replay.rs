@@ -1,4 +1,6 @@
-//! Step 3: restarts an instance and replays the requests.
+//! Step 3: restarts an instance on reset files, and sends it the same requests again.
+//!
+//! An app that is never replayed is instead restarted before the last round, and keeps its files.
 
 use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::rounds::{Pace, Rounds};

@@ -1,8 +1,9 @@
-//! Finds what an app loses at a restart point.
+//! Step 5: finds what an app loses at a restart point.
 //!
-//! The app starts there with new random numbers, and without those that it had drawn in advance. So
-//! some responses change although nothing is lost. Trials with yet other numbers show which: what is
-//! lost is missing in all of them. Nor is it a loss if one of the [counters](super::counters) starts again.
+//! After a restart point the app has new random numbers, and lacks those that it had drawn in
+//! advance. So some responses change although nothing is lost. Further trials with other random
+//! numbers tell the two apart: lost state is missing in all of them. A [counter](super::counters)
+//! that starts again is not a loss either.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,7 @@ use crate::local::exchange::Exchange;
 
 const KIND: Kind = Kind::RestartPoint;
 
-/// The name of a header field with a credential has one of these.
+/// A header field is taken for a credential if its name contains one of these words.
 const CREDENTIALS: [&str; 4] = ["auth", "cookie", "session", "token"];
 
 /// The most restart points that are tried within the first round.
@@ -29,15 +30,15 @@ const MAX_LOGINS: usize = 4;
 /// The effects of a restart point.
 #[derive(Default)]
 pub(crate) struct PointEffects {
-    /// How the stop failed; if it did, nothing else is known.
+    /// How the stop failed, if it did. The other fields are then empty.
     pub(crate) failed_stop: Option<String>,
-    /// At most one for each request.
+    /// The lost state, with at most one problem for each request.
     pub(crate) losses: Vec<Problem>,
-    /// The requests whose responses only follow the time of the start, or the random numbers.
+    /// The requests whose responses changed only because of the new start time or random numbers.
     pub(crate) redrawn: Vec<String>,
     /// The counters and times that start again; at most one for each request.
     pub(crate) restarted: Vec<Problem>,
-    /// The sequel of the first trial.
+    /// The outcomes of the first trial's sequel.
     outcomes: Vec<Outcome>,
 }
 
@@ -52,15 +53,15 @@ impl PointEffects {
         }
     }
 
-    /// Whether these outcomes of the sequel are those after a clean stop.
+    /// Returns true if these outcomes of the sequel equal those after a clean stop.
     pub(crate) fn is_repeated_by(&self, settings: &Settings, outcomes: &[Outcome]) -> bool {
         outcomes.len() == self.outcomes.len()
             && changes(settings, KIND, [&self.outcomes, outcomes]).is_empty()
     }
 }
 
-/// `expected` are the outcomes of a trial without an interruption, and `first_round` begins with those
-/// of a new instance.
+/// Tries restart points. `expected` are the outcomes of a trial without an interruption, and
+/// `first_round` begins with the outcomes of a new instance.
 pub(crate) async fn examine(
     settings: &Settings,
     copy: &ProjectCopy,
@@ -102,7 +103,7 @@ pub(crate) async fn examine(
     within_first_round(settings, copy, [expected, first_round], &counters, effects).await
 }
 
-/// Adds the `effects` of the points within the first round, unless they have a loss already.
+/// Tries restart points within the first round and adds to `effects`, until a loss is found.
 async fn within_first_round(
     settings: &Settings,
     copy: &ProjectCopy,
@@ -187,8 +188,9 @@ fn after_logins(exchanges: &[Exchange], redrawn: &[String]) -> Vec<usize> {
     counts.into_iter().take(MAX_LOGINS).collect()
 }
 
-/// The number of requests before the last one, if possible a read, that succeeds only in the first
-/// round. Once a session has expired, the `sequel` has refusals, which show no lost data.
+/// Returns the number of requests before the last one that succeeds only in the first round,
+/// preferring a read. Once a session has expired, the `sequel` gets only refusals, which cannot
+/// show lost data.
 fn before_last_success(
     settings: &Settings,
     first_round: &[Outcome],
@@ -203,8 +205,9 @@ fn before_last_success(
     indexes.max_by_key(|index| settings.is_read(&settings.exchanges[*index]))
 }
 
-/// Compares the rest of the first round without and with a point after `count` requests. A response
-/// that only has other identifiers ends that, because later requests may carry the recorded ones.
+/// Compares the rest of the first round without and with a restart point after `count` requests.
+/// Only the first changed response is judged: if it merely has new identifiers, later requests may
+/// still carry the recorded ones.
 fn first_loss(
     settings: &Settings,
     counters: &Counters,
@@ -235,8 +238,8 @@ fn has_lost_words(before: &[String], after: &[String]) -> bool {
         || pairs.any(|(old, new)| old != new && is_count(old) && is_count(new))
 }
 
-/// Compares the first of the `trials` with what is `expected`. A change counts as a loss unless one of
-/// the others, which have the further variants, or the `counters` explain it.
+/// Compares the first of the `trials` with the `expected` outcomes. A change counts as a loss
+/// unless the `counters` explain it, or a later trial with other random numbers does.
 fn judge(
     settings: &Settings,
     expected: &[Outcome],
@@ -256,8 +259,8 @@ fn judge(
         let has_other_shape =
             before.len() != after.len() && second.map(|it| words(it).len()) == Some(after.len());
         let follows_start = |change: &Problem| drawn.iter().any(|it| it.is_alike(change));
-        // Other numbers in a request also change what it has drawn itself, such as a nonce beside a
-        // lost value. So each word must follow them.
+        // Other random numbers in a request also change what that request draws, such as a nonce
+        // beside a lost value. So every changed word must vary with them.
         let follows_requests = |change: &Problem| {
             third.is_some_and(|third| {
                 let moved = comparison.compare(KIND, exchange, [found, third]);
@@ -286,7 +289,8 @@ fn judge(
     effects
 }
 
-/// Whether each word that a restart point has changed is yet another one with other random numbers.
+/// Returns true if each word that the restart point has changed changes again with other random
+/// numbers.
 fn only_random_words_differ([before, after, other]: [&[String]; 3]) -> bool {
     let mut all = before.iter().zip(after).zip(other);
     [after.len(), other.len()] == [before.len(); 2]

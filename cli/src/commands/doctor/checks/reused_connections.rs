@@ -1,8 +1,8 @@
-//! Whether the calls of a batch may share a connection to the app.
+//! Step 8: decides whether to offer `--connections reuse`.
 //!
-//! No trial sees every handler, so the [server](super::server) must be known to frame responses
-//! itself. The trial then only looks for something against it. It comes last and has an instance and a
-//! time limit of its own, so it changes nothing else that is found.
+//! No trial sees every handler, so the [server] must be known to frame responses itself. The trial
+//! then only looks for evidence against reuse. It runs last, with its own instance and time limit,
+//! so it changes no other finding.
 
 mod server;
 
@@ -50,7 +50,8 @@ impl Default for Reuse {
 }
 
 impl Reuse {
-    /// `pair` has run as the replicas would.
+    /// Runs the trial if the server qualifies. `pair` are the two instances that ran as replicas
+    /// would.
     pub(crate) async fn examine(
         settings: &Settings,
         pair: &Pair,
@@ -134,7 +135,8 @@ fn requests(settings: &Settings) -> impl Iterator<Item = Exchange> {
         .chain([unread, missing()])
 }
 
-/// hyper's client ends it as soon as the server closes it or sends a byte behind a response.
+/// A connection to the app. hyper's client ends it as soon as the server closes it, or sends a byte
+/// after a response.
 struct Connection(SendRequest<Full<Bytes>>);
 
 impl Connection {
@@ -148,7 +150,8 @@ impl Connection {
         Ok(Self(sender))
     }
 
-    /// Fails with what the request did, unless the connection can take another.
+    /// Sends a request. Fails with a description of what happened, unless the connection can take
+    /// another request.
     async fn send(&mut self, request: http::Request<Bytes>) -> Result<(), &'static str> {
         let incomplete = |_| "got no complete response on a shared connection";
         self.0.ready().await.map_err(incomplete)?;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::commands::doctor::run::rounds::{Rounds, SLOW};
 use crate::commands::doctor::run::settings::Settings;
 
-/// The requests, by index, that were slow every time, with their shortest duration. What is slow only
-/// sometimes is more likely a cold start, or a delay on a busy machine.
+/// Returns the index and the shortest duration of each request that was slow every time. A request
+/// that is slow only sometimes more likely met a cold start or a busy machine.
 pub(crate) fn slow_requests(settings: &Settings, all: &[&Rounds]) -> Vec<(usize, Duration)> {
     let count = settings.exchanges.len();
     let slow = (0..count).filter_map(|index| {

@@ -1,4 +1,4 @@
-//! Whether replicas would take equal snapshots after many writes.
+//! Step 6: checks whether replicas would take equal snapshots after many writes.
 //!
 //! A few requests with pauses leave equal files even where background work races with the requests
 //! of a busy service. So two instances get rounds back to back, and are stopped at once.
@@ -18,29 +18,31 @@ use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
 use crate::host::project::ProjectCopy;
 
-/// The second one shows what the app does with the files that it finds at a start.
+/// The number of restart points. The second shows what the app does with the files that it finds at
+/// a start.
 pub(crate) const POINTS: usize = 2;
 
-/// No further round begins before a point after so many requests, or after this time.
+/// The rounds before a restart point end after this many requests, or after this time.
 const REQUESTS: usize = 100;
 const TIME: Duration = Duration::from_secs(10);
 
 /// What the trial has shown.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
-    /// The restart points at which only logs differed.
+    /// The number of restart points at which only logs differed.
     pub(crate) equal: usize,
-    /// The writes that succeeded, with the status of their first round.
+    /// The number of writes that succeeded with the same status as in their first round.
     pub(crate) writes: usize,
-    /// The status of that round, by index of the write.
+    /// The status of each write in its first round, by index.
     first_statuses: BTreeMap<usize, u16>,
-    /// The writes that succeeded in it and then got another status, with both.
+    /// The writes that succeeded in their first round and later got another status, with both
+    /// statuses.
     pub(crate) unrepeated: BTreeMap<usize, [u16; 2]>,
     pub(crate) differing: BTreeSet<PathBuf>,
     pub(crate) causes: FileCauses,
-    /// The patterns that cover the logs among those files.
+    /// The `--state-logs` patterns for the logs among the differing files.
     pub(crate) logs: BTreeSet<String>,
-    /// Whether these leave any.
+    /// Whether a file other than those logs differs.
     pub(crate) has_differing_data: bool,
 }
 
@@ -76,7 +78,8 @@ impl Snapshots {
             let mut differing = differing_in_snapshots(copies, &ours | &theirs);
             self.causes
                 .extend(differing_files::causes(copies, &differing));
-            // Replicas agree on a time for such a file.
+            // A file that differs only in its modification time does not count, because replicas
+            // agree on a time for it.
             differing.retain(|it| self.causes.get(it) != Some(&FileCause::FileTime));
             self.logs.extend(log_patterns(&copies[0], &[], &differing));
             let is_log = |name: &PathBuf| is_covered(&copies[0], name, &self.logs);
@@ -90,7 +93,7 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Returns whether both still serve.
+    /// Sends rounds to both instances, and returns true if both still serve.
     async fn send(
         &mut self,
         first: &mut Instance<'_>,
@@ -115,7 +118,8 @@ impl Snapshots {
         Ok(true)
     }
 
-    /// A refusal need not be an error: a form that redirects on success comes back with 200.
+    /// Counts a write only if it has the status of its first success. A refusal need not be an
+    /// error: a form that redirects on success is shown again with 200.
     fn count_write(&mut self, index: usize, status: u16) {
         match *self.first_statuses.entry(index).or_insert(status) {
             400.. => {}
@@ -137,7 +141,8 @@ async fn start<'a>(
     Instance::start_at(settings, copy, ordinal, Variant::Usual).await
 }
 
-/// The files that it has written since its start; `None` if the stop failed.
+/// Stops an instance at a restart point. Returns the files that it has written since its start, or
+/// `None` if the stop failed.
 async fn stop(instance: Instance<'_>, copy: &ProjectCopy) -> Option<BTreeSet<PathBuf>> {
     let (before, mut written) = (listing(copy), BTreeSet::from_iter(instance.written()));
     let failure = instance.terminate().await;

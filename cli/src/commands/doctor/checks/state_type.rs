@@ -1,7 +1,7 @@
-//! Chooses the state type for a user who gave none.
+//! Recommends a state type if the user gave no `--state`.
 //!
-//! `Memory` is right for every app that passes the replay. `Directory` loses what the files lack, so
-//! it is chosen only on evidence.
+//! `Memory` is right for every app that passes the replay. `Directory` loses any state that is not
+//! in the app's files, so it is chosen only if a restart point lost nothing.
 
 use clap::ValueEnum as _;
 
@@ -10,7 +10,7 @@ use super::two_instances::Pair;
 use crate::commands::doctor::run::settings::Settings;
 use crate::host::app::options::StateOption;
 
-/// A state type, and why it is the one.
+/// A state type, and the reason for it.
 pub(crate) struct StateChoice {
     pub(crate) state: StateOption,
     pub(crate) reason: &'static str,

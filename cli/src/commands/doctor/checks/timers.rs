@@ -17,7 +17,8 @@ pub(crate) struct IdlePeriod {
     pub(crate) written: Vec<PathBuf>,
 }
 
-/// `expected` are the outcomes of a trial without an interruption.
+/// Leaves an instance idle between two rounds. `expected` are the outcomes of a trial without an
+/// interruption.
 pub(crate) async fn examine(
     settings: &Settings,
     copy: &ProjectCopy,

@@ -1,4 +1,5 @@
-//! Runs two instances side by side, in different directories, as two replicas would run.
+//! Steps 1 and 2: runs two instances side by side, in different directories, as two replicas would
+//! run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -34,31 +35,31 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 /// What two instances did side by side.
 #[derive(Default)]
 pub(crate) struct Pair {
-    /// Empty if the instances could not be run.
+    /// The rounds of each instance; empty if the instances could not be run.
     pub(crate) rounds: [Rounds; 2],
     /// Files outside the private directories that both wrote to.
     pub(crate) shared: BTreeSet<PathBuf>,
     /// Files that changed under the outside paths that the command names.
     pub(crate) left_outside: Vec<PathBuf>,
-    /// Files that the first wrote in its private directory.
+    /// Files that the first instance wrote in its private directory.
     pub(crate) written: Vec<PathBuf>,
-    /// The files other than logs that they wrote, perhaps only as they stopped.
+    /// The files other than logs that the instances wrote, including as they stopped.
     pub(crate) storage: Storage,
     /// Written files whose content differs between the two.
     pub(crate) differing: Vec<PathBuf>,
     pub(crate) causes: FileCauses,
-    /// The patterns that cover the logs among them.
+    /// The `--state-logs` patterns for the logs among the differing files.
     pub(crate) logs: BTreeSet<String>,
-    /// Whether these leave any.
+    /// Whether a file other than those logs differs.
     pub(crate) has_differing_data: bool,
-    /// By index of the request.
+    /// The rejections of the host, by the index of the request.
     pub(crate) rejections: BTreeMap<usize, Rejection>,
     pub(crate) unreached: Option<Unreached>,
-    /// Whether one of them has shown several worker processes.
+    /// Whether either instance had several worker processes.
     pub(crate) has_workers: bool,
-    /// Set if that outlasted the first one's series.
+    /// A warm-up that lasted longer than the first instance's rounds.
     pub(crate) warm_up: Option<WarmUp>,
-    /// What the first one's listening process has executed.
+    /// The machine code that the first instance's listening process has mapped.
     pub(crate) code: Code,
     /// That process's executable.
     pub(crate) program: Option<File>,
@@ -99,7 +100,7 @@ impl Pair {
             tokio::time::sleep(LAG).await;
             by_first = outside.listing().changed_since(&before);
             let started = Instance::start(settings, determinism, 1, &copies[1]).await?;
-            // Replicas are probed at different times, so only one of these is.
+            // Replicas get health checks at different times, so only the second instance gets them.
             Rounds::run(second.insert(started), pace, true).await
         };
         let both = Box::pin(async { tokio::join!(ahead, behind) });

@@ -22,7 +22,8 @@ pub(crate) async fn examine(
     expected: &[Outcome],
 ) -> Result<Vec<Problem>, CliError> {
     let (instance, mut found) = (begin(settings, copy).await?, Vec::<Problem>::new());
-    // What the last ordered request still draws is not theirs.
+    // Waits first, so that random numbers that the last ordered request still draws are not blamed
+    // on an unordered one.
     instance.watch().await;
     let unordered = settings.exchanges.iter();
     for exchange in unordered.filter(|it| settings.is_unordered(it)) {

@@ -1,7 +1,8 @@
-//! Recognises an app that listens before it can serve.
+//! The problem `warm-up`: recognizes an app that listens before it can serve.
 //!
-//! A replica would give it requests meanwhile, and no replay would get the same errors. An error that
-//! ends because of a request, as that of a sealed store does, is the same in every run.
+//! A replica would send requests during the warm-up, and no replay would get the same errors. An
+//! error that a request ends, such as that of a sealed store, is the same in every run and is no
+//! warm-up.
 
 use std::time::Duration;
 
@@ -13,14 +14,14 @@ use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::rounds::Rounds;
 use crate::error::CliError;
 
-/// How long an error is watched that has outlasted a series, and how often.
+/// How long, and how often, a request is repeated if its error has lasted through all rounds.
 const LIMIT: Duration = Duration::from_secs(10);
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// The index of a request that got an error too early, and that error.
 pub(crate) type WarmUp = (usize, u16);
 
-/// What a server, or the proxy in front of it, says while it starts.
+/// Returns the status if a server, or a proxy in front of it, gives it while starting.
 fn early_status(status: Option<u16>) -> Option<u16> {
     status.filter(|it| matches!(it, 502 | 503))
 }
@@ -40,7 +41,8 @@ pub(crate) fn between(count: usize, runs: [&[Option<u16>]; 2]) -> Option<WarmUp>
         })
 }
 
-/// Repeats the first request if it got only such errors, to see whether they end by themselves.
+/// If the first request got only 502 or 503, repeats it to see whether those errors end by
+/// themselves.
 pub(crate) async fn outlast(
     instance: &mut Instance<'_>,
     rounds: &Rounds,
@@ -48,7 +50,8 @@ pub(crate) async fn outlast(
     let exchanges = &instance.settings().exchanges;
     let rounds = rounds.of(0, exchanges.len());
     let errors: Option<Vec<_>> = rounds.map(|it| early_status(it.status())).collect();
-    // The doctor's own 504 explains such an error, and more writes would change the instance's files.
+    // If the request makes an outcall, the doctor's 504 explains its error, and more writes would
+    // change the instance's files.
     let (callers, first) = (
         outcalls::callers(instance.settings()),
         exchanges[0].to_string(),

@@ -1,4 +1,5 @@
-//! The manifest's fields for the flags that a report names.
+//! The table `fields` of the report, which gives the manifest's field for each flag that the report
+//! names.
 
 use crate::local::settings::SETTINGS;
 

@@ -1,4 +1,4 @@
-//! The frame of a recommended manifest, and its text.
+//! Builds the recommended manifest, and formats it as YAML.
 
 use byzantine_resource::{API_VERSION, Application, Determinism, KIND};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ const COMMENTS: [(&str, &str); 2] = [
     ),
 ];
 
-/// The least that `byz run` accepts.
+/// The smallest manifest that `byz run` accepts.
 pub(super) fn local() -> Value {
     json!({
         "apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "app"},
@@ -26,7 +26,7 @@ pub(super) fn local() -> Value {
     })
 }
 
-/// That, with what a pod needs to run the command `words`.
+/// The manifest of [`local`], with what a pod needs to run the command `words`.
 pub(super) fn for_pods(words: &[String], state: StateOption, determinism: Determinism) -> Value {
     let mut manifest = local();
     let app = &mut manifest["spec"]["app"];
@@ -34,7 +34,7 @@ pub(super) fn for_pods(words: &[String], state: StateOption, determinism: Determ
     if state == StateOption::Directory {
         app["state"]["path"] = json!(DATA);
     } else if determinism == Determinism::Provided {
-        // The doctor has used it too, and Go programs need it.
+        // The doctor ran the app with the launcher, and Go programs need it.
         app["launcher"] = json!(true);
     }
     manifest
@@ -69,7 +69,7 @@ pub(super) fn check(text: &str) -> Result<(), String> {
     read.map(drop).map_err(|error| error.to_string())
 }
 
-/// Objects in block style, and all other values as JSON.
+/// Formats objects in block style, and all other values as JSON.
 pub(super) fn yaml(manifest: &Value) -> String {
     printable(block(manifest, "").join("\n") + "\n")
 }

@@ -29,7 +29,8 @@ const UNREADY: &str = "no replica would be ready, because the health check fails
 /// A field of the manifest, and its value.
 type Field = (&'static str, Value);
 
-/// All that the service needs besides its defaults: what the doctor found, and what it was given.
+/// The fields that differ from the defaults: those that the doctor recommends, and those that the
+/// user gave.
 fn service_settings(
     arguments: &DoctorArguments,
     settings: &Settings,
@@ -49,7 +50,7 @@ fn service_settings(
     if settings.timing.agreed_timing {
         all.push(("spec.app.agreedTiming", json!(true)));
     }
-    // Only the user can accept its risk.
+    // Reuse has a risk that only the user can accept, so it is set only if the user gave it.
     if settings.is_reuse_declared && report.reuse.is_advised() {
         all.push(("spec.app.connections", json!("Reuse")));
     }
@@ -92,7 +93,8 @@ fn service_settings(
 }
 
 impl Recommendation {
-    /// `None` if a problem must be fixed first. Many clients do without an event stream.
+    /// Returns `None` if a problem must be fixed first. An event stream does not count, because
+    /// many clients work without one.
     pub(crate) fn new(
         arguments: &DoctorArguments,
         settings: &Settings,
@@ -174,7 +176,8 @@ fn options(fields: &[Field]) -> Option<Vec<String>> {
     Some(words)
 }
 
-/// If a setting has no flag, all of them are piped in as the manifest `local`.
+/// Builds the `byz run` command. If a setting has no flag, the command pipes in the manifest
+/// `local` instead.
 fn command(arguments: &DoctorArguments, fields: &[Field], local: &Value) -> String {
     let (start, mut words) = if let Some(words) = options(fields) {
         ("byz run".to_owned(), words)

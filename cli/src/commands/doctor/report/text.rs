@@ -1,4 +1,4 @@
-//! A diagnosis as text on one screen, or as JSON.
+//! The report as text that fits on one screen.
 
 use byzantine_resource::Determinism;
 
@@ -74,7 +74,7 @@ pub(crate) fn render(
     crate::output::lines(&lines, "\n")
 }
 
-/// Nothing for an app without upstreams.
+/// The `outcalls` lines, which only an app with upstreams has.
 fn outcalls(settings: &Settings, report: &Report) -> Vec<String> {
     if settings.outbound.upstreams.is_empty() {
         return Vec::new();
@@ -178,7 +178,8 @@ fn recommendation(recommended: &Recommendation) -> Vec<String> {
     lines
 }
 
-/// The state type, and what speaks against `Directory` if that was tried in vain.
+/// The lines about the state type, crash safety, history and readers. If `Directory` was tried and
+/// rejected, they say why.
 fn state(report: &Report) -> Vec<String> {
     let choice = &report.choice;
     let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
@@ -230,7 +231,7 @@ fn differing_files(report: &Report) -> Vec<String> {
     lines
 }
 
-/// A recording has too many to name; the statuses show each.
+/// Names up to three requests, and otherwise counts them. The `status` lines name each one.
 fn summary(requests: &[&str]) -> String {
     match requests.len() {
         ..=3 => requests.join(", "),
@@ -238,7 +239,7 @@ fn summary(requests: &[&str]) -> String {
     }
 }
 
-/// `200`, or `201, then 409`.
+/// Summarizes the statuses of all rounds, as in `200` or `201, then 409`.
 fn status(rounds: &[String]) -> String {
     let mut changes = rounds.to_vec();
     changes.dedup();
@@ -248,7 +249,7 @@ fn status(rounds: &[String]) -> String {
     changes.join(", then ")
 }
 
-/// `equal`, or each place once, with the request that showed it.
+/// Returns `equal`, or each differing place with the request that showed it.
 fn places(found: &[Problem]) -> String {
     let differences = found.iter().filter(|problem| problem.is_difference());
     let places: Vec<_> = differences.map(Problem::place).collect();
@@ -259,7 +260,7 @@ fn places(found: &[Problem]) -> String {
     }
 }
 
-/// Messages by their advice, which stands for their cause.
+/// Lists messages grouped by their advice, since equal advice implies a common cause.
 fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
     let mut lines = Vec::from_iter((!items.is_empty()).then(|| title.to_owned()));
     let mut rest: Vec<_> = items.iter().collect();

@@ -1,7 +1,8 @@
-//! The traffic that every service gets sooner or later, and that no user thinks of naming.
+//! The requests that the doctor adds in step 2, because every service gets them sooner or later.
 //!
-//! It follows the rounds: errors, a HEAD, and then all requests from concurrent clients. Replicas put
-//! those into one batch, so the app gets them without a pause and at one agreed time.
+//! They follow the rounds: errors, a HEAD, and then all of the user's requests from concurrent
+//! clients. Replicas put concurrent requests into one batch, so the app gets them without a pause
+//! and at one agreed time.
 
 use bytes::Bytes;
 
@@ -14,10 +15,10 @@ use crate::local::exchange::Exchange;
 const CLIENTS: usize = 2;
 const MALFORMED: &str = "{\"";
 
-/// One of the requests.
+/// An added request.
 pub(crate) struct Added {
     pub(crate) exchange: Exchange,
-    /// How a report describes it, unless it is one of the concurrent requests.
+    /// The request's description in the report; `None` for a concurrent request.
     pub(crate) probe: Option<&'static str>,
 }
 
@@ -63,7 +64,7 @@ pub(crate) fn probes(settings: &Settings) -> impl Iterator<Item = Exchange> {
     all.filter_map(|it| it.probe.map(|_| it.exchange))
 }
 
-/// The outcomes end where the instance gets stuck or ends.
+/// Sends the added requests, and stops early if the instance hangs or exits.
 pub(crate) async fn send(instance: &mut Instance<'_>) -> Result<Vec<Outcome>, CliError> {
     let (settings, mut outcomes, mut batch_time) = (instance.settings(), Vec::new(), None);
     for Added { exchange, probe } in requests(settings) {

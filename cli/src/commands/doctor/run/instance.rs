@@ -1,4 +1,4 @@
-//! One running instance of the program, which is called and stopped as the app of a replica is.
+//! One running instance of the app, which is called and stopped as a replica's app is.
 
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
@@ -51,14 +51,14 @@ pub(crate) enum Activity {
     DrewRandomNumbers,
 }
 
-/// What an app finds after a restart point, compared with one that was not interrupted.
+/// The time and random numbers that an instance gets after a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Variant {
-    /// What it would find in a service.
+    /// The same as in a service.
     Usual,
-    /// Another time and other random numbers at its start.
+    /// Another time and other random numbers while the app starts.
     OtherStart,
-    /// Other random numbers in the requests too.
+    /// As `OtherStart`, and other random numbers in the requests too.
     OtherRequests,
     /// The time of the first start, and then a request for a missing page in place of each earlier one.
     /// That restores an uptime or a count of all requests, but no data.
@@ -69,9 +69,9 @@ pub(crate) enum Variant {
 #[derive(Debug, Clone, Copy)]
 enum Purpose<'a> {
     Rounds,
-    /// It may be kept from other services.
+    /// A replay, whose connections to other services may be blocked.
     Replay,
-    /// It can be stopped at a restart point, whatever the state type.
+    /// A trial, which can have a restart point whatever the state type.
     Trial,
     Resuming(RestartPoint),
     Reader(&'a ReaderFiles),
@@ -92,7 +92,7 @@ pub(crate) struct Instance<'a> {
     skipped: u64,
     /// Changes the random numbers of all requests.
     salt: u64,
-    /// The last request that it has responded to.
+    /// The last request that was sent to the app.
     answered: Option<Exchange>,
     _upstream_ports: UpstreamPorts,
 }
@@ -317,8 +317,8 @@ impl<'a> Instance<'a> {
         Ok(outcome)
     }
 
-    /// Makes the next request in the order for a caller that has its own connection, and puts its time
-    /// and randomness into force. `None` if it is left out.
+    /// Builds the next request in the order for a caller that has its own connection, and gives the
+    /// app that request's time and randomness. Returns `None` if the request is omitted.
     pub(crate) fn prepare(
         &mut self,
         exchange: &Exchange,
@@ -398,17 +398,17 @@ impl<'a> Instance<'a> {
         sidecar::page_in(self.copy.directory())
     }
 
-    /// Whether the library has seen several worker processes in it.
+    /// Returns true if the preloaded library has seen several worker processes in the app.
     pub(crate) fn has_workers(&self) -> bool {
         self.solo.page().is_some() && byzantine_determinism::workers::are_several(&self.page_file())
     }
 
-    /// The files in its private directory that it has created, changed or removed.
+    /// The files that the app has created, changed or removed in its private directories.
     pub(crate) fn written(&self) -> Vec<PathBuf> {
         listing(self.copy).changed_since(&self.at_start)
     }
 
-    /// The end of its output; empty if that cannot be read.
+    /// The end of the app's output; empty if that cannot be read.
     pub(crate) fn log(&self) -> String {
         let mut bytes = Vec::new();
         let _ = std::fs::File::open(self.copy.directory().join("app.log")).and_then(|mut file| {
@@ -423,8 +423,8 @@ impl<'a> Instance<'a> {
         self.process.stop().await;
     }
 
-    /// Stops it with the time and randomness of a restart point after request `ordinal`, and returns
-    /// what it has written before or meanwhile.
+    /// Stops the app with the time and randomness of a restart point after request `ordinal`.
+    /// Returns the files that it has written, including those written as it stopped.
     pub(crate) async fn finish(mut self, ordinal: u64) -> Vec<PathBuf> {
         self.note_stray_outcalls();
         let mut written = self.written();
@@ -449,17 +449,17 @@ impl<'a> Instance<'a> {
     /// Ends a `Directory` app as a crash does.
     pub(crate) async fn kill(self) {
         self.process.kill().await;
-        // What this cannot settle shows in the responses after the next start.
+        // A failure to settle the files shows in the responses after the next start.
         self.control.settle_files();
     }
 
-    /// Returns once its page is free for another.
+    /// Kills a reader, and waits until another reader can use its shared page.
     pub(crate) async fn kill_reader(self) {
         self.process.kill().await;
         self.control.wait_for_exit().await;
     }
 
-    /// What the app does during one pause.
+    /// Waits for `--pause`, and returns what the app did meanwhile.
     pub(crate) async fn watch(&self) -> Vec<Activity> {
         sleep(GRACE.min(self.settings.pause)).await;
         let (drawn, files) = (self.drawn(), listing(self.copy));
@@ -469,17 +469,18 @@ impl<'a> Instance<'a> {
         written.map(Activity::Wrote).chain(drew).collect()
     }
 
-    /// How many blocks of agreed random bytes it has drawn since the last request began.
+    /// How many blocks of agreed random bytes the app has drawn since the last request began.
     pub(crate) fn drawn(&self) -> Option<u64> {
         self.solo.page()?.random_blocks().ok()
     }
 
-    /// Notes the outcalls since its last response, or since its start.
+    /// Records the outcalls since the app's last response, or since its start.
     fn note_stray_outcalls(&self) {
         let (settings, outcalls) = (self.settings, self.solo.take_outcalls());
         match &self.answered {
             Some(exchange) => settings.outcalls.after(exchange, &outcalls),
-            // A recording has no request yet, and the examination will see them again.
+            // A new recording has no request to attribute the outcalls to. The later steps see them
+            // again.
             None => {
                 if let Some(first) = settings.exchanges.first() {
                     settings.outcalls.at_start(first, &outcalls);
@@ -499,7 +500,7 @@ impl<'a> Instance<'a> {
         true
     }
 
-    /// Makes a health check, if those of the service would reach the app's handlers.
+    /// Makes an HTTP health check, unless a replica's checks would not reach the app's handlers.
     pub(crate) async fn probe(&self) -> bool {
         let settings = self.settings;
         let uses_http = settings.health.is_some() || settings.determinism == Determinism::Own;

@@ -1,4 +1,4 @@
-//! Which files in a directory have changed between two moments.
+//! Lists the files in a directory, to find those that change between two moments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;

@@ -1,7 +1,7 @@
 //! Ends the processes that have left an instance's process group, such as daemons.
 //!
-//! A guard ends only that group. This process makes itself the parent of every descendant that loses
-//! its own, so all that outlive an instance become its children.
+//! An instance's guard ends only that group. The doctor therefore becomes a subreaper: every
+//! descendant that loses its parent becomes the doctor's child.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ use crate::output;
 const DYING: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Dropping it ends them too.
+/// The orphaned processes of the instances. They are also ended when this value is dropped.
 pub(crate) struct Orphans {
     /// The children of a shell that replaced itself with this program.
     inherited: BTreeSet<Pid>,
@@ -35,7 +35,8 @@ impl Orphans {
         })
     }
 
-    /// Kills them with their descendants. No instance may be running: its guard is a child too.
+    /// Kills the orphans and their descendants. No instance may be running, because its guard is
+    /// also a child of this process.
     pub(crate) fn end(&self) {
         let started = Instant::now();
         loop {
@@ -50,7 +51,7 @@ impl Orphans {
                 ));
             }
             for id in left {
-                // One that cannot be ended is found again.
+                // A process that survives is found again in the next iteration.
                 let _ = kill(id, Signal::SIGKILL);
                 let _ = waitpid(id, Some(WaitPidFlag::WNOHANG));
             }

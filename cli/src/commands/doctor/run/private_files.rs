@@ -23,7 +23,8 @@ pub(crate) fn listing(copy: &ProjectCopy) -> Listing {
     listing
 }
 
-/// The directory that holds a file of [`listing`], and its path there.
+/// Splits a name from [`listing`] into the directory that holds the file, and the file's path in
+/// that directory.
 pub(crate) fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
     match [DATA_PREFIX, HOME_PREFIX].map(|it| name.strip_prefix(it)) {
         [Ok(inside), _] => (copy.data_directory(), inside),

@@ -1,4 +1,4 @@
-//! The time of an examination: its limit, and the step that it is at.
+//! Announces the steps on standard error, with the time so far and the time limit.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::orphans::Orphans;
 use crate::output;
 
-/// The least time between two lines about one step.
+/// The shortest interval between two lines about one step.
 const REMINDER: Duration = Duration::from_secs(10);
 
 pub(crate) struct Progress<'a> {
@@ -30,7 +30,7 @@ impl<'a> Progress<'a> {
         }
     }
 
-    /// Announces a step. What the last one left running must not disturb it.
+    /// Announces a step, after ending the processes that the previous step left running.
     pub(crate) fn next(&self, step: &str) {
         self.orphans.end();
         self.show(step);
@@ -59,7 +59,7 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// `41s of at most 15m`.
+/// Formats the elapsed time and the limit, as in `41s of at most 15m`.
 pub(crate) fn share(elapsed: Duration, limit: Duration) -> String {
     let whole = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
     format!("{} of at most {}", whole(elapsed), whole(limit))

@@ -1,7 +1,7 @@
 //! Serves the user's own client from one instance, and records its requests.
 //!
-//! The instance gets the agreed time and randomness that the later ones will get. They thus make the
-//! same tokens and identifiers, and the recorded requests that use those stay valid.
+//! This instance gets the same agreed time and randomness as the later ones. They all generate the
+//! same tokens and identifiers, so the recorded requests that use those stay valid.
 
 use std::convert::Infallible;
 use std::io::BufRead as _;
@@ -30,7 +30,7 @@ use crate::local::exchange::{Exchange, Recorded};
 use crate::output;
 use crate::output::instant::now_ms;
 
-/// Further clients wait.
+/// The most connections that are served at once. Further clients wait.
 const MAX_CONNECTIONS: usize = 32;
 
 /// How long the last response may take to reach the client.
@@ -52,10 +52,10 @@ const HOP_BY_HOP: [&str; 7] = [
 
 type Reply = Response<Either<Full<Bytes>, Incoming>>;
 
-/// A client's request, and the way back.
+/// A client's request, and the channel for its response.
 type Call = (Request<Bytes>, oneshot::Sender<Reply>);
 
-/// A port that is ready for the client.
+/// The listener to which the user's client connects.
 pub(crate) struct Recorder {
     listener: TcpListener,
     address: String,
@@ -85,7 +85,7 @@ impl Recorder {
         Recording::new(self.address.clone(), present())
     }
 
-    /// Adds to the `recording` until the user ends it or it is full, and saves it.
+    /// Records requests until the user presses Enter or the recording is full, and then saves it.
     pub(crate) async fn record(
         self,
         settings: &Settings,
@@ -170,11 +170,11 @@ fn save(recording: &Recording, file: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Completes at the end of a line of standard input, or of all of it.
+/// Completes when the user presses Enter, or standard input ends.
 fn enter() -> oneshot::Receiver<()> {
     let (sender, receiver) = oneshot::channel();
     std::thread::spawn(move || {
-        // An input that cannot be read has ended too.
+        // A read error counts as the end of the input.
         let _ = std::io::stdin().lock().skip_until(b'\n');
         drop(sender);
     });
@@ -187,7 +187,8 @@ fn size(request: &Request<Bytes>) -> usize {
     request.uri().to_string().len() + fields.sum::<usize>() + request.body().len()
 }
 
-/// A request to an unordered path continues among the `tasks`, beside the ordered ones.
+/// Sends a request to the instance, answers the client and records the request. A request to an
+/// unordered path continues in `tasks`, concurrently with the ordered ones.
 async fn serve(
     instance: &mut Instance<'_>,
     (request, back): Call,
@@ -235,7 +236,7 @@ fn streamed(response: Option<Response<Incoming>>) -> Reply {
     Response::from_parts(head, Either::Right(body))
 }
 
-/// What a gateway would make of it.
+/// Converts an outcome to the response that a gateway would give.
 fn reply(outcome: Outcome, is_head: bool) -> Reply {
     let mut response = match outcome {
         Outcome::Response(response) => response,
@@ -251,7 +252,7 @@ fn reply(outcome: Outcome, is_head: bool) -> Reply {
     if let Some(why) = response.refusal() {
         return refusal(StatusCode::BAD_GATEWAY, &why);
     }
-    // The content is decoded.
+    // The content has already been decoded.
     response.headers.remove(header::CONTENT_ENCODING);
     if !is_head {
         response.headers.remove(header::CONTENT_LENGTH);
@@ -310,7 +311,7 @@ async fn receive(
         Err(error) => return Ok(refusal(StatusCode::BAD_REQUEST, &error.to_string())),
     };
     let (back, reply) = oneshot::channel();
-    // If nobody takes the call, `back` is dropped.
+    // If the recording has ended, `back` is dropped and the client gets a 503.
     let _ = calls.send((Request::from_parts(head, body), back)).await;
     let ended = |_| refusal(StatusCode::SERVICE_UNAVAILABLE, "the recording has ended");
     Ok(reply.await.unwrap_or_else(ended))

@@ -14,7 +14,8 @@ use crate::local::exchange::{Exchange, Recorded};
 
 const FORMAT: &str = "byzantine-recording/2";
 
-/// It has no times: each request came a second after the last.
+/// The first format has no times. Each of its requests gets a time one second after the previous
+/// one.
 const FIRST_FORMAT: &str = "byzantine-recording/1";
 
 /// The latest time in a recording, in milliseconds since 1970.
@@ -43,11 +44,11 @@ pub(crate) struct Recording {
 struct Entry {
     method: String,
     target: String,
-    /// Each character of a value is one byte.
+    /// The header fields. Each character of a value stands for one byte.
     headers: Vec<(String, String)>,
-    /// In base64.
+    /// The body, in base64.
     body: String,
-    /// What the client got; 0 on an unordered path.
+    /// The status that the client got; 0 on an unordered path.
     status: u16,
     /// The agreed time, in milliseconds since 1970.
     time: Option<u64>,
@@ -103,7 +104,7 @@ impl Recording {
         }
     }
 
-    /// Only its owner can read the file, since requests hold credentials.
+    /// Writes the file so that only its owner can read it, because requests hold credentials.
     pub(crate) fn write(&self, path: &Path) -> Result<(), CliError> {
         let text = serde_json::to_vec_pretty(self).expect("strings and numbers always serialize");
         Ok(files::write_private(path, &text)?)

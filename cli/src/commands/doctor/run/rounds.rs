@@ -1,4 +1,4 @@
-//! The requests that every instance gets, and what it did with them.
+//! Sends the rounds of requests to one instance, and records the outcomes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,37 +14,37 @@ use crate::error::CliError;
 /// A request that always takes this long is reported.
 pub(crate) const SLOW: Duration = Duration::from_secs(2);
 
-/// How a series of requests is spaced.
+/// How the requests are spaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
     /// As in a replay, or under load.
     BackToBack,
     /// With a pause after each response, during which the app is watched.
     Paused,
-    /// Back to back, until a request has been slow twice, and without the added traffic.
+    /// Back to back, and without the added requests. It ends once a request has been slow twice.
     Survey,
 }
 
 /// What one instance did with [`ROUNDS`] rounds of all requests.
 #[derive(Debug, Default)]
 pub(crate) struct Rounds {
-    /// In the order sent; shorter if the instance got stuck or ended.
+    /// The outcomes in the order sent. There are fewer if the instance hung or exited.
     pub(crate) outcomes: Vec<Outcome>,
     /// How long each outcome took.
     durations: Vec<Duration>,
-    /// The outcomes of the [traffic] that follows the rounds.
+    /// The outcomes of the [added requests](added_requests), which follow the rounds.
     pub(crate) added: Vec<Outcome>,
-    /// With the index of the request that it followed.
+    /// The work that the app did after a response, with the index of the request.
     pub(crate) late: BTreeSet<(usize, Activity)>,
     /// Whether the health check never passed at the start.
     pub(crate) is_unready: bool,
-    /// How the instance then failed to stop as at a restart point.
+    /// How the instance failed to stop cleanly after the rounds, if it did.
     pub(crate) failed_stop: Option<String>,
 }
 
 impl Rounds {
-    /// Sends all rounds and the added traffic. With `probed`, the app's health is checked between
-    /// the requests.
+    /// Sends all rounds and the added requests. With `probed`, the app's health is checked between
+    /// requests.
     pub(crate) async fn run(
         instance: &mut Instance<'_>,
         pace: Pace,
@@ -55,7 +55,8 @@ impl Rounds {
         Ok(rounds)
     }
 
-    /// Adds so many `round_count` of all requests, and after the last of all the added traffic.
+    /// Sends `round_count` more rounds. After the last of all rounds, also sends the added
+    /// requests.
     pub(crate) async fn extend(
         &mut self,
         instance: &mut Instance<'_>,
@@ -101,7 +102,7 @@ impl Rounds {
         self.outcomes.iter().skip(index).step_by(count)
     }
 
-    /// How long its complete responses took.
+    /// The durations of the complete responses to one of `count` requests.
     pub(crate) fn durations_of(
         &self,
         index: usize,

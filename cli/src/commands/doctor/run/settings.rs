@@ -25,10 +25,10 @@ use crate::local::exchange::{self, Exchange, GATEWAY};
 use crate::local::timing::TimingOption;
 use crate::output::instant::now_ms;
 
-/// Every request is sent so often to each instance: what is random may be equal once.
+/// The number of rounds. One is not enough, because a random value may be equal by chance.
 pub(crate) const ROUNDS: usize = 3;
 
-/// What a service of behavior version 1 sends.
+/// The `Host` that a service of behavior version 1 sends.
 pub(crate) const FIRST_VERSION: &str = "app.default";
 
 /// Long enough for a job that runs every ten seconds. Its first run may count as missed, because the
@@ -36,15 +36,15 @@ pub(crate) const FIRST_VERSION: &str = "app.default";
 const DEFAULT_IDLE: Duration = Duration::from_secs(25);
 const MAX_IDLE: Duration = Duration::from_hours(24);
 
-/// The time for an examination besides its waits, and the most that can be given.
+/// The default time limit without the idle period and the pauses, and the highest limit.
 const DEFAULT_TIME: Duration = Duration::from_mins(15);
 const MAX_TIME: Duration = Duration::from_hours(48);
 
-/// How many series of an examination can have pauses.
+/// How many runs of the rounds can have pauses in one examination.
 const PAUSED_RUNS: usize = 5;
 
-/// How long a health check may fail after the app has begun to listen, and the same once it has never
-/// passed.
+/// How long a health check may fail after the app has begun to listen. The shorter wait applies
+/// once two instances have never passed it.
 const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
 const UNHEALTHY_WAIT: Duration = Duration::from_secs(5);
 
@@ -53,14 +53,15 @@ const UNHEALTHY_WAIT: Duration = Duration::from_secs(5);
 pub(crate) struct Settings {
     pub(crate) template: Template,
     pub(crate) state: StateOption,
-    /// If not, `state` is what is checked, and the diagnosis may choose another.
+    /// Whether the user chose the state type. If not, the app is checked as `state`, and the report
+    /// may recommend another.
     pub(crate) is_state_given: bool,
-    /// Where it was given, for the report.
+    /// Where the state type was given, for the report.
     pub(crate) state_source: &'static str,
-    /// Whether the user has declared that.
+    /// Whether the user has declared the app crash-safe.
     pub(crate) is_crash_safe: bool,
     pub(crate) is_reuse_declared: bool,
-    /// What `byz run` would give the app.
+    /// The source of time and randomness that `byz run` would give the app.
     pub(crate) determinism: Determinism,
     pub(crate) timing: TimingOption,
     /// The recorded requests, those of `--request`, and one for the health path and for each unordered
@@ -85,13 +86,13 @@ pub(crate) struct Settings {
     pub(crate) max_body_bytes: usize,
     pub(crate) fields: HeaderMap,
     pub(crate) pause: Duration,
-    /// Zero if timers are not looked for.
+    /// The idle period; zero skips the check for timers.
     pub(crate) idle: Duration,
     pub(crate) timeout: Duration,
     pub(crate) comparison: Comparison,
     pub(crate) outbound: Outbound,
     pub(crate) outcalls: OutcallLog,
-    /// Those of the manifest.
+    /// The environment variables from the manifest.
     pub(crate) variables: Variables,
 }
 
@@ -101,7 +102,8 @@ impl Settings {
         matches!(self.state, StateOption::Memory | StateOption::Directory)
     }
 
-    /// Whether the replay runs without other services, and the recommendation says so.
+    /// Returns true if the replay cannot connect to other services. The recommended settings then
+    /// block replays too.
     pub(crate) fn blocks_replays(&self) -> bool {
         let can_block = self.replays() && self.determinism == Determinism::Provided;
         can_block && self.outbound.replays == OutboundReplays::Block
@@ -132,7 +134,7 @@ impl Settings {
         self.unordered_paths.iter().any(|it| it == exchange.path())
     }
 
-    /// Why an instance does not get this request as number `ordinal`.
+    /// Returns the reason why this request is not sent as number `ordinal`, if it is omitted.
     pub(crate) fn omits(&self, exchange: &Exchange, ordinal: u64) -> Option<&'static str> {
         if self.is_unordered(exchange) {
             return Some("unordered");
@@ -215,7 +217,8 @@ impl Settings {
     }
 }
 
-/// Where the agreed clock starts, so that the user's tokens and cookies are valid.
+/// The present time in whole seconds. The agreed clock starts there, so that the user's tokens and
+/// cookies are valid.
 pub(crate) fn present() -> u64 {
     now_ms() / 1000 * 1000
 }
@@ -269,7 +272,8 @@ fn unordered_paths(
     Ok(paths)
 }
 
-/// The rules of a service with these options. They also admit the hosts that the doctor tries.
+/// The HTTP rules of a service with these options. They also admit the other hosts that the doctor
+/// tries.
 fn responder(arguments: &DoctorArguments, host: &str) -> Result<Responder, CliError> {
     let default = arguments.host.as_deref().unwrap_or("localhost");
     let listed = [default, host, FIRST_VERSION].map(str::to_ascii_lowercase);
@@ -340,7 +344,8 @@ fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
     Ok(fields)
 }
 
-/// A user who turns off the watch for background work does not want to wait for timers either.
+/// The idle period. Its default is zero with `--pause 0s`, because a user who skips the pauses does
+/// not want to wait for timers either.
 fn idle(arguments: &DoctorArguments) -> Result<Duration, CliError> {
     match arguments.idle {
         None if arguments.pause.is_zero() => Ok(Duration::ZERO),

@@ -1,4 +1,4 @@
-//! What stands in for the sidecar of one instance.
+//! Sets up the part of a sidecar that calls the app, for one instance.
 
 use std::path::{Path, PathBuf};
 
@@ -21,12 +21,12 @@ pub(crate) fn page_in(directory: &Path) -> PathBuf {
     directory.join("page")
 }
 
-/// What the randomness of a request is made with. Recordings depend on the one without `salt`.
+/// The seed of a request's random numbers. Saved recordings depend on the seeds for a `salt` of 0.
 pub(crate) fn seed(ordinal: u64, salt: u64) -> Digest {
     exchange::seed(ordinal + (salt << 48))
 }
 
-/// What provides the agreed time and randomness from `directory`.
+/// The paths of the preloaded library and its shared page, if determinism is provided.
 pub(crate) fn preload(determinism: Determinism, directory: &Path) -> Option<Preload> {
     (determinism == Determinism::Provided).then(|| Preload {
         library: directory.join("libbyzantine.so"),
@@ -35,14 +35,15 @@ pub(crate) fn preload(determinism: Determinism, directory: &Path) -> Option<Prel
     })
 }
 
-/// Lays out in `directory` what an app starts with that will listen on `port`.
+/// Creates in `directory` the files that the app needs at its start, and returns the caller for an
+/// app on `port`.
 pub(crate) fn open(
     settings: &Settings,
     determinism: Determinism,
     (directory, port): (&Path, u16),
     policy: &OutboundPolicy,
 ) -> Result<SoloApp, CliError> {
-    // It guards nothing here, but must be the same for all instances.
+    // The secret protects nothing here, but must be the same for all instances.
     let secret = directory.join("secret");
     files::write_atomically(&secret, Secret::new([0; 32]).to_hex().as_bytes())?;
     renew_instance(&directory.join("instance"))?;
@@ -74,7 +75,8 @@ pub(crate) fn open(
     )?)
 }
 
-/// Only a replay is blocked: the other instances stand for replicas that serve.
+/// The outbound policy of an instance. Only a replay is blocked, because the other instances stand
+/// for replicas that serve.
 pub(crate) fn policy(settings: &Settings, is_replay: bool) -> OutboundPolicy {
     let mut policy = OutboundPolicy::default();
     policy.blocks_replays = is_replay && settings.blocks_replays();

@@ -16,7 +16,7 @@ use crate::local::exchange::Exchange;
 pub(crate) enum Restarted {
     /// The outcomes of the sequel.
     Served(Vec<Outcome>),
-    /// How the stop failed. A service would take no snapshot, and skip the point.
+    /// The app did not stop cleanly. A service would take no snapshot, and skip the restart point.
     FailedStop(String),
     /// Why the app did not start on the files that it had left.
     FailedStart(String),
@@ -49,8 +49,9 @@ pub(crate) async fn with_restart_point(
     )
 }
 
-/// The sequel of an aged instance, and what differs when it then gets each read twice; `None` if it
-/// does not start.
+/// Runs a trial with an [aged](Variant::Aged) instance, and then sends each read twice. Returns the
+/// outcomes of the sequel and the differences between the repeated reads, or `None` if the app
+/// fails.
 pub(crate) async fn with_aging(
     settings: &Settings,
     copy: &ProjectCopy,
@@ -76,7 +77,8 @@ pub(crate) async fn with_aging(
     Ok(is_serving.then_some((outcomes, repeated)))
 }
 
-/// The sequel after a restart point at which the app is killed; `None` if it does not start again.
+/// Kills the app at a restart point, and returns the outcomes of the sequel, or `None` if the app
+/// does not start again.
 pub(crate) async fn with_kill(
     settings: &Settings,
     copy: &ProjectCopy,
@@ -90,7 +92,8 @@ pub(crate) async fn with_kill(
     }
 }
 
-/// A first round that has a restart point after `count` requests. The rest of it is the sequel.
+/// Sends the first round with a restart point after `count` requests. The rest of that round is the
+/// sequel.
 pub(crate) async fn with_point_after(
     settings: &Settings,
     copy: &ProjectCopy,

@@ -1,9 +1,10 @@
-//! Runs an app as a service with readers does.
+//! Runs the app with a main process and readers, as a service would.
 //!
 //! One reader lives through the trial, and serves every read just before and just after each write.
-//! It is then compared with a reader that has just started, which cannot have cached anything. The
-//! main process would not do: it may have the same cache. What no reader can see, such as that
-//! process's memory, shows in a comparison with a run without readers.
+//! Its responses are compared with those of a reader that has just started, and so has cached
+//! nothing. The main process is no reference, because it may have the same cache. State that no
+//! reader can see, such as the main process's memory, shows in a comparison with a run without
+//! readers.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -32,8 +33,8 @@ use crate::output::summary;
 /// A cache may keep only successes, so that only the second write to a place makes it stale.
 const ROUNDS: usize = 2;
 
-/// Without `--readers`: the most writes, each of which costs starts of the app, and the time that the
-/// trial gets even after a short examination.
+/// The limits without `--readers`: the most writes, each of which costs starts of the app, and the
+/// time that the trial gets even after a short examination.
 const UNASKED_WRITES: usize = 4;
 const UNASKED_TIME: Duration = Duration::from_secs(30);
 
@@ -65,7 +66,7 @@ struct Trial<'a> {
     without_readers: WithoutReaders,
     /// The requests that readers serve, each once.
     reads: Vec<&'a Exchange>,
-    /// Of the reader that lives through the trial.
+    /// The files of the reader that lives through the trial.
     old: ReaderFiles,
     test: ReaderTest,
 }
@@ -75,7 +76,8 @@ pub(crate) fn check_support(copy: &ProjectCopy) -> Result<(), CliError> {
     Ok(ReaderFiles::create(copy.directory(), 0)?.check_support()?)
 }
 
-/// A test that the user did not ask for is short, and never fails the examination.
+/// Runs the trial. Without `--readers` it has a short time limit, and its errors do not fail the
+/// examination.
 pub(crate) async fn run(
     settings: &Settings,
     copy: &ProjectCopy,
@@ -153,7 +155,8 @@ impl WithoutReaders {
 }
 
 impl<'a> Trial<'a> {
-    /// A read that writes is reported, and then treated as if it were excluded.
+    /// Chooses the reads that readers serve. A read that writes a file is reported, and then left
+    /// to the main process.
     fn new(
         settings: &'a Settings,
         copy: &'a ProjectCopy,
@@ -252,7 +255,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// `None`, with a finding, if it does not come up.
+    /// Starts a reader. If it does not start, records a problem and returns `None`.
     async fn reader(&mut self, number: usize) -> Result<Option<Instance<'a>>, CliError> {
         let how = match Instance::start_reader(self.settings, self.copy, number).await {
             Ok(reader) if reader.has_been_healthy() => return Ok(Some(reader)),
@@ -321,8 +324,9 @@ impl<'a> Trial<'a> {
         true
     }
 
-    /// Only the first difference counts: the later ones may follow from it. Random values may differ,
-    /// because the main process no longer draws any for reads.
+    /// Reports the first response that differs from the run without readers, since later ones may
+    /// follow from it. Random values may differ, because the main process no longer draws any for
+    /// reads.
     fn compare_with_plain_run(&mut self, outcomes: &[Outcome]) {
         let pairs = self.without_readers.outcomes.iter().zip(outcomes);
         let mut all = self.settings.exchanges.iter().cycle().zip(pairs);
@@ -359,7 +363,7 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// How to leave a read to the main process.
+/// The advice for leaving a read to the main process.
 fn exclusion(read: &Exchange) -> String {
     let mut path = read.path();
     if let Some((start, _)) = path.split_once("{i}") {

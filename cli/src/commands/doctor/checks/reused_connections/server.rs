@@ -1,7 +1,8 @@
 //! Recognizes the HTTP servers that frame their responses themselves.
 //!
-//! A program may contain such a server and listen with another. So it must also refuse malformed
-//! requests in that server's exact words. Other programs never get those requests.
+//! A program may contain such a server and listen with another. So the listener must also refuse
+//! two malformed requests in that server's exact words. A program without such a server never gets
+//! those requests.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -26,7 +27,7 @@ pub(crate) enum Server {
 }
 
 impl Server {
-    /// The one in an executable, which has not been read yet.
+    /// Returns the server that an executable contains. `program` must be positioned at its start.
     pub(crate) fn contained_in(program: &File) -> Option<Self> {
         let mut bytes = Vec::new();
         program.take(MAX_BYTES).read_to_end(&mut bytes).ok()?;
@@ -41,7 +42,8 @@ impl Server {
         }
     }
 
-    /// Whether it is what listens on `port`. It passes none of these requests to a handler.
+    /// Returns true if this server listens on `port`. It refuses the test requests before they
+    /// reach a handler.
     pub(crate) async fn listens_on(self, port: u16) -> bool {
         for (fields, expected) in self.refusals() {
             if refusal(port, &fields).await != Some(expected) {
@@ -51,7 +53,8 @@ impl Server {
         true
     }
 
-    /// Text that a stripped program keeps, and that the library's client alone does not bring.
+    /// Text that identifies the server. A stripped program keeps it, and a program that uses only
+    /// the library's client lacks it.
     const fn mark(self) -> &'static str {
         match self {
             Self::Go => "net/http.(*conn).serve",
@@ -85,7 +88,7 @@ impl Server {
     }
 }
 
-/// All that is sent in response to a request with these fields, without a date.
+/// Returns the whole response to a request with these fields, without its date.
 async fn refusal(port: u16, fields: &str) -> Option<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.ok()?;
     let request = format!("GET /byz-doctor-missing HTTP/1.1\r\nConnection: close\r\n{fields}\r\n");
