@@ -8,6 +8,7 @@ mod attempt;
 mod comparisons;
 mod continuity;
 pub(crate) mod epochs;
+pub(crate) mod error;
 pub(crate) mod explanation;
 mod failure;
 mod following;

@@ -2,6 +2,7 @@
 
 pub(crate) mod byte_size;
 pub(crate) mod configurations;
+pub(crate) mod error;
 pub(crate) mod exchange;
 pub(crate) mod legacy;
 pub(crate) mod manifest;

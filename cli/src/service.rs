@@ -5,6 +5,7 @@ pub(crate) mod admin;
 pub(crate) mod availability;
 pub(crate) mod backup_socket;
 pub(crate) mod data;
+pub(crate) mod error;
 pub(crate) mod last_copies;
 pub(crate) mod local_policy;
 pub(crate) mod membership;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use byzantine_proof::{EpochError, Epochs, MAX_RECONFIGURATION_BYTES, Origin, Policy};
 use http::Uri;
 
+use super::error::ClientError;
 use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input;
 use crate::error::CliError;
@@ -155,10 +156,10 @@ fn load(epochs: &mut Epochs, path: &Path) -> Result<(), CliError> {
         return Ok(());
     }
     let loaded = epochs.load(&crate::files::pasted::paragraphs(&files::read(path)?));
-    loaded.map_err(|source| CliError::Epochs {
+    Ok(loaded.map_err(|source| ClientError::Epochs {
         path: path.to_owned(),
         source,
-    })
+    })?)
 }
 
 /// Each process has a temporary file of its own, since several may write at once.

@@ -18,6 +18,7 @@ use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
 use tower::Service as _;
 
+use super::error::ClientError;
 use crate::error::CliError;
 use connector::Connector;
 pub(crate) use connector::Tunnels;
@@ -106,9 +107,9 @@ impl HttpClient {
             return Ok(Self::new());
         }
         let trusting = tls().with_native_roots();
-        trusting
+        Ok(trusting
             .map(|tls| Self::trusting(tls, None))
-            .map_err(|source| CliError::NoAuthorities { source })
+            .map_err(|source| ClientError::NoAuthorities { source })?)
     }
 
     /// A client that trusts exactly these authorities.
@@ -245,9 +246,9 @@ pub(crate) fn document<T: DeserializeOwned>(response: &Response<Bytes>) -> Optio
 
 /// Reads the URL of a gateway.
 pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
-    let refused = |why: &'static str| CliError::Url {
-        url: text.to_owned(),
-        why,
+    let refused = |why: &'static str| {
+        let url = text.to_owned();
+        CliError::from(ClientError::Url { url, why })
     };
     let sent = text.split('#').next().unwrap_or_default();
     let uri: Uri = sent.parse().map_err(|_| refused("it is not a URL"))?;
@@ -262,9 +263,10 @@ pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
 pub(crate) fn parse_gateway(text: &str) -> Result<Uri, CliError> {
     let url = parse_url(text)?;
     if url.path() != "/" || url.query().is_some() {
-        return Err(CliError::GatewayPath {
+        return Err(ClientError::GatewayPath {
             url: text.to_owned(),
-        });
+        }
+        .into());
     }
     Ok(url)
 }

@@ -6,6 +6,7 @@ use byzantine_proof::SecretKey;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
+use super::error::ClientError;
 use crate::error::CliError;
 use crate::files;
 use crate::files::pasted;
@@ -18,10 +19,12 @@ const BEFORE_SEED: [u8; 16] = [
 
 /// Reads the key in a PEM or DER file.
 pub(crate) fn read(path: &Path) -> Result<SecretKey, CliError> {
-    parse(&files::read(path)?).map_err(|why| CliError::Identity {
-        path: path.to_owned(),
-        why,
-    })
+    Ok(
+        parse(&files::read(path)?).map_err(|why| ClientError::Identity {
+            path: path.to_owned(),
+            why,
+        })?,
+    )
 }
 
 /// Generates a key, and writes it to a new file that only its owner can read.

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use byzantine_proof::Policy;
 
+use super::error::ClientError;
 use crate::error::CliError;
 use crate::files::spool::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
 use crate::files::{self, FileError, read_error};
@@ -67,8 +68,10 @@ pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
         next: "add --policy FILE, or set BYZANTINE_POLICY; `byz policy > policy` writes one where \
                `byz run` runs",
     })?;
-    Policy::from_bytes(&files::read(path)?).map_err(|source| CliError::Policy {
-        location: path.display().to_string(),
-        source,
-    })
+    Ok(
+        Policy::from_bytes(&files::read(path)?).map_err(|source| ClientError::Policy {
+            location: path.display().to_string(),
+            source,
+        })?,
+    )
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use byzantine_proof::{Checkpoint, Origin, SignedNote};
 
+use super::error::ClientError;
 use crate::error::CliError;
 use crate::output;
 
@@ -31,7 +32,7 @@ impl Largest {
         let stored = path.clone().filter(|path| path.exists()).map(|path| {
             let read =
                 File::open(&path).and_then(|file| file.lock_shared().and_then(|()| read(&file)));
-            read.map_err(|source| CliError::Checkpoint { path, source })
+            read.map_err(|source| ClientError::Checkpoint { path, source })
         });
         let known = Mutex::new(stored.transpose()?.flatten());
         Ok(Self {

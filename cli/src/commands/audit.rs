@@ -13,7 +13,7 @@ use byzantine_proof::{Chain, Digest};
 use clap::Args;
 use serde_json::json;
 
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::output::{self, OutputFormat, counted};
 use crate::service::data::{self, ServiceRecord};
 use crate::service::membership;
@@ -189,8 +189,18 @@ fn report(
     } else {
         "keep the evidence files; anyone can verify them with `byz evidence` and the membership"
     };
-    Err(CliError::Audit {
+    Err(LedgersDisagree {
         findings: output::list(findings),
         next,
-    })
+    }
+    .into())
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("the ledgers do not agree:\n{findings}\n  next: {next}")]
+struct LedgersDisagree {
+    findings: String,
+    next: &'static str,
+}
+
+impl CommandError for LedgersDisagree {}

@@ -7,6 +7,7 @@ use byzantine_proof::{ClientSignatureError, IdempotencyKey, Policy};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
+use crate::client::error::ClientError;
 use crate::client::explanation;
 use crate::client::http_client::{is_readable, parse_url, proxy_note};
 use crate::client::request::{RequestOptions, body};
@@ -14,6 +15,7 @@ use crate::client::{CallFailure, Client, ClientOptions, Key, SignError};
 use crate::error::CliError;
 use crate::files::spool::{Body, MEMORY_BYTES};
 use crate::kubernetes::cluster::{self, Cluster};
+use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{self, Kubectl, is_service_name};
 use crate::service::local_policy;
 use crate::{output, signals};
@@ -147,7 +149,7 @@ async fn connect(
     signals::exit_with_kubectl()?;
     let connected = Cluster::connect(&arguments.kubectl, name, &arguments.client);
     let connected = tokio::time::timeout(limit, connected).await;
-    let (_, client) = connected.map_err(|_| CliError::Unreachable {
+    let (_, client) = connected.map_err(|_| ClusterError::Unreachable {
         name: name.to_owned(),
         why: format!(
             "--max-time of {} exceeded",
@@ -246,7 +248,7 @@ fn key(arguments: &CallArguments, headers: &HeaderMap) -> Result<Key, CliError> 
     let field = headers.get("idempotency-key");
     let field = field.map(|value| value.to_str().unwrap_or_default());
     let given = |text: &str| {
-        Key::given(text).map_err(|_| CliError::Key {
+        Key::given(text).map_err(|_| ClientError::Key {
             key: text.to_owned(),
         })
     };
@@ -299,16 +301,17 @@ fn unsigned(error: SignError) -> CliError {
 }
 
 fn no_answer(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> CliError {
-    CliError::NoAnswer {
+    ClientError::NoAnswer {
         attempts: format!("  {failure}\n  key: {}", key.as_str()),
         next: next_step(failure, key, policy),
         refused: failure.is_unverified(),
     }
+    .into()
 }
 
 fn timed_out(limit: Duration, key: &IdempotencyKey, url: &Uri) -> CliError {
     let (limit, note) = (humantime::format_duration(limit), proxy_note(url));
-    CliError::NoAnswer {
+    ClientError::NoAnswer {
         attempts: format!(
             "  --max-time of {limit} exceeded{note}\n  key: {}",
             key.as_str()
@@ -316,6 +319,7 @@ fn timed_out(limit: Duration, key: &IdempotencyKey, url: &Uri) -> CliError {
         next: repeat_with(key),
         refused: false,
     }
+    .into()
 }
 
 fn repeat_with(key: &IdempotencyKey) -> String {

@@ -7,6 +7,7 @@ use byzantine_evidence::{Evidence, MAX_EVIDENCE_BYTES, Trust, Verdict, VerifyErr
 use clap::Args;
 use serde_json::json;
 
+use crate::client::error::ClientError;
 use crate::error::CliError;
 use crate::files;
 use crate::output::{self, OutputFormat};
@@ -49,7 +50,7 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
     let evidence =
         Evidence::parse(&bytes)
             .or_else(restored)
-            .map_err(|error| CliError::Evidence {
+            .map_err(|error| CliError::UnusableFile {
                 why: format!("{} is not an evidence file: {error}", path.display()),
                 next: "get the file again, unchanged; a gateway lists its files at \
                /.well-known/byzantine/evidence",
@@ -58,14 +59,14 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
     if let Some(path) = arguments.epochs.clone() {
         let file = crate::files::pasted::paragraphs(&files::read(&path)?);
         let followed = trust.follow_accepting(&file, &arguments.accept_recovery);
-        followed.map_err(|source| CliError::Epochs { path, source })?;
+        followed.map_err(|source| ClientError::Epochs { path, source })?;
     }
     match evidence.verify(&trust) {
         Ok(verdict) => {
             print_verdict(&evidence, &verdict, format);
             Ok(ExitCode::SUCCESS)
         }
-        Err(error @ VerifyError::Untrusted { .. }) => Err(CliError::Evidence {
+        Err(error @ VerifyError::Untrusted { .. }) => Err(CliError::UnusableFile {
             why: format!(
                 "cannot verify {}: {error}, which is that of {}",
                 path.display(),

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use clap::Args;
 use serde_json::json;
 
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::files::write_error;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::output::{self, OutputFormat};
@@ -96,7 +96,7 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
         return removed.map(|()| ExitCode::SUCCESS);
     }
     let attempts = attempts.join("\n");
-    Err(CliError::NoBackup { attempts })
+    Err(NoBackup { attempts }.into())
 }
 
 /// The keys in the values of `--recipient`, each of which may be the text of a recipients file.
@@ -129,3 +129,11 @@ fn check(recipient: &str) -> Result<(), CliError> {
                `age-keygen -y IDENTITY` prints, and never the identity",
     })
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("no replica has made a backup\n{attempts}")]
+struct NoBackup {
+    attempts: String,
+}
+
+impl CommandError for NoBackup {}

@@ -10,10 +10,12 @@ use clap::Args;
 use http::Uri;
 
 use crate::client::epochs::{FollowError, KnownEpochs};
+use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, parse_url, with_target};
 use crate::client::input;
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::kubernetes::cluster;
+use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{Kubectl, is_service_name};
 use crate::service::data;
 use crate::{output, signals};
@@ -121,12 +123,13 @@ async fn of_cluster(arguments: &PolicyArguments, name: &str) -> Result<ExitCode,
     }
     let known = KnownEpochs::of(cluster::policy(kubectl, name, Some(0)).await?, None)?;
     if let Some(error) = follow(&known, gateway, &policy).await? {
-        return Err(CliError::Unreachable {
+        return Err(ClusterError::Unreachable {
             name: name.to_owned(),
             why: error.to_string(),
             next: "check the replicas with `byz status`. After a recovery, add --policy FILE \
                    --accept-recovery DIGEST in place of --proofs, which also stores the proofs",
-        });
+        }
+        .into());
     }
     output::print_bytes(known.get().as_text().as_bytes());
     Ok(ExitCode::SUCCESS)
@@ -183,7 +186,7 @@ async fn follow(
 
 async fn fetched(gateway: Uri) -> Result<Policy, CliError> {
     let url = with_target(&gateway, WELL_KNOWN);
-    let failed = |why: String| CliError::NoPolicy {
+    let failed = |why: String| NoPolicy {
         url: url.to_string(),
         why,
     };
@@ -195,13 +198,14 @@ async fn fetched(gateway: Uri) -> Result<Policy, CliError> {
         return Err(failed(format!(
             "the response has status {}",
             answer.status().as_u16()
-        )));
+        ))
+        .into());
     }
     let text = String::from_utf8_lossy(answer.body());
-    Policy::parse(&text).map_err(|source| CliError::Policy {
+    Ok(Policy::parse(&text).map_err(|source| ClientError::Policy {
         location: url.to_string(),
         source,
-    })
+    })?)
 }
 
 /// `failure` is why no more epochs are known.
@@ -220,4 +224,19 @@ fn compare(policy: &Policy, known: &Epochs, failure: Option<impl Display>) -> Ex
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "cannot fetch the policy from {url}: {why}\n  next: check that this is the address of a gateway"
+)]
+struct NoPolicy {
+    url: String,
+    why: String,
+}
+
+impl CommandError for NoPolicy {
+    fn exit_code(&self) -> u8 {
+        3
+    }
 }

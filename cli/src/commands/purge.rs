@@ -14,6 +14,7 @@ use crate::files::paths::{ReplicaDirectory, is_purged};
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::kubernetes::operation as cluster;
 use crate::output::{self, prompt};
+use crate::service::error::ServiceError;
 use crate::service::target::{Replicas, WholeService};
 
 const PERIOD: Duration = Duration::from_millis(500);
@@ -56,7 +57,7 @@ pub(crate) struct PurgeArguments {
 pub(crate) async fn execute(arguments: PurgeArguments) -> Result<ExitCode, CliError> {
     let (service, replicas) = (&arguments.service, arguments.service.replicas().await?);
     let statuses = replicas.ask::<WholeStatus>("/status").await;
-    let statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
+    let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let numbered: Vec<_> = replicas.numbers().zip(statuses).collect();
     let places = match &service.name {
         Some(name) => cluster::check_purge(&service.kubectl, name).await?,
@@ -145,7 +146,7 @@ async fn wait(arguments: &PurgeArguments, label: &str) -> Result<(), CliError> {
 async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, CliError> {
     let replicas = service.replicas().await?;
     let statuses = replicas.ask::<WholeStatus>("/status").await;
-    let statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
+    let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let has_copies = |directory: &std::path::Path| !is_purged(directory, label);
     let directory = replicas.directory.as_deref();
     let why = |number, status: Option<WholeStatus>| {

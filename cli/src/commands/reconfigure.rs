@@ -7,10 +7,10 @@ mod target;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use byzantine_proof::Configuration;
+use byzantine_proof::{Configuration, ProofError};
 use clap::{Args, Subcommand};
 
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::local::reconfiguration::{describe, fetch_configuration, refusal};
 use crate::output::prompt;
 use crate::service::target::TargetArguments;
@@ -142,7 +142,7 @@ async fn propose(arguments: &ProposeArguments) -> Result<(), CliError> {
 
 async fn approve(arguments: &ApproveArguments) -> Result<(), CliError> {
     let next = Configuration::from_bytes(&files::read(&arguments.file)?);
-    let next = next.map_err(|source| CliError::Copied {
+    let next = next.map_err(|source| IncompleteCopy {
         path: arguments.file.clone(),
         what: "a proposed configuration",
         command: "byz reconfigure propose",
@@ -203,4 +203,22 @@ fn withdraw(target: &Target) -> Result<(), CliError> {
 
 fn name(configuration: &Configuration) -> String {
     format!("configuration {}", configuration.number())
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "cannot read {what} from {}: {source}\n  next: ask for the complete output of `{command}`",
+    .path.display()
+)]
+struct IncompleteCopy {
+    path: PathBuf,
+    what: &'static str,
+    command: &'static str,
+    source: ProofError,
+}
+
+impl CommandError for IncompleteCopy {
+    fn exit_code(&self) -> u8 {
+        3
+    }
 }

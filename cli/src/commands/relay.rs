@@ -18,6 +18,7 @@ use clap::Args;
 use rustls::RootCertStore;
 use tokio::net::TcpListener;
 
+use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, parse_gateway};
 use crate::client::identity;
 use crate::error::CliError;
@@ -96,12 +97,12 @@ pub(crate) async fn execute(arguments: RelayArguments) -> Result<ExitCode, CliEr
     let gateways = gateways.collect::<Result<Vec<_>, _>>()?;
     let service = manifest::read(&arguments.file, arguments.name.as_deref())?;
     let outbound = service.view().outbound;
-    let key = identity::read(&arguments.key).map_err(|error| match error {
-        CliError::Identity { path, why } => CliError::Evidence {
+    let key = identity::read(&arguments.key).map_err(|error| match error.downcast_ref() {
+        Some(ClientError::Identity { path, why }) => CliError::UnusableFile {
             why: format!("{} is not a relay's key: {why}", path.display()),
             next: "give the file that `byz keygen --relay FILE` has written",
         },
-        other => other,
+        _ => error,
     })?;
     check(&arguments, &outbound, &key)?;
     let http = HttpClient::with_roots(roots());

@@ -13,6 +13,7 @@ mod configuration;
 mod creation;
 mod credentials;
 mod directory;
+mod error;
 mod flags;
 mod isolation;
 mod last_run;

@@ -10,6 +10,7 @@ use clap::Args;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::output;
+use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas, ServiceArguments};
 use progress::{Goal, Progress};
 
@@ -82,7 +83,7 @@ pub(crate) async fn take_as_precaution(replicas: &Replicas) {
 /// Returns the last call so far, once a certified snapshot has it. Progress goes to standard error.
 pub(crate) async fn take(replicas: &Replicas, timeout: Duration) -> Result<u64, CliError> {
     let statuses = replicas.ask("/status").await;
-    let statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
+    let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let goal = Goal::of(&statuses, &replicas.words)?;
     match goal.progress(&statuses) {
         Progress::Certified => return Ok(goal.call),

@@ -30,8 +30,9 @@ use http::Uri;
 use serde_json::{Value, json};
 
 use crate::client::http_client::{HttpClient, parse_url};
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::files::paths::ReplicaDirectory;
+use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::output::instant::now_ms;
 use crate::output::{self, OutputFormat};
@@ -113,7 +114,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
         };
         if statuses.iter().all(Option::is_none) && !arguments.watch {
             let attempts = format!("  {}", named.join("\n  "));
-            return Err(CliError::NoStatus { attempts });
+            return Err(NoStatus { attempts }.into());
         }
         match arguments.output {
             OutputFormat::Json => output::print_json(&as_json(&page)),
@@ -163,11 +164,12 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
             }
             tokio::time::sleep(PERIOD).await;
         } else if statuses.iter().all(Option::is_none) {
-            return Err(CliError::Kubectl {
+            return Err(ClusterError::NoStatus {
                 why: "no replica responds".to_owned(),
                 next: "see the operator's report above; if it shows ready pods, check that you \
                        may create pods/portforward",
-            });
+            }
+            .into());
         } else {
             return Ok(Verdict::of(&survey.answers).exit_code());
         }
@@ -240,6 +242,21 @@ fn as_json(page: &Page<'_>) -> Value {
         document["outcalls"] = outcalls::as_json(page.answers);
     }
     document
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "no replica responds on its admin port:\n{attempts}\n  next: start the \
+         service with `byz run`, or give an address with --admin http://127.0.0.1:15082"
+)]
+struct NoStatus {
+    attempts: String,
+}
+
+impl CommandError for NoStatus {
+    fn exit_code(&self) -> u8 {
+        3
+    }
 }
 
 #[cfg(test)]

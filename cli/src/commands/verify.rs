@@ -12,6 +12,7 @@ use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
 
 use crate::client::epochs::KnownEpochs;
+use crate::client::error::ClientError;
 use crate::client::explanation;
 use crate::client::http_client::parse_url;
 use crate::client::input;
@@ -391,9 +392,9 @@ impl<'a> Inputs<'a> {
 
 /// A key as `Idempotency-Key` carries it.
 fn parse_key(text: &str) -> Result<IdempotencyKey, CliError> {
-    IdempotencyKey::parse(text).map_err(|_| CliError::Key {
+    Ok(IdempotencyKey::parse(text).map_err(|_| ClientError::Key {
         key: text.to_owned(),
-    })
+    })?)
 }
 
 /// Restores the one accepted form of a proof that an editor or shell has saved.

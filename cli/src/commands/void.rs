@@ -8,7 +8,7 @@ use byzantine_recovery::Position;
 use byzantine_status::{BlockingRequest, Remedy, VoidStatus};
 use clap::Args;
 
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::output;
 use crate::output::prompt;
@@ -131,7 +131,7 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
 
 async fn ask(replicas: &Replicas) -> Result<Vec<Option<VoidStatus>>, CliError> {
     let statuses = replicas.ask("/voids").await;
-    statuses.map_err(|attempts| CliError::NoVoidStatus { attempts })
+    Ok(statuses.map_err(|attempts| NoVoidStatus { attempts })?)
 }
 
 /// The outcall records of the request, as most of the stopped replicas list them.
@@ -228,4 +228,19 @@ fn blocking(status: Option<&VoidStatus>, request: Position) -> Option<&BlockingR
 
 fn refusal(why: impl Display, next: impl Display) -> CliError {
     failure(format_args!("cannot void the request: {why}"), next)
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "no replica reports its void requests:\n{attempts}\n  next: check that the service runs, \
+     and that its sidecars are of release 0.2.0 or later"
+)]
+struct NoVoidStatus {
+    attempts: String,
+}
+
+impl CommandError for NoVoidStatus {
+    fn exit_code(&self) -> u8 {
+        3
+    }
 }

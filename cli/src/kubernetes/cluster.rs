@@ -10,6 +10,8 @@ use byzantine_proof::Policy;
 use http::Uri;
 use serde_json::Value;
 
+use super::error::ClusterError;
+use crate::client::error::ClientError;
 use crate::client::http_client::HttpClient;
 use crate::client::{Client, ClientOptions, Fetched};
 use crate::error::CliError;
@@ -183,10 +185,10 @@ async fn fetch(
 
 fn policy_in(map: &Value) -> Result<Policy, CliError> {
     let text = map["data"]["policy"].as_str().unwrap_or_default();
-    Policy::parse(text).map_err(|source| CliError::Policy {
+    Ok(Policy::parse(text).map_err(|source| ClientError::Policy {
         location: format!("the key `policy` of the ConfigMap {}", name_of(map)),
         source,
-    })
+    })?)
 }
 
 fn refused(name: &str, error: &KubectlError) -> CliError {
@@ -197,5 +199,5 @@ fn refused(name: &str, error: &KubectlError) -> CliError {
 
 fn unreachable(name: &str, why: impl Into<String>, next: &'static str) -> CliError {
     let (name, why) = (name.to_owned(), why.into());
-    CliError::Unreachable { name, why, next }
+    ClusterError::Unreachable { name, why, next }.into()
 }

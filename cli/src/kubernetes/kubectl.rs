@@ -20,6 +20,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
+use super::error::ClusterError;
 use crate::error::CliError;
 pub(crate) use forward::Forward;
 pub(crate) use process::{Process, end_all, exit};
@@ -289,10 +290,11 @@ pub(crate) fn is_service_name(text: &str) -> bool {
 
 /// Something in the cluster is not as a command needs it.
 pub(crate) fn failure(why: impl Display, next: impl Display) -> CliError {
-    CliError::Cluster {
+    ClusterError::Failed {
         why: why.to_string(),
         next: next.to_string(),
     }
+    .into()
 }
 
 /// A login may ask questions on a terminal. Any other input is the command's own.

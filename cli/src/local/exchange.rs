@@ -108,7 +108,7 @@ impl Exchange {
     /// What a client sends to a gateway.
     ///
     /// # Errors
-    /// [`CliError::Url`].
+    /// Fails if the address and the target do not form a URL.
     pub(crate) fn request(&self, address: &str, number: u64) -> Result<Request<Bytes>, CliError> {
         let filled = |text: &str| text.replace("{i}", &number.to_string());
         let (url, body) = match self.recorded {
@@ -134,7 +134,7 @@ impl Exchange {
     /// What a sidecar sends to the app at `address` as call number `ordinal`.
     ///
     /// # Errors
-    /// [`CliError::Url`].
+    /// Fails if the address and the target do not form a URL.
     pub(crate) fn stamped(&self, address: &str, ordinal: u64) -> Result<Request<Bytes>, CliError> {
         let mut request = self.request(address, ordinal)?;
         let mut own = std::mem::take(request.headers_mut());

@@ -12,6 +12,7 @@ use byzantine_status::Status;
 use futures_util::future::join_all;
 use http::StatusCode;
 
+use super::error::ReconfigurationError;
 use crate::client::http_client::{HttpClient, parse_url};
 use crate::error::CliError;
 use crate::service::admin;
@@ -58,8 +59,11 @@ pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configurati
         )));
     }
     let newest = found.into_iter().max_by_key(Configuration::number);
-    newest.ok_or_else(|| CliError::NoConfiguration {
-        attempts: admins.join(", "),
+    newest.ok_or_else(|| {
+        ReconfigurationError::NoConfiguration {
+            attempts: admins.join(", "),
+        }
+        .into()
     })
 }
 
@@ -77,8 +81,9 @@ pub(crate) fn approvals(statuses: &[Option<Status>], next: &Configuration) -> Op
 }
 
 pub(crate) fn refusal(why: impl std::fmt::Display, next: impl Into<String>) -> CliError {
-    CliError::Reconfiguration {
+    ReconfigurationError::Refused {
         why: why.to_string(),
         next: next.into(),
     }
+    .into()
 }

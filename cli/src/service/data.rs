@@ -10,6 +10,7 @@ use byzantine_resource::{Connections, Determinism, Http};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::error::ServiceError;
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
@@ -212,7 +213,7 @@ impl ServiceRecord {
         let text = files::read_text(&path)?;
         if is_old_record(&text) {
             let directory = directory.to_owned();
-            return Err(CliError::NotMigrated { directory });
+            return Err(ServiceError::NotMigrated { directory }.into());
         }
         let damaged = |error: serde_json::Error| FileError::DamagedData {
             path: path.clone(),
@@ -275,9 +276,10 @@ pub(crate) fn lock(path: &Path) -> Result<File, CliError> {
     let lock = File::create(&file).map_err(failed)?;
     match lock.try_lock() {
         Ok(()) => Ok(lock),
-        Err(TryLockError::WouldBlock) => Err(CliError::DataInUse {
+        Err(TryLockError::WouldBlock) => Err(ServiceError::DataInUse {
             directory: path.to_owned(),
-        }),
+        }
+        .into()),
         Err(TryLockError::Error(source)) => Err(failed(source).into()),
     }
 }
@@ -285,11 +287,14 @@ pub(crate) fn lock(path: &Path) -> Result<File, CliError> {
 /// The data directory that was named, or the only one in its default place.
 ///
 /// # Errors
-/// [`CliError::NoData`] or [`CliError::SeveralServices`].
+/// [`ServiceError::NoData`] or [`ServiceError::SeveralServices`].
 pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
-    let absent = |directory: &Path, next| CliError::NoData {
-        directory: directory.to_owned(),
-        next,
+    let absent = |directory: &Path, next| {
+        ServiceError::NoData {
+            directory: directory.to_owned(),
+            next,
+        }
+        .into()
     };
     if let Some(directory) = named {
         return if is_data(directory) {
@@ -314,7 +319,7 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
             "start a service with `byz run`, or use --data DIR",
         )),
         1 => Ok(found.remove(0)),
-        _ => Err(CliError::SeveralServices { directories: found }),
+        _ => Err(ServiceError::SeveralServices { directories: found }.into()),
     }
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use byzantine_proof::{Membership, decode_text};
 
+use super::error::ServiceError;
 use crate::error::CliError;
 use crate::files;
 use crate::files::pasted;
@@ -19,7 +20,7 @@ pub(crate) fn read(directory: &Path) -> Result<Membership, CliError> {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err("it is UTF-16 instead of UTF-8".to_owned()),
         bytes => Membership::parse(&String::from_utf8_lossy(bytes)).map_err(|it| it.to_string()),
     };
-    parsed.map_err(|why| CliError::MembershipFile { path, why })
+    Ok(parsed.map_err(|why| ServiceError::MembershipFile { path, why })?)
 }
 
 /// Reads a copy, whose encoding and white space may have changed on its way.
@@ -27,7 +28,7 @@ pub(crate) fn read_copy(path: &Path) -> Result<Membership, CliError> {
     let bytes = files::read_start(path, MAX_MEMBERSHIP_BYTES)?;
     let parsed =
         decode_text("membership", &bytes).and_then(|_| Membership::parse(&pasted::block(&bytes)));
-    parsed.map_err(|error| CliError::Evidence {
+    parsed.map_err(|error| CliError::UnusableFile {
         why: format!("{} is not a membership: {error}", path.display()),
         next: "use the file `membership` beside the policy of `byz run`, or that key of the \
                ConfigMap NAME-epoch-E; a policy lacks the keys that sign votes",

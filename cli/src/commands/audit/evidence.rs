@@ -137,7 +137,7 @@ fn compare_checkpoint(
     }
     Ok(match roots.as_slice() {
         [] if audited.iter().any(|it| !it.has_hashes_for(seen.size)) => {
-            return Err(CliError::Evidence {
+            return Err(CliError::UnusableFile {
                 why: format!("cannot compare the checkpoint in {path}: its hashes were pruned"),
                 next: "audit without it, or add --replay and the ledger's archive",
             });
@@ -153,7 +153,7 @@ fn compare_checkpoint(
 }
 
 fn read_checkpoint(path: &Path, trust: &Trust) -> Result<SignedNote, CliError> {
-    let unusable = |why: String| CliError::Evidence {
+    let unusable = |why: String| CliError::UnusableFile {
         why: format!("cannot use the checkpoint in {}: {why}", path.display()),
         next: "give the file that `byz call --checkpoint` keeps for this service, or a copy of \
                its /.well-known/byzantine/checkpoint",

@@ -1,7 +1,7 @@
 //! One stopped replica's ledger.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use byzantine_consensus::{Certificate, Sequence};
@@ -10,7 +10,7 @@ use byzantine_proof::{Chain, Checkpoint, Membership, ReplicaId};
 use byzantine_sidecar::storage::ledger::{Kept, Ledger, LedgerError};
 use serde_json::{Value, json};
 
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::files::paths::ReplicaDirectory;
 use crate::output::counted;
 
@@ -40,7 +40,7 @@ impl Audited {
         let ledger = match Ledger::open(&file, Arc::clone(membership), id) {
             Err(LedgerError::InUse { .. }) => {
                 let directory = directory.to_owned();
-                return Err(CliError::StillRunning { directory });
+                return Err(StillRunning { directory }.into());
             }
             opened => opened?,
         };
@@ -188,3 +188,12 @@ impl fmt::Display for Audited {
         )
     }
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("the service in {} is running\n  next: stop it first, or audit its public ledger \
+         with `byz audit --replay URL`", .directory.display())]
+struct StillRunning {
+    directory: PathBuf,
+}
+
+impl CommandError for StillRunning {}

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 
 use super::sample::Sample;
 use super::statuses::Statuses;
+use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, header};
 use crate::error::CliError;
 use crate::local::exchange::Exchange;
@@ -67,7 +68,7 @@ impl Target {
     /// Sends a request by the gateway of this place and waits for the whole answer.
     ///
     /// # Errors
-    /// [`CliError::NoAnswer`] when there is none, or none with a proof.
+    /// [`ClientError::NoAnswer`] when there is none, or none with a proof.
     pub(super) async fn send(
         &self,
         request: &Exchange,
@@ -89,7 +90,7 @@ impl Target {
         request.headers_mut().extend(HeaderMap::clone(&self.fields));
         let answer = self.client.send(&request, ANSWER_TIMEOUT).await;
         let took = start.elapsed();
-        let failed = |why: String, next: &str| CliError::NoAnswer {
+        let failed = |why: String, next: &str| ClientError::NoAnswer {
             attempts: format!("  {}: {why}", request.uri()),
             next: next.to_owned(),
             refused: false,
@@ -107,7 +108,7 @@ impl Target {
             } else {
                 START_THE_SERVICE
             };
-            Err(failed(why, next))
+            Err(failed(why, next).into())
         }
     }
 }

@@ -21,6 +21,7 @@ use crate::local::{configurations, unpacking};
 use crate::output;
 use crate::service::backup_socket::{Failure, Place, Replica, Sink};
 use crate::service::data::{self, ServiceRecord};
+use crate::service::error::ServiceError;
 use crate::service::target::ServiceArguments;
 use crate::service::{activity, membership};
 
@@ -117,7 +118,7 @@ impl Sources {
 
     fn of_sidecar(config: Config) -> Result<Self, CliError> {
         let first = Membership::parse(&crate::files::read_text(&config.membership)?);
-        let first = first.map_err(|source| CliError::Membership { source })?;
+        let first = first.map_err(|source| ServiceError::Membership { source })?;
         let faults = chain_in(&config.keys, first)?.current().membership().f();
         let is_directory = config.app.state.kind == StateKind::Directory;
         let (number, place) = (config.replica.into(), Place::Data(config.data));

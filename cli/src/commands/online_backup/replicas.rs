@@ -11,6 +11,8 @@ use crate::kubernetes::kubectl::{RESOURCE, SERVICE_LABEL, failure, items};
 use crate::kubernetes::volumes::replica_setup::{REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::output;
 use crate::service::backup_socket::{Place, Replica};
+#[cfg(target_os = "linux")]
+use crate::service::error::ServiceError;
 use crate::service::target::ServiceArguments;
 
 /// The length of a service's ID, in hexadecimal digits.
@@ -111,7 +113,7 @@ impl ReplicaArguments {
         let (first, replicas) = if let Some(config) = self.service.local.sidecar()? {
             let text = crate::files::read_text(&config.membership)?;
             let members = byzantine_proof::Membership::parse(&text);
-            let members = members.map_err(|source| CliError::Membership { source })?;
+            let members = members.map_err(|source| ServiceError::Membership { source })?;
             let replicas = vec![replica(config.replica.into(), config.data)];
             (members, replicas)
         } else {

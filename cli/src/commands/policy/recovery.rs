@@ -16,6 +16,7 @@ use http::Uri;
 
 use super::ANSWER_TIMEOUT;
 use crate::client::epochs::{KnownEpochs, acceptance};
+use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input::{self, parse_digest};
 use crate::error::CliError;
@@ -192,22 +193,24 @@ impl Gateway {
     }
 
     fn unanswered(&self, page: &str, why: &dyn std::fmt::Display) -> CliError {
-        CliError::NoAnswer {
+        ClientError::NoAnswer {
             attempts: format!("  {}: cannot fetch {page}: {why}", self.url),
             next: "repeat the command when the service is ready, or name another gateway"
                 .to_owned(),
             refused: false,
         }
+        .into()
     }
 
     fn refusal(&self, why: &dyn std::fmt::Display) -> CliError {
-        CliError::NoAnswer {
+        ClientError::NoAnswer {
             attempts: format!("  {}: {why}", self.url),
             next: "ask the operator for the digest of every recovery since the policy's epoch, and \
                    give each with --accept-recovery, or name another gateway; the policy is unchanged"
                 .to_owned(),
             refused: true,
         }
+        .into()
     }
 }
 
@@ -231,7 +234,7 @@ fn lacking<T: Copy + PartialEq>(wanted: &[T], known: &[T]) -> Vec<T> {
 
 /// The text of a policy file with the comments about these recoveries, and the policy in it.
 fn accepting(path: &Path, digests: &[Digest], ended: &[u64]) -> Result<(String, Policy), CliError> {
-    let invalid = |source| CliError::Policy {
+    let invalid = |source| ClientError::Policy {
         location: path.display().to_string(),
         source,
     };
@@ -268,10 +271,12 @@ fn read_checkpoint(path: &Path) -> Result<Option<(u64, Digest)>, CliError> {
     let text = pasted::paragraphs(&files::read_start(path, MAX_BYTES as u64)?);
     let lines: String = text.split_inclusive('\n').take(3).collect();
     let stored = (!text.trim().is_empty()).then(|| Checkpoint::parse(&lines));
-    let stored = stored.transpose().map_err(|error| CliError::Checkpoint {
-        path: path.to_owned(),
-        source: std::io::Error::other(error),
-    })?;
+    let stored = stored
+        .transpose()
+        .map_err(|error| ClientError::Checkpoint {
+            path: path.to_owned(),
+            source: std::io::Error::other(error),
+        })?;
     Ok(stored.map(|it| (it.size, it.root)))
 }
 
@@ -283,7 +288,7 @@ fn read_receipt(path: &Path) -> Result<(u64, Digest), CliError> {
     let header = file.response().ok().and_then(|it| it.field(PROOF_HEADER));
     let inline = header.and_then(|it| decode_header(it.as_bytes()).ok());
     let proof = TlogProof::parse(&inline.unwrap_or_else(|| pasted::paragraphs(&bytes)));
-    let proof = proof.map_err(|_| CliError::Evidence {
+    let proof = proof.map_err(|_| CliError::UnusableFile {
         why: format!(
             "{} is neither a response with its proof nor a proof",
             path.display()

@@ -13,8 +13,10 @@ use byzantine_resource::{
 };
 use clap::{Args, ValueEnum, value_parser};
 
+use super::IncompleteCopy;
 use crate::error::CliError;
 use crate::files;
+use crate::local::error::ReconfigurationError;
 use crate::local::manifest;
 use crate::local::reconfiguration::{
     Local, change_of_schedules, invalid_outcalls, next_membership, refusal, replica_id,
@@ -187,7 +189,8 @@ impl ChangeArguments {
         } else {
             Change::Addresses(self.addressed(current.seats().to_vec())?)
         };
-        current.successor(change).map_err(CliError::Succession)
+        let next = current.successor(change);
+        Ok(next.map_err(ReconfigurationError::Succession)?)
     }
 
     fn changes_members(&self) -> bool {
@@ -394,12 +397,14 @@ fn expand<'a>(
 }
 
 fn read_keys(id: ReplicaId, file: &Path) -> Result<Member, CliError> {
-    Member::from_bytes(id, &files::read(file)?).map_err(|source| CliError::Copied {
-        path: file.to_owned(),
-        what: "the public keys of a replica",
-        command: "byz keygen",
-        source,
-    })
+    Ok(
+        Member::from_bytes(id, &files::read(file)?).map_err(|source| IncompleteCopy {
+            path: file.to_owned(),
+            what: "the public keys of a replica",
+            command: "byz keygen",
+            source,
+        })?,
+    )
 }
 
 fn keys_missing(option: &'static str, replica: usize) -> CliError {

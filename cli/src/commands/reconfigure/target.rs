@@ -12,10 +12,12 @@ use super::change::check_http;
 use crate::client::http_client::{HttpClient, parse_url};
 use crate::error::CliError;
 use crate::files;
+use crate::local::error::ReconfigurationError;
 use crate::local::reconfiguration::{
     Local, fetch_configuration, has_keys, may_have_ended, refusal, stored_chain,
 };
 use crate::service::data::{self, ServiceRecord};
+use crate::service::error::ServiceError;
 use crate::service::target::TargetArguments;
 use crate::service::{activity, admin};
 
@@ -30,13 +32,14 @@ impl Target {
     pub(super) fn find(arguments: &TargetArguments) -> Result<Self, CliError> {
         let Some(config) = arguments.sidecar()? else {
             let data = arguments.data();
-            return Self::run(data).map_err(|error| match error {
-                CliError::NoData { directory, .. } if data.is_none() => CliError::NoData {
-                    directory,
-                    next: "name your sidecar's file with --config FILE, or the data directory of \
-                           `byz run` with --data DIR",
-                },
-                other => other,
+            return Self::run(data).map_err(|error| match error.downcast_ref() {
+                Some(ServiceError::NoData { directory, .. }) if data.is_none() => {
+                    let directory = directory.clone();
+                    let next = "name your sidecar's file with --config FILE, or the data \
+                                directory of `byz run` with --data DIR";
+                    ServiceError::NoData { directory, next }.into()
+                }
+                _ => error,
             });
         };
         if config.enrolment.is_some() {
@@ -98,7 +101,9 @@ impl Target {
             let why = format!("the proposal is for {theirs}, and this service is {ours}");
             return Err(refusal(why, "check the file, and --config or --data"));
         }
-        let change = current.change_to(next).map_err(CliError::Succession)?;
+        let change = current
+            .change_to(next)
+            .map_err(ReconfigurationError::Succession)?;
         match &change {
             Change::Http(settings) => check_http(settings)?,
             Change::Resume(_) | Change::Abort => {
@@ -157,7 +162,7 @@ impl Target {
             Self::Run(local) => return local.chain(),
         };
         let first = byzantine_proof::Membership::parse(&files::read_text(&config.membership)?);
-        let first = first.map_err(|error| CliError::MembershipFile {
+        let first = first.map_err(|error| ServiceError::MembershipFile {
             path: config.membership.clone(),
             why: error.to_string(),
         })?;

@@ -10,6 +10,7 @@ use super::host::refusal;
 use crate::error::CliError;
 use crate::files::paths::SERVICE_FILE;
 use crate::files::{self, write_error};
+use crate::service::error::ServiceError;
 
 /// The subdirectory in which the backup is unpacked.
 const WORKPLACE: &str = ".restoring";
@@ -40,7 +41,7 @@ impl<'a> Destination<'a> {
         // NFS cannot lock a directory.
         if matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
             let directory = directory.to_owned();
-            return Err(CliError::DataInUse { directory });
+            return Err(ServiceError::DataInUse { directory }.into());
         }
         let destination = Self {
             directory,

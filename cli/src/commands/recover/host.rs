@@ -7,13 +7,15 @@ use std::time::Duration;
 use byzantine_config::{Config, StateKind};
 use byzantine_proof::{Chain, Digest, HttpSettings, Membership, ReplicaId};
 use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::recover::{self, MAX_REPORT_BYTES, Plan, Report, Service, Site, Survivor};
+use byzantine_sidecar::recover::{
+    self, MAX_REPORT_BYTES, Plan, RecoveryError, Report, Service, Site, Survivor,
+};
 use byzantine_sidecar::storage::configurations::Configurations;
 use clap::{Args, Subcommand};
 
 use super::{print_next_steps, print_outcall_risk};
 use crate::client::input::parse_digest;
-use crate::error::CliError;
+use crate::error::{CliError, CommandError};
 use crate::service::membership;
 use crate::{files, output};
 
@@ -106,15 +108,15 @@ pub(super) fn run(step: &Step) -> Result<(), CliError> {
 
 pub(super) fn read_report(path: &Path) -> Result<Report, CliError> {
     let report = Report::decode(&files::read_start(path, MAX_REPORT_BYTES)?);
-    report.map_err(|source| CliError::Report {
+    Ok(report.map_err(|source| UnusableReport {
         path: path.to_owned(),
         source,
-    })
+    })?)
 }
 
 pub(super) fn refusal(why: impl Into<String>, next: &'static str) -> CliError {
     let why = why.into();
-    byzantine_sidecar::recover::RecoveryError::Refused { why, next }.into()
+    RecoveryError::Refused { why, next }.into()
 }
 
 fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
@@ -279,3 +281,12 @@ fn accepts_connections(address: &str) -> bool {
     let mut resolved = address.to_socket_addrs().into_iter().flatten();
     resolved.any(|it| TcpStream::connect_timeout(&it, CONNECT_TIMEOUT).is_ok())
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {}: {source}", .path.display())]
+struct UnusableReport {
+    path: PathBuf,
+    source: RecoveryError,
+}
+
+impl CommandError for UnusableReport {}

@@ -28,6 +28,7 @@ use crate::local::reconfiguration::Local;
 use crate::local::versions::Description;
 use crate::output;
 use crate::service::data::{self, ServiceRecord};
+use crate::service::error::ServiceError;
 use crate::service::membership;
 use app_data::AppData;
 use choice::Choice;
@@ -44,12 +45,12 @@ struct Stopped {
 
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     let directory = data::find(arguments.data.as_deref())?;
-    let _lock = data::lock(&directory).map_err(|error| match error {
-        CliError::DataInUse { .. } => refusal(
+    let _lock = data::lock(&directory).map_err(|error| match error.downcast_ref() {
+        Some(ServiceError::DataInUse { .. }) => refusal(
             format!("{} is in use", directory.display()),
             "stop `byz run` first; while it serves, the quorum is not lost",
         ),
-        other => other,
+        _ => error,
     })?;
     let stopped = Stopped::read(directory)?;
     let recovered = stopped.recover(arguments);

@@ -115,7 +115,7 @@ impl Members {
 impl TrustedFiles {
     fn read(&self) -> Result<(Policy, Membership), CliError> {
         let policy = input::read_policy(Some(&self.policy))?;
-        let unusable = |why: &str| CliError::Evidence {
+        let unusable = |why: &str| CliError::UnusableFile {
             why: format!("{} {why}", self.membership.display()),
             next: "copy `policy` and `membership` together, from the data directory of `byz run` \
                    or from the service's ConfigMap NAME-epoch-E",

@@ -10,6 +10,7 @@ use byzantine_proof::{Configuration, HttpSettings};
 use byzantine_resource::Http;
 use byzantine_sidecar::Behavior;
 
+use super::error::RunError;
 use super::plan::Plan;
 use super::{creation, flags};
 use crate::error::CliError;
@@ -161,10 +162,11 @@ pub(super) fn recorded_http(record: &ServiceRecord) -> Http {
 pub(super) fn check_same(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
     match difference(plan, theirs, ours) {
         None => Ok(()),
-        Some(change) => Err(CliError::ForeignData {
+        Some(change) => Err(RunError::ForeignData {
             directory: plan.directory.clone(),
             change,
-        }),
+        }
+        .into()),
     }
 }
 
@@ -211,11 +213,12 @@ fn consent(
     if given.or_else(ask) == Some(true) {
         return Ok(());
     }
-    Err(CliError::ChangedService {
+    Err(RunError::ChangedService {
         directory: plan.directory.clone(),
         change,
         flag,
-    })
+    }
+    .into())
 }
 
 fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<String> {

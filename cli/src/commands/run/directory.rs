@@ -14,6 +14,7 @@ use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 
 use super::changes::{self, Changes};
 use super::creation;
+use super::error::RunError;
 use super::plan::Plan;
 use super::sealing::{self, SECRET_FILE};
 use crate::client::epochs::acceptance;
@@ -26,6 +27,7 @@ use crate::host::project::{Base, ProjectCopy, Scan};
 use crate::local::reconfiguration::Local;
 use crate::output::instant::now_ms;
 use crate::service::data::{Identity, ServiceRecord};
+use crate::service::error::ServiceError;
 use crate::service::membership;
 
 /// The library that apps are started with.
@@ -76,7 +78,7 @@ impl Claim {
         create(&path)?;
         let lock = crate::service::data::lock(&path)?;
         if !plan.fresh && path.join(RECOVERY_REPORTS).exists() {
-            return Err(CliError::Recovering { directory: path });
+            return Err(RunError::Recovering { directory: path }.into());
         }
         super::archive::check(plan)?;
         let (mut replaces, mut changes) = (false, None);
@@ -249,9 +251,10 @@ fn check_ours(path: &Path) -> Result<(), CliError> {
     if ours || entries.next().is_none() {
         Ok(())
     } else {
-        Err(CliError::NotOurs {
+        Err(RunError::NotOurs {
             directory: path.to_owned(),
-        })
+        }
+        .into())
     }
 }
 
@@ -271,12 +274,13 @@ fn check_quorum(path: &Path) -> Result<(), CliError> {
     if left >= quorum {
         return Ok(());
     }
-    Err(CliError::QuorumLost {
+    Err(RunError::QuorumLost {
         directory: path.to_owned(),
         left,
         members: members.n(),
         quorum,
-    })
+    }
+    .into())
 }
 
 fn create(path: &Path) -> Result<(), CliError> {
@@ -369,7 +373,7 @@ fn write_policy(file: &Path, membership: &Membership) -> Result<(), CliError> {
 /// The membership on disk, or a new one over the replicas' keys.
 fn membership(plan: &Plan, path: &Path) -> Result<Membership, CliError> {
     let file = path.join("membership");
-    let unusable = |source| CliError::Membership { source };
+    let unusable = |source| ServiceError::Membership { source };
     if file.exists() {
         return membership::read(path);
     }

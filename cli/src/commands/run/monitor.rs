@@ -19,6 +19,7 @@ use tokio::time::timeout;
 
 use super::backoff::Backoff;
 use super::command::Place;
+use super::error::RunError;
 use super::launch;
 use super::quarantine::{prune, quarantine};
 use super::readiness::{RestartRequest, is_working, sidecar_responds, wants_restart};
@@ -583,14 +584,14 @@ impl ProcessMonitor {
         } else {
             "fix the cause shown above"
         };
-        let error = CliError::Crashing {
+        let error = CliError::from(RunError::Crashing {
             what: what.clone(),
             count: self.backoff.count(),
             how: how.to_owned(),
             output: output.to_string(),
             log: self.launch.log.clone(),
             next,
-        };
+        });
         let report = match echo {
             Echo::Immediately => error.to_string(),
             // The other apps usually fail in the same way, and the final error has the output.

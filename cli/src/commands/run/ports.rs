@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
+use super::error::RunError;
 use super::plan::Plan;
 use crate::error::CliError;
 
@@ -37,7 +38,7 @@ impl Ports {
 /// takes ports for outgoing connections if possible, so that a restarted app finds it free.
 ///
 /// # Errors
-/// [`CliError::PortInUse`].
+/// [`RunError::PortInUse`].
 pub(super) fn reserve(plan: &Plan) -> Result<Ports, CliError> {
     plan.check_ports(plan.replicas())?;
     let (mut held, mut apps) = (Vec::new(), BTreeMap::new());
@@ -49,7 +50,7 @@ pub(super) fn reserve(plan: &Plan) -> Result<Ports, CliError> {
 
 fn reserve_one(plan: &Plan, replica: usize, held: &mut Vec<TcpListener>) -> Result<u16, CliError> {
     let in_use = |port, purpose| {
-        move |source| CliError::PortInUse {
+        move |source| RunError::PortInUse {
             port,
             purpose,
             replica,

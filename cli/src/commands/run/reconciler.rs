@@ -24,6 +24,7 @@ use crate::client::http_client::HttpClient;
 use crate::error::CliError;
 use crate::files::paths::is_purged;
 use crate::host::console::Console;
+use crate::local::error::ReconfigurationError;
 use crate::local::operation::Taken;
 use crate::local::reconfiguration::{self, Local};
 use crate::service::data::{ServiceRecord, Size};
@@ -210,7 +211,9 @@ impl Reconciler {
 
     /// Approves a change at every member, and waits until it has taken effect.
     async fn order(&mut self, current: &Configuration, change: Change) -> Result<(), CliError> {
-        let next = current.successor(change).map_err(CliError::Succession)?;
+        let next = current
+            .successor(change)
+            .map_err(ReconfigurationError::Succession)?;
         self.local.approve(&next)?;
         while self.local.successor()?.as_ref() == Some(&next) {
             self.tick().await;
@@ -218,10 +221,11 @@ impl Reconciler {
         if self.current.number() >= next.number() {
             return Ok(());
         }
-        Err(CliError::Reconfiguration {
+        Err(ReconfigurationError::Refused {
             why: "the change was withdrawn".to_owned(),
             next: "start `byz run` again to repeat it".to_owned(),
-        })
+        }
+        .into())
     }
 
     /// Follows the data directory once. An error is reported, and the next call tries again.

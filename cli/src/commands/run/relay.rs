@@ -15,6 +15,7 @@ use super::directory::RunDirectory;
 use super::options::LOCAL_IMAGE;
 use super::plan::Plan;
 use super::shared::Phase;
+use crate::client::error::ClientError;
 use crate::client::identity;
 use crate::error::CliError;
 use crate::host::app::process::{Echo, Launch, Process, describe_exit};
@@ -174,7 +175,7 @@ impl Relay {
 fn key(file: &Path) -> Result<PublicKey, CliError> {
     if file.exists() {
         match identity::read(file) {
-            Err(CliError::Identity { .. }) => {
+            Err(error) if matches!(error.downcast_ref(), Some(ClientError::Identity { .. })) => {
                 output::warn(format_args!(
                     "{} is damaged, and is replaced",
                     file.display()

@@ -7,6 +7,7 @@ use http::Uri;
 
 use super::rejection::Advice;
 use crate::client::epochs::{ACCEPT_RECOVERY, FollowError, KnownEpochs};
+use crate::client::error::ClientError;
 use crate::client::http_client::HttpClient;
 use crate::error::CliError;
 
@@ -42,7 +43,7 @@ async fn fetch(known: &KnownEpochs, claimed: &Origin, gateways: &[Uri]) -> Resul
         is_recovered |= matches!(error, FollowError::Invalid(EpochError::Recovered { .. }));
         attempts.push(format!("  {gateway}: {error}"));
     }
-    Err(CliError::NoAnswer {
+    Err(ClientError::NoAnswer {
         attempts: attempts.join("\n"),
         next: if is_recovered {
             ACCEPT_RECOVERY.to_owned()
@@ -53,7 +54,8 @@ async fn fetch(known: &KnownEpochs, claimed: &Origin, gateways: &[Uri]) -> Resul
             )
         },
         refused,
-    })
+    }
+    .into())
 }
 
 /// What to do about a response from another epoch of the same service.

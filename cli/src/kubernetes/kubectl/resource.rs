@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Kubectl, REQUEST_TIMEOUT, RESOURCE, is_service_name};
 use crate::error::CliError;
+use crate::kubernetes::error::ClusterError;
 
 /// The operator confirms a status about once a minute.
 const STALE_AFTER: Duration = Duration::from_mins(2);
@@ -58,19 +59,19 @@ pub(crate) async fn pods(kubectl: &Kubectl, name: &str) -> Result<Vec<Option<Str
 pub(crate) async fn status(kubectl: &Kubectl, name: &str) -> Result<ResourceStatus, CliError> {
     let words = ["get", RESOURCE, name, "--output=json"];
     let output = kubectl.run_within(&words, REQUEST_TIMEOUT).await;
-    let output = output.map_err(|error| CliError::Kubectl {
+    let output = output.map_err(|error| ClusterError::NoStatus {
         why: error.cause(),
         next: error.next_step(
             "check the name, --namespace and --context; `kubectl get bzs -A` lists the services",
         ),
     })?;
     let resource = crate::output::foreign::object::<Resource>(&output.stdout);
-    resource
+    Ok(resource
         .map(|it| it.status)
-        .map_err(|error| CliError::Kubectl {
+        .map_err(|error| ClusterError::NoStatus {
             why: format!("its output is not a ByzantineService: {error}"),
             next: "use the byz of the operator's release",
-        })
+        })?)
 }
 
 /// Parses the name of a service.

@@ -11,6 +11,7 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
 use crate::output;
 use crate::output::prompt;
+use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas};
 
 /// How long a replica may take to name its files, or to begin the stop of its app. It may be faulty.
@@ -68,7 +69,7 @@ pub(super) async fn gather(
 
 pub(super) async fn ask(replicas: &Replicas) -> Result<Vec<Option<Status>>, CliError> {
     let statuses = replicas.ask::<Status>("/status").await;
-    let mut statuses = statuses.map_err(|attempts| CliError::NoReplica { attempts })?;
+    let mut statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     // A faulty replica must not speak in another's name.
     for (number, status) in replicas.numbers().zip(&mut statuses) {
         status.take_if(|it| usize::from(it.replica) != number);

@@ -12,6 +12,7 @@ use tokio::task::block_in_place;
 use super::Reconciler;
 use crate::commands::run::version::Version;
 use crate::error::CliError;
+use crate::local::error::ReconfigurationError;
 use crate::local::operation::{Desk, Request, Taken};
 
 impl Reconciler {
@@ -119,7 +120,7 @@ impl Reconciler {
             data.into_iter()
                 .find_map(|it| handed_over(&it, &self.serving.label, *digest))
         });
-        let listing = listing.ok_or_else(|| CliError::Reconfiguration {
+        let listing = listing.ok_or_else(|| ReconfigurationError::Refused {
             why: "the snapshot that the replicas have handed over cannot be read".to_owned(),
             next: "check the disk".to_owned(),
         })?;

@@ -11,6 +11,7 @@ use http::{Request, StatusCode, Uri};
 
 use super::super::outcome::{Cause, Stop, invalid};
 use super::{unaccepted, unavailable};
+use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, TransferError, parse_url};
 use crate::error::CliError;
 use crate::files::spool::{Body, Quota, Spool};
@@ -33,7 +34,7 @@ impl Gateway {
         let uri = parse_url(url)?;
         if uri.path_and_query().is_some_and(|it| it != "/") {
             let url = url.to_owned();
-            return Err(CliError::GatewayPath { url });
+            return Err(ClientError::GatewayPath { url }.into());
         }
         Ok(Self {
             client: HttpClient::of(std::iter::once(&uri))?,
