@@ -194,8 +194,9 @@ fn print_next_steps(digest: &impl Display, epoch: Option<u64>, may_lose: bool) {
     if may_lose {
         output::print(
             "A new request can get the random numbers of a lost one. If the app is stateless or has \
-             snapshots, rotate the secret before clients return: raise --secret-generation \
-             (spec.app.secretGeneration). Otherwise revoke what the lost requests issued.",
+             snapshots, rotate the secret before clients return: raise \
+             spec.app.secretGeneration or --secret-generation, and under `byz run` add --switch. \
+             Otherwise revoke what the lost requests issued.",
         );
     }
 }

@@ -22,20 +22,23 @@ pub(super) fn secret_file(directory: &Path, label: &str) -> PathBuf {
     named_file(directory, SecretName::of_label(label))
 }
 
+/// Refuses a secret generation below the `current` one.
+pub(super) fn check_generation(plan: &Plan, current: u64) -> Result<(), CliError> {
+    let given = plan.settings().secret_generation;
+    if given >= current {
+        return Ok(());
+    }
+    Err(CliError::Option {
+        option: "--secret-generation",
+        given: given.to_string(),
+        why: "a service never returns to an earlier secret".to_owned(),
+        next: format!("set it, or spec.app.secretGeneration, to at least {current}"),
+    })
+}
+
 /// Refuses settings that no switch can give to a version with the `old` ones.
 pub(super) fn check(plan: &Plan, old: &Settings) -> Result<(), CliError> {
     let new = plan.settings();
-    if new.secret_generation < old.secret_generation {
-        return Err(CliError::Option {
-            option: "--secret-generation",
-            given: new.secret_generation.to_string(),
-            why: "a service never returns to an earlier secret".to_owned(),
-            next: format!(
-                "set it, or spec.app.secretGeneration, to at least {}",
-                old.secret_generation
-            ),
-        });
-    }
     let terms = Terms::between(old, &new, &plan.service.spec, plan.service.additions());
     match terms.allowing_replay().handover() {
         Ok(_) => Ok(()),

@@ -70,6 +70,8 @@ impl Intent {
         }
         upstreams::check(plan)?;
         discard_next(&plan.directory)?;
+        // This comes before the request for consent, whose advice to add --switch could not work.
+        sealing::check_generation(plan, changes.record.identity.secret_generation)?;
         if !changes::consent_to_version(plan, changes)? {
             return Ok(Self::Unchanged);
         }
