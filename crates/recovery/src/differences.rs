@@ -19,7 +19,7 @@ mod turns;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
-use crate::restarts::RestartPlace;
+use crate::restart_schedule::RestartPlace;
 use turns::Turns;
 
 pub use choice::{Choice, QUIET_WAIT_MS};

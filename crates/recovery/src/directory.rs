@@ -23,7 +23,7 @@ mod view;
 use byzantine_proof::Digest;
 
 use crate::point_votes::{LastPoint, PointVote, PointVoter};
-use crate::restarts::RestartPlace;
+use crate::restart_schedule::RestartPlace;
 use adoption::Adoption;
 use custody::Custody;
 use stopping::Stopping;

@@ -21,14 +21,14 @@ mod horizon;
 mod legacy;
 mod offers;
 mod point_votes;
-mod points;
 mod rebuild;
 pub mod replay;
-mod restarts;
+mod restart_points;
+mod restart_schedule;
 mod restore;
 mod retention;
-mod schedule;
 mod skips;
+mod snapshot_schedule;
 mod switch;
 mod voids;
 
@@ -42,15 +42,15 @@ pub use horizon::{choose_anchor, key_expiry};
 pub use legacy::{SkipStance, Wish, Wisher};
 pub use offers::Offers;
 pub use point_votes::{LastPoint, PointVote, PointVoter, REPAIR_INTERVAL_MS};
-pub use points::{PointCause, PointFinder, PointRequest};
 pub use rebuild::{Origin, Progress, Rebuild, Restore};
-pub use restarts::{RestartPlace, RestartSchedule};
+pub use restart_points::{PointCause, PointFinder, PointRequest};
+pub use restart_schedule::{RestartPlace, RestartSchedule};
 pub use restore::RestoreFailure;
 pub use retention::{
     CERTIFIED_SNAPSHOTS, DirectoryRetention, DirectoryStanding, MAX_SNAPSHOTS, Retention, Standing,
     UNCERTIFIED_SNAPSHOTS,
 };
-pub use schedule::{is_pruned_by_peers, snapshot_due};
 pub use skips::{SkipReport, Skips};
+pub use snapshot_schedule::{is_pruned_by_peers, snapshot_due};
 pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
 pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use byzantine_proof::Digest;
 
-use crate::restarts::RestartPlace;
+use crate::restart_schedule::RestartPlace;
 
 /// A member's word that it has a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

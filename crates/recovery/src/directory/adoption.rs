@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use byzantine_proof::Digest;
 
 use super::{Approval, Condition, Event, Member, Statement, View};
-use crate::restarts::RestartPlace;
+use crate::restart_schedule::RestartPlace;
 
 /// What a member must do before its next report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use byzantine_proof::Digest;
 
 use crate::copies::KeptCopy;
 use crate::point_votes::PointVote;
-use crate::restarts::RestartPlace;
+use crate::restart_schedule::RestartPlace;
 use crate::skips::SkipReport;
 
 /// A member's place in its configuration.

@@ -6,7 +6,7 @@ use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 
 use crate::point_votes::{LastPoint, PointVote};
-use crate::restarts::{RestartPlace, RestartSchedule};
+use crate::restart_schedule::{RestartPlace, RestartSchedule};
 
 /// What an ordered call is, as far as restart points are concerned. Signatures are checked already.
 #[derive(Debug, Clone, PartialEq, Eq)]
