@@ -1,4 +1,5 @@
-//! Finds the next restart point of any kind: a scheduled one, or one that a request makes.
+//! Finds the next restart point of any kind: one that the members request, or one that
+//! [`RestartSchedule`] places by the number of calls.
 
 use std::ops::Range;
 
@@ -32,8 +33,8 @@ pub enum PointCause {
     Adoption(Digest),
 }
 
-/// Finds the next restart point from the committed order alone. Any call may be a request for one,
-/// so it vouches only for the calls that it was shown without a gap.
+/// Finds the next scheduled or requested restart point from the committed order alone. Any call may
+/// request a point, so the results cover only the calls that were observed without a gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PointFinder {
     schedule: RestartSchedule,
@@ -44,7 +45,7 @@ pub struct PointFinder {
 }
 
 impl PointFinder {
-    /// One that has seen nothing after the schedule's origin.
+    /// A finder that has observed no call after the schedule's origin.
     pub const fn new(schedule: RestartSchedule) -> Self {
         let origin = schedule.origin();
         Self {
@@ -65,7 +66,7 @@ impl PointFinder {
         };
     }
 
-    /// Rule 75: puts the first point exactly after this call. True if that is news.
+    /// Rule 75: puts the first point exactly after this call. True if that changes its place.
     pub const fn begin_after(&mut self, call: u64) -> bool {
         let is_new = self.schedule.begin_after(call);
         if is_new {
@@ -79,7 +80,7 @@ impl PointFinder {
         &self.schedule
     }
 
-    /// The point from which it counts, or the requested one after that, once it is certain.
+    /// The previous point, or the requested point after it once that is certain.
     pub fn last_point(&self) -> LastPoint {
         let requested = self.certain_request();
         requested.map_or(self.last_point, |(it, _)| {
@@ -87,12 +88,12 @@ impl PointFinder {
         })
     }
 
-    /// The last call that it has seen, and that is meant for the app.
+    /// The last observed call that is meant for the app.
     pub const fn last_app_call(&self) -> u64 {
         self.last_app_call
     }
 
-    /// The call whose batch it must be shown next, unless it has found a request.
+    /// The call whose batch [`Self::observe`] needs next, unless a requested point has been found.
     pub fn needed_call(&self) -> Option<u64> {
         self.requested
             .is_none()
@@ -141,7 +142,8 @@ impl PointFinder {
                 Some(PointRequest::Wishes(mut votes, weak_quorum))
                     if self.last_app_call > self.last_point.ordinal() =>
                 {
-                    // A vote that this point would not fulfil could cause any number of them.
+                    // A vote for a later call stays open after this point, so counting it here
+                    // would let one vote cause any number of points.
                     votes.retain(|it| it.covering() <= ordinal);
                     if !self.last_point.yields_to(&votes, weak_quorum, time.0) {
                         continue;
@@ -155,14 +157,15 @@ impl PointFinder {
         }
     }
 
-    /// The history has no call between the last one that it has seen and this one.
+    /// Continues at this call, because the history has none between the last observed call and it.
     pub fn skip_to(&mut self, call: u64) {
         if self.requested.is_none() {
             self.seen = self.seen.max(call.saturating_sub(1));
         }
     }
 
-    /// A scheduled point before a request changes what that request means.
+    /// The requested point, once no scheduled point can precede it. An earlier point would change
+    /// whether the request's votes count.
     fn certain_request(&self) -> Option<(RestartPlace, PointCause)> {
         self.requested
             .filter(|(it, _)| it.ordinal <= self.schedule.last_call())

@@ -1,13 +1,14 @@
-//! Where the restart points of a `Directory` app lie in the order.
+//! Places the scheduled restart points of a `Directory` app: at the first idle moment after
+//! `restartEvery` calls, or at the latest after `restartAtMost` calls.
 
 use std::ops::Range;
 
 use byzantine_consensus::{Sequence, UnixMillis};
 
-/// Finds the next restart point from the committed order alone.
+/// Finds the next scheduled restart point from the committed order alone.
 ///
-/// It may be shown any committed batches, in any order and repeatedly. It uses those that continue
-/// what it knows, so a missing batch can delay a point but never move it.
+/// Committed batches may be passed in any order and repeatedly. Only a batch that directly follows
+/// the known ones is used, so a missing batch can delay a point but never move it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RestartSchedule {
     every: u64,
@@ -68,7 +69,7 @@ impl RestartPlace {
 
 impl RestartSchedule {
     /// A point is due `every` calls after the call `origin`, and forced `at_most` calls after it.
-    /// Unless `at_most` is the larger number, the rule is exact.
+    /// If `at_most` is absent or not above `every`, the point does not wait for an idle moment.
     pub fn new(every: u64, at_most: Option<u64>, origin: u64) -> Self {
         Self {
             every,
@@ -86,7 +87,7 @@ impl RestartSchedule {
         self.seen = Seen::Nothing;
     }
 
-    /// Rule 75: puts the first point exactly after this call. True if that is news.
+    /// Rule 75: puts the first point exactly after this call. True if that changes its place.
     pub const fn begin_after(&mut self, call: u64) -> bool {
         let is_new = self.first != call;
         if is_new {
@@ -96,7 +97,7 @@ impl RestartSchedule {
         is_new
     }
 
-    /// The call from which it counts.
+    /// The call from which the schedule counts.
     pub const fn origin(&self) -> u64 {
         self.origin
     }
@@ -132,7 +133,7 @@ impl RestartSchedule {
         }
     }
 
-    /// The first call whose batch it must be shown.
+    /// The first call whose batch [`Self::observe`] needs.
     pub const fn first_needed_call(&self) -> u64 {
         if self.is_exact() {
             self.due().saturating_add(1)
@@ -141,7 +142,7 @@ impl RestartSchedule {
         }
     }
 
-    /// After that batch, and until the point is known: the sequence that it must be shown next.
+    /// The sequence that [`Self::observe`] needs next, while a point is due but not yet placed.
     pub fn needed_sequence(&self) -> Option<Sequence> {
         match self.seen {
             Seen::Candidate(place) => Some(place.sequence.next()),
@@ -164,7 +165,8 @@ impl RestartSchedule {
     }
 
     /// Rule 66: takes note of the calls of a committed sequence, or of some consecutive ones. For a
-    /// sequence without any, the range is empty and starts at the number of the next call.
+    /// sequence without any, the range is empty and starts at the number of the next call. Such a
+    /// sequence is the idle moment for which a due point waits.
     pub fn observe(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
         match self.seen {
             Seen::Nothing if calls.contains(&self.first_needed_call()) => {}
@@ -193,7 +195,7 @@ impl RestartSchedule {
         };
     }
 
-    /// Rule 75: the calls before the first point ran in a single process.
+    /// Rule 75: no point may precede the first one, because a single process ran the calls before it.
     pub(crate) const fn allows_point_after(&self, call: u64) -> bool {
         call > self.first
     }
