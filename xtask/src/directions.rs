@@ -15,7 +15,7 @@ const MAY_LINK: &str = "
     byzantine-determinism: behavior
     byzantine-config: behavior proof
     byzantine-resource: behavior config proof status
-    byzantine-status: behavior
+    byzantine-status:
     byzantine-version:
     byzantine-switch: behavior config proof resource status
     byzantine-consensus: behavior proof

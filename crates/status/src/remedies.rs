@@ -2,8 +2,6 @@
 
 use std::cmp::Reverse;
 
-use byzantine_behavior::LATEST;
-
 use crate::Remedy;
 
 impl Remedy {
@@ -29,14 +27,16 @@ impl Remedy {
             Self::Snapshot => {
                 format!("run `byz snapshot{service}` to repair it from the replicas that serve")
             }
+            // Version 5 is the first with requested restart points. The latest version needs a
+            // quorum of apps, so it would stop a service on which only f+1 serve.
             Self::Upgrade if is_local => format!(
-                "once all sidecars run this release, run `byz reconfigure apply --behavior \
-                 {LATEST}{service}`, so that restart points can be requested"
+                "run `byz reconfigure apply --behavior 5{service}`, so that restart points can be \
+                 requested"
             ),
             Self::Upgrade => format!(
-                "once all sidecars run this release, run `kubectl patch byzantineservice{service} \
-                 --type=merge -p '{{\"spec\":{{\"http\":{{\"behavior\":{LATEST}}}}}}}'`, so that \
-                 restart points can be requested"
+                "run `kubectl patch byzantineservice{service} --type=merge -p \
+                 '{{\"spec\":{{\"http\":{{\"behavior\":5}}}}}}'`, so that restart points can be \
+                 requested"
             ),
             Self::TrustSnapshot => format!(
                 "run `byz recover{service} --from-files` to trust one replica's snapshot, since \
@@ -72,12 +72,12 @@ mod tests {
     #[test]
     fn the_first_text_in_backticks_is_a_complete_command() {
         let (data, pods) = (" --data d", " notes -n shop");
-        let patch = r#"kubectl patch byzantineservice notes -n shop --type=merge -p '{"spec":{"http":{"behavior":8}}}'"#;
+        let patch = r#"kubectl patch byzantineservice notes -n shop --type=merge -p '{"spec":{"http":{"behavior":5}}}'"#;
         for (remedy, service, expected) in [
             (Repair, data, "byz snapshot --data d"),
             (Snapshot, pods, "byz snapshot notes -n shop"),
-            (Upgrade, data, "byz reconfigure apply --behavior 8 --data d"),
-            (Upgrade, "", "byz reconfigure apply --behavior 8"),
+            (Upgrade, data, "byz reconfigure apply --behavior 5 --data d"),
+            (Upgrade, "", "byz reconfigure apply --behavior 5"),
             (Upgrade, pods, patch),
             (TrustSnapshot, data, "byz recover --data d --from-files"),
             (KeptFiles, pods, "byz recover notes -n shop --from-files"),

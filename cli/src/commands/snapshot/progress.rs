@@ -235,7 +235,7 @@ mod tests {
             (json!({"certifiedOrdinal": 9}), "certified"),
             (
                 json!({"points": {}}),
-                "`byz reconfigure apply --behavior 8 --data d`",
+                "`byz reconfigure apply --behavior 5 --data d`",
             ),
             (
                 json!({"points": {"canRequest": true, "skippedOrdinal": 10}}),

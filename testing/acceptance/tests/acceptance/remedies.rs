@@ -273,7 +273,7 @@ async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots()
     let upgrade = refused.errors.split('`').nth(1).unwrap();
     notes.succeeds(upgrade).await;
     for replica in notes.service.replicas() {
-        notes.reports(replica, |it| it.behavior == 8).await;
+        notes.reports(replica, |it| it.behavior == 5).await;
     }
     notes.succeeds("byz snapshot --data DIR").await;
 }
