@@ -85,17 +85,19 @@ const STEPS: &[Step] = &[
         --test operator all_reconciles_converge").rotating().needs(BUILT),
     step("bugs-compile", 10, "cargo xtask bugs --compile").rotating().needs(BUILT),
 
-    step("format", 5, "cargo fmt --all --check"),
+    // The main lane is the longest, so the checks that start no service run beside it.
+    step("format", 5, "cargo fmt --all --check").lane(Side),
     step("packages", 5, "cargo package --locked --no-verify --allow-dirty --workspace {shipped}"),
-    step("licenses", 5, "cargo deny --locked check --hide-inclusion-graph licenses bans sources"),
-    step("advisories", 5, "cargo deny --locked check advisories"),
-    step("lints-scripts", 15, "bash .ci/lint/check"),
-    step("workflows", 5, "actionlint"),
+    step("licenses", 5, "cargo deny --locked check --hide-inclusion-graph licenses bans sources")
+        .lane(Side),
+    step("advisories", 5, "cargo deny --locked check advisories").lane(Side),
+    step("lints-scripts", 15, "bash .ci/lint/check").lane(Side),
+    step("workflows", 5, "actionlint").lane(Side),
     step("manual-runner", 5, "python3 -B -m unittest discover testing/manual"),
     step("fan-out", 5, "CGO_ENABLED=0 go -C benchmarks/apps test ./fanout").rotating(),
     step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
         cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
-        cargo test --locked"),
+        cargo test --locked").lane(Side),
     step("check", 5, "cargo xtask check").needs(BUILT),
 
     // These have a target directory of their own, so that no test waits for an idle step's lock.
