@@ -115,13 +115,12 @@ async fn strike(service: &Service, victim: Victim) {
 
 /// A relay or a replica that has just been killed may still be missing.
 async fn until_outcalls_work(service: &Service, key: &str) {
-    for number in 0.. {
-        let results = pay(service, &json!({}), &format!("{key}-{number}")).await;
-        if statuses(&results) == [201] {
-            return;
-        }
-        assert!(number < 50, "outcalls do not work again: {results}");
-    }
+    let mut number = 0;
+    let attempt = async || {
+        number += 1;
+        statuses(&pay(service, &json!({}), &format!("{key}-{number}")).await)
+    };
+    until("outcalls work again", attempt, |it| *it == [201]).await;
 }
 
 /// The assertions hold wherever a slow machine lets the victim be hit.
