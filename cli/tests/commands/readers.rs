@@ -152,7 +152,15 @@ fn readers_work_without_the_library_a_shared_port_or_a_mounted_project() {
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_server_that_cannot_reuse_an_address_gets_its_port() {
-    let service = Service::new(SERVE);
+    let mut service = Service::new(SERVE);
+    // A connection of an earlier test may linger on the app's port, and would keep this server out.
+    let is_unused = |port| {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], port).into()).is_ok()
+    };
+    while !is_unused(service.port + 3) {
+        service.port = free_ports();
+    }
     let strict = "HTTPServer.allow_reuse_address = False\nHTTPServer((";
     let app = include_str!("shell.py").replace("HTTPServer((", strict);
     service.project.write("project/shell.py", &app);
