@@ -40,6 +40,7 @@ async fn one_worker_of_gunicorn_and_its_replacements_are_not_named() {
         let call = Call::post("/tickets", &json!({}), format!("ticket-{number}"));
         assert_eq!(service.client().call(&call, number).await.status(), 200);
     }
+    service.printed("ready: ").await;
     for text in [status(&service), service.console()] {
         assert!(!text.is_empty() && !text.contains(NAMED), "{text}");
     }
