@@ -2,7 +2,7 @@ apiVersion: v2
 name: byzantine-operator
 description: Kubernetes operator that replicates HTTP services with PBFT and client-verifiable proofs
 type: application
-version: 0.4.0
+version: 0.5.0
 # The default image tag. `cargo xtask images` builds `dev`; `cargo xtask release` sets the version.
 appVersion: dev
 # Native sidecar containers are enabled by default since 1.29.

@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
   # Authenticate sidecars that enrol.
   - apiGroups: [authentication.k8s.io]
@@ -81,7 +81,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -103,7 +103,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
@@ -148,7 +148,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
   # Authenticate sidecars that enrol.
   - apiGroups: [authentication.k8s.io]
@@ -172,7 +172,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -194,7 +194,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
   # Read the resources and report their status.
   - apiGroups: [byzantine.dev]
@@ -276,7 +276,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
   # Read the resources and report their status.
   - apiGroups: [byzantine.dev]
@@ -338,7 +338,7 @@ metadata:
     app.kubernetes.io/part-of: byzantine
     app.kubernetes.io/version: "dev"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: byzantine-operator-0.4.0
+    helm.sh/chart: byzantine-operator-0.5.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
