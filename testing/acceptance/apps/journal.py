@@ -10,10 +10,18 @@ import json
 import os
 import time
 import uuid
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 STARTED = time.time_ns()
 ENTRIES: list[dict[str, object]] = []
+
+
+def pay(body: bytes) -> str:
+    upstream = HTTPConnection(os.environ["PAYMENTS_URL"].removeprefix("http://"))
+    upstream.request("POST", "/charges", body)
+    with upstream.getresponse() as response:
+        return f"{response.status} {response.read().decode()}"
 
 
 class Journal(BaseHTTPRequestHandler):
@@ -26,6 +34,9 @@ class Journal(BaseHTTPRequestHandler):
                 self.respond(200, {"started": STARTED, "entries": ENTRIES})
             case "/entries":
                 ENTRIES.append(self.entry(body))
+                self.respond(201, ENTRIES[-1])
+            case "/pay":
+                ENTRIES.append(self.entry(body) | {"receipt": pay(body)})
                 self.respond(201, ENTRIES[-1])
             case "/echo":
                 self.respond(200, self.received(body))
