@@ -15,6 +15,8 @@ FROM ${RUST_IMAGE} AS compile
 ARG PROFILE=release
 # The commit that `--version` prints. The context has no .git to read it from.
 ARG BYZANTINE_COMMIT=
+# The Rust image has Debian's compiler, which is older than GCC 16.
+ENV BYZANTINE_OLDER_CC=1
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,id=byzantine-build,target=/cache bash xtask/compile-programs "$PROFILE" /cache /staged

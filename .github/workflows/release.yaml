@@ -60,7 +60,8 @@ jobs:
         run: |
           docker run --rm --volume "$PWD:/source:ro" --workdir /source \
             --volume "$(rustc --print sysroot):/rust:ro" --volume "$RUNNER_TEMP/build:/build" \
-            --env "BYZANTINE_COMMIT=$(git rev-parse HEAD)" "$OLDEST_SYSTEM" bash -ec '
+            --env "BYZANTINE_COMMIT=$(git rev-parse HEAD)" --env BYZANTINE_OLDER_CC=1 \
+            "$OLDEST_SYSTEM" bash -ec '
               dnf install --assumeyes gcc make git-core
               PATH=/rust/bin:$PATH cargo build --locked --workspace --profile dist --target-dir /build \
                 --bin byz --bin byzantine-operator --bin byzantine-sidecar --bin wallet'

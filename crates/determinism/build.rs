@@ -3,6 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The oldest supported version of GCC.
+const GCC: u32 = 16;
+
+/// Set by the Dockerfile and for releases, which are compiled on systems with an old glibc.
+const OLDER: &str = "BYZANTINE_OLDER_CC";
+
 /// In link order, which decides the order of the constructors and destructors. Do not sort the list:
 /// for example, `entry/start.c` draws random bytes, so `random/streams.c` must have run before it.
 const SOURCES: &[&str] = &[
@@ -95,11 +101,19 @@ const LAUNCHER_SOURCES: &[&str] = &[
 fn main() {
     println!("cargo::rerun-if-changed=launcher");
     println!("cargo::rerun-if-changed=library");
+    println!("cargo::rerun-if-env-changed={OLDER}");
     if std::env::var("CARGO_CFG_TARGET_OS").as_deref() != Ok("linux") {
         println!(
             "cargo::error=Replicas run only on Linux. On this system, `cargo install --locked \
              --path cli` builds the client commands, and `cargo xtask kind load` compiles the \
              images in a container."
+        );
+        return;
+    }
+    if !may_be_older() && compiler_version().is_some_and(|it| it < GCC) {
+        println!(
+            "cargo::error=The C compiler is older than GCC {GCC}. Put GCC {GCC} first on PATH as \
+             `cc`, or name it in CC. To build with this one anyway, set {OLDER}=1."
         );
         return;
     }
@@ -128,12 +142,26 @@ fn main() {
         .args(sources.map(|name| Path::new("launcher").join(name))));
 }
 
+/// Whether this build is exempt from [`GCC`]. Debian's compilers for musl and arm64 are older.
+fn may_be_older() -> bool {
+    let is = |name, value| std::env::var(name).is_ok_and(|it| it == value);
+    is(OLDER, "1") || is("CARGO_CFG_TARGET_ENV", "musl") || is("CARGO_CFG_TARGET_ARCH", "aarch64")
+}
+
+/// The C compiler's major version. A compiler that does not run is reported when it is used.
+fn compiler_version() -> Option<u32> {
+    let mut compiler = cc::Build::new().get_compiler().to_command();
+    let version = String::from_utf8(compiler.arg("-dumpversion").output().ok()?.stdout).ok()?;
+    version.trim().split('.').next()?.parse().ok()
+}
+
 /// The C compiler for the target, set to link no C library. The library finds glibc or musl in the
 /// program that loads it, and the launcher needs none.
 fn compiler(output: &Path) -> Command {
     let mut build = cc::Build::new();
-    // C23, under the name that the cross compilers and musl-gcc of Debian 12 know too.
-    build.opt_level(2).pic(true).debug(false).std("gnu2x");
+    // Compilers before GCC 14 know C23 only by its provisional name.
+    let standard = if may_be_older() { "gnu2x" } else { "gnu23" };
+    build.opt_level(2).pic(true).debug(false).std(standard);
     build
         .flag("-fno-stack-protector")
         .flag("-fvisibility=hidden");
