@@ -34,14 +34,14 @@ jobs:
       BYZANTINE_FLOOD_SECONDS: "30"
       FULL: ${{ inputs.full && '--full' || '' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Earlier releases are built from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/runtimes
-      - uses: azure/setup-helm@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: azure/setup-helm@v5
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Free disk space
@@ -64,7 +64,7 @@ jobs:
         env:
           BYZANTINE_SUDO: "1"
         run: .ci/run ${STEP:+nightly "$STEP"} ${FULL:+"$FULL"}
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: logs-${{ inputs.nightly-step || 'ci' }}
@@ -78,12 +78,12 @@ jobs:
     env:
       FULL: ${{ inputs.full && '--full' || '' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/runtimes
-      - uses: azure/setup-helm@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: azure/setup-helm@v5
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Allow unprivileged user namespaces
@@ -94,7 +94,7 @@ jobs:
         run: >-
           .ci/run ${FULL:+"$FULL"} tests fixtures acceptance commands demo
           preload-musl preload-runtimes preload-container launcher-musl launcher-go go-servers
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: logs-arm64

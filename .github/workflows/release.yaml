@@ -42,10 +42,10 @@ jobs:
       GLIBC: "2.34"
       OLDEST_SYSTEM: docker.io/library/almalinux:9
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - name: Install the pinned Rust toolchain
         run: rustup toolchain install
       - name: Check that the tag is the workspace's version
@@ -73,7 +73,7 @@ jobs:
           docker run --rm --init --volume "$PWD:/source:ro" "$OLDEST_SYSTEM" \
             bash /source/xtask/try-release "/source/target/$folder"
           tar --create --gzip --file "$folder.tar.gz" --directory target "$folder"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         with:
           name: release-${{ matrix.architecture }}
           path: byzantine-*.tar.gz
@@ -87,11 +87,11 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: release-*
           merge-multiple: true
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - name: Unpack and check the release folders
         run: |
           echo "VERSION=${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
