@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use byzantine_proof::Digest;
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 use sha2::{Digest as _, Sha256};
-use walkdir::WalkDir;
 
 use super::home::{self, OPAQUE, is_whiteout, make_whiteout};
 use super::{APP_FILES, APPLIED, digest_of};
@@ -93,11 +92,11 @@ fn entries(root: &Path, name: &Path) -> Result<Vec<(PathBuf, Metadata)>, FileErr
         let path = error.path().unwrap_or(&top).to_owned();
         read_error(&path)(error.into())
     };
-    let walk = WalkDir::new(&top).follow_root_links(false);
+    let walk = crate::host::walk(&top).follow_root_links(false);
     let mut walk = walk.sort_by_file_name().into_iter();
     while let Some(entry) = walk.next() {
         let entry = entry.map_err(failed)?;
-        let about = entry.metadata().map_err(failed)?;
+        let about = fs::symlink_metadata(entry.path()).map_err(read_error(entry.path()))?;
         let path = entry.path().strip_prefix(root).unwrap_or(name);
         if about.is_dir() && is_overlay_work(path, &about) {
             walk.skip_current_dir();

@@ -9,7 +9,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::executor::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
-use walkdir::{DirEntry, WalkDir};
+use walkdir::DirEntry;
+use walkdir::os::unix::MetadataExt as _;
 
 use super::tree::Tree;
 use super::{ProjectCopy, ProjectError};
@@ -54,7 +55,9 @@ fn written_in(root: &Path, base: &Tree, since: (i64, i64)) -> Option<PathBuf> {
         let name = Path::new(entry.file_name());
         name != "__pycache__" && name.extension().is_none_or(|it| it != "log")
     };
-    let entries = WalkDir::new(root).into_iter().filter_entry(may_be_state);
+    let entries = crate::host::walk(root)
+        .into_iter()
+        .filter_entry(may_be_state);
     entries.take(MAX_ENTRIES).flatten().find_map(|entry| {
         let (path, about) = (
             entry.path().strip_prefix(root).ok()?,

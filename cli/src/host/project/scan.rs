@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
-use walkdir::{DirEntry, WalkDir};
+use walkdir::DirEntry;
 
 use crate::files::paths::LOCK_FILE;
 use crate::files::paths::{ARCHIVE_MARK, DEFAULT_PARENT, SERVICE_FILE};
@@ -65,7 +65,7 @@ pub(super) struct Listing {
 /// [`FileError::Read`] or [`ProjectError::TooLargeToCopy`].
 pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, ProjectError> {
     let mut listing = Listing::default();
-    let mut walk = WalkDir::new(root).sort_by_file_name().into_iter();
+    let mut walk = crate::host::walk(root).sort_by_file_name().into_iter();
     // The directory whose entries come next.
     let mut entered = PathBuf::new();
     while let Some(entry) = walk.next() {
@@ -153,7 +153,7 @@ impl Listing {
     ) -> Option<Found> {
         let (absolute, is_root) = (entry.path(), entry.depth() == 0);
         let path = absolute.strip_prefix(root).unwrap_or(absolute).to_owned();
-        let metadata = entry.metadata().ok()?;
+        let metadata = absolute.symlink_metadata().ok()?;
         let is_subdirectory = metadata.is_dir() && !is_root;
         if is_subdirectory && (absolute == own || source.omits(absolute)) {
             return None;

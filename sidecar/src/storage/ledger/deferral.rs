@@ -1,5 +1,7 @@
 //! Starts to defer the index of keys, and restores its deferred rows when the ledger is opened.
 
+use redb::ReadableTable as _;
+
 use super::index::Schedule;
 use super::table::{DEFERRED_FORMAT, ENTRIES, FACTS, FORMAT_FACT, INDEXED};
 use super::{Ledger, Result};

@@ -106,8 +106,8 @@ impl Overlay {
         Ok(())
     }
 
-    fn noting_failure(&mut self, work: impl FnOnce(&mut Self) -> io::Result<()>) -> io::Result<()> {
-        work(self).inspect_err(|_| self.failed = true)
+    fn noting_failure(&mut self, work: impl FnOnce(&mut Self) -> io::Result<()>) -> Done<()> {
+        Ok(work(self).inspect_err(|_| self.failed = true)?)
     }
 }
 
@@ -119,27 +119,29 @@ fn blocks(bytes: Range<u64>) -> Range<u64> {
     bytes.start / BLOCK as u64..bytes.end.div_ceil(BLOCK as u64)
 }
 
+type Done<T> = Result<T, BackendError>;
+
 impl StorageBackend for Frozen {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Done<u64> {
         Ok(lock(&self.0).length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        lock(&self.0).read(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Done<()> {
+        Ok(lock(&self.0).read(offset, out)?)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Done<()> {
         lock(&self.0).noting_failure(|overlay| {
             overlay.length = length;
             overlay.scratch.set_len(length.max(overlay.original))
         })
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Done<()> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Done<()> {
         lock(&self.0).noting_failure(|overlay| {
             overlay.preserve(offset..offset + data.len() as u64)?;
             overlay.scratch.write_all_at(data, offset)
@@ -156,56 +158,54 @@ impl Live {
     }
 }
 
-type Locked<T> = Result<T, BackendError>;
-
 impl StorageBackend for Live {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Done<u64> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Done<()> {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Done<()> {
         self.preserve(length..u64::MAX);
         self.file.set_len(length)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Done<()> {
         self.file.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Done<()> {
         self.preserve(offset..offset + data.len() as u64);
         self.file.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Done<()> {
         self.file.close()
     }
 
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<bool> {
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<bool> {
         self.file.try_lock_range(start, end)
     }
 
-    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<bool> {
+    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<bool> {
         self.file.try_lock_shared_range(start, end)
     }
 
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<()> {
+    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<()> {
         self.file.lock_range(start, end)
     }
 
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<()> {
+    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<()> {
         self.file.lock_shared_range(start, end)
     }
 
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<()> {
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<()> {
         self.file.unlock_range(start, end)
     }
 
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Locked<bool> {
+    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Done<bool> {
         self.file.query_lock_range(start, end)
     }
 }
@@ -222,8 +222,7 @@ mod tests {
             let file = tempfile::tempfile().unwrap();
             file.write_all_at(&expected[0], 0).unwrap();
             let (reader, scratch) = (file.try_clone().unwrap(), tempfile::tempfile().unwrap());
-            let (live, view) =
-                Frozen::new(FileBackend::new(file).unwrap(), reader, scratch).unwrap();
+            let (live, view) = Frozen::new(FileBackend::new(file), reader, scratch).unwrap();
             let sides: [&dyn StorageBackend; 2] = [&live, &view];
             for _ in 0..20 {
                 let side = random.usize(..2);

@@ -88,8 +88,7 @@ fn freeze(path: &Path) -> io::Result<(Live, Frozen)> {
     let name = path.with_extension("scratch");
     let scratch = options.create(true).truncate(true).open(&name)?;
     fs::remove_file(name)?;
-    let file = FileBackend::new(file).map_err(io::Error::other)?;
-    Frozen::new(file, File::open(path)?, scratch)
+    Frozen::new(FileBackend::new(file), File::open(path)?, scratch)
 }
 
 fn check_view(path: &Path, view: &Frozen, unfinished: &Unfinished, failed: &AtomicBool) {

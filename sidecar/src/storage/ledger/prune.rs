@@ -67,10 +67,7 @@ impl Ledger {
         let start = last
             .as_ref()
             .map_or(Bound::Unbounded, |it| Bound::Excluded(it.as_bytes()));
-        for row in read
-            .open_table(BLOBS)?
-            .range::<&[u8; 32]>((start, Bound::Unbounded))?
-        {
+        for row in read.open_table(BLOBS)?.range((start, Bound::Unbounded))? {
             let (digest, sequence) = row?;
             let mut named = match self.whole(&read, Sequence(sequence.value())) {
                 Err(LedgerError::Pruned { .. }) => continue,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use byzantine_consensus::{Answer, Found, Remembered, RequestId, Sequence};
 use byzantine_proof::tree::{consistency_path, inclusion_path};
 use byzantine_proof::{Digest, Tile, TlogProof};
-use redb::ReadTransaction;
+use redb::{ReadTransaction, ReadableTable as _};
 
 use super::Ledger;
 use super::Proved;
@@ -173,12 +173,14 @@ impl Ledger {
     }
 
     pub(super) fn entry(&self, read: &ReadTransaction, sequence: Sequence) -> Result<StoredEntry> {
-        let bytes = read.open_table(ENTRIES)?.get(sequence.0)?;
+        let table = read.open_table(ENTRIES)?;
+        let bytes = table.get(sequence.0)?;
         self.stored(bytes.ok_or_else(|| self.missing_entry(sequence))?.value())
     }
 
     fn body(&self, read: &ReadTransaction, sequence: Sequence, index: u32) -> Result<Option<Body>> {
-        let bytes = read.open_table(ANSWERS)?.get((sequence.0, index))?;
+        let table = read.open_table(ANSWERS)?;
+        let bytes = table.get((sequence.0, index))?;
         let what = "a response's body cannot be read";
         bytes.map(|it| self.decoded(it.value(), what)).transpose()
     }

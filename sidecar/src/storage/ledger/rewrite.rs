@@ -5,15 +5,14 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::ops::RangeBounds;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use byzantine_consensus::Sequence;
 use redb::{
-    Database, Durability, Key, ReadTransaction, ReadableTable as _, TableDefinition, TableError,
-    Value, WriteTransaction,
+    Database, Durability, Key, KeyRange, ReadTransaction, ReadableTable as _, TableDefinition,
+    TableError, Value, WriteTransaction,
 };
 
 use super::backup::backed_up;
@@ -243,18 +242,18 @@ impl LedgerRewrite {
     }
 
     /// Adds some rows of a table, if the ledger has that table.
-    fn add<'a, K: Key + 'static, V: Value + 'static>(
+    fn add<K: Key + 'static, V: Value + 'static>(
         &mut self,
         read: &ReadTransaction,
         table: TableDefinition<'static, K, V>,
-        keys: impl RangeBounds<K::SelfType<'a>> + 'a,
+        keys: impl KeyRange<K>,
         progress: Progress<'_>,
     ) -> Result<()> {
         let source = match read.open_table(table) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(()),
             source => source?,
         };
-        let mut rows = source.range::<K::SelfType<'a>>(keys)?.peekable();
+        let mut rows = source.range(keys)?.peekable();
         loop {
             progress(self.bytes).map_err(failed)?;
             let (before, mut step) = (self.bytes, Vec::new());

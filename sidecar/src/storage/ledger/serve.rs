@@ -76,11 +76,8 @@ impl Ledger {
         mut entries: Vec<Entry>,
     ) -> Result<Entries> {
         let end = first + entries.len() as u64;
-        let among = read
-            .open_table(CHECKPOINTS)?
-            .range(first.0..end.0)?
-            .next_back()
-            .transpose()?;
+        let checkpoints = read.open_table(CHECKPOINTS)?;
+        let among = checkpoints.range(first.0..end.0)?.next_back().transpose()?;
         let last = among.map_or(end.previous(), |(it, _)| Sequence(it.value()));
         entries.truncate((first.0..=last.0).count());
         let certificate = self.covering(read, last)?;
@@ -148,7 +145,8 @@ impl Ledger {
         sequence: Sequence,
     ) -> Result<Certificate> {
         let what = "a certificate cannot be read";
-        let first = read.open_table(CHECKPOINTS)?.range(sequence.0..)?.next();
+        let checkpoints = read.open_table(CHECKPOINTS)?;
+        let first = checkpoints.range(sequence.0..)?.next();
         let (_, bytes) = first.ok_or_else(|| self.damaged(what))??;
         self.decoded(bytes.value(), what)
     }
@@ -173,11 +171,10 @@ impl Ledger {
     pub(super) fn whole(&self, read: &ReadTransaction, sequence: Sequence) -> Result<Settled> {
         self.check_bodies(sequence)?;
         let what = "the bodies of an entry cannot be read";
-        let requests = read.open_table(REQUESTS)?.get(sequence.0)?;
+        let (requests, answers) = (read.open_table(REQUESTS)?, read.open_table(ANSWERS)?);
+        let requests = requests.get(sequence.0)?;
         let requests = requests.map_or(Ok(Vec::new()), |it| self.decoded(it.value(), what))?;
-        let rows = read
-            .open_table(ANSWERS)?
-            .range((sequence.0, 0)..=(sequence.0, u32::MAX))?;
+        let rows = answers.range((sequence.0, 0)..=(sequence.0, u32::MAX))?;
         let bodies = rows
             .map(|row| self.decoded(row?.1.value(), what))
             .collect::<Result<_>>()?;

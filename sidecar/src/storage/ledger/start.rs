@@ -1,7 +1,7 @@
 //! Where a ledger begins: at sequence 1, or above its *horizon*.
 
 use byzantine_consensus::{CheckpointCertificate, LedgerState, Sequence, UnixMillis};
-use redb::{ReadTransaction, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable as _, WriteTransaction};
 
 use super::table::{BOUNDED_FORMAT, FACTS, FORMAT_FACT, START};
 use super::{Ledger, LedgerError, Result};
@@ -88,7 +88,8 @@ impl Ledger {
     /// Reads the start of a ledger that has a horizon.
     pub(super) fn find_start(&self, read: &ReadTransaction) -> Result<()> {
         let what = "its horizon cannot be read";
-        let bytes = read.open_table(FACTS)?.get(START)?;
+        let table = read.open_table(FACTS)?;
+        let bytes = table.get(START)?;
         let bytes = bytes.ok_or_else(|| self.damaged(what))?;
         let (checkpoint, first_hash, lacks_keys_until, fetches_hashes): Stored =
             self.decoded(bytes.value(), what)?;

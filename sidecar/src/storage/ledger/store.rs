@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
-use redb::{Database, ReadTransaction, ReadableDatabase as _, WriteTransaction};
+use redb::{CompactionMode, Database, ReadTransaction, ReadableDatabase as _, WriteTransaction};
 
 use super::Result;
 use crate::runtime::tasks::lock;
@@ -46,7 +46,7 @@ impl Store {
     /// Does nothing while somebody reads.
     pub(super) fn compact(&self) -> Result<()> {
         if let Some(file) = Arc::get_mut(&mut lock(&self.0)) {
-            file.compact()?;
+            file.compact(CompactionMode::Balanced)?;
         }
         Ok(())
     }

@@ -1,10 +1,9 @@
 //! Lists the files in a directory, to find those that change between two moments.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use walkdir::WalkDir;
+use walkdir::os::unix::MetadataExt as _;
 
 /// The most entries that are listed; changes to further ones go unnoticed.
 const MAX_ENTRIES: usize = 200_000;
@@ -30,7 +29,7 @@ impl Listing {
         prefix: impl AsRef<Path>,
         is_left_out: fn(&Path) -> bool,
     ) {
-        let walk = WalkDir::new(root).into_iter();
+        let walk = crate::host::walk(root).into_iter();
         let entries = walk.filter_entry(|entry| entry.file_name() != BYTECODE);
         // A file may vanish while the directory is read.
         let entries = entries.take(MAX_ENTRIES).flatten();

@@ -5,7 +5,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::storage::directory_snapshots::Exclude;
-use walkdir::WalkDir;
 
 use super::super::store::digest_of;
 use super::super::tree::{Content, Tree};
@@ -51,7 +50,7 @@ impl<'a> Written<'a> {
             directories: BTreeMap::new(),
         };
         let relative = |it: &Path| it.strip_prefix(root).unwrap_or(it).to_owned();
-        let entries = WalkDir::new(root)
+        let entries = crate::host::walk(root)
             .min_depth(1)
             .into_iter()
             .filter_entry(|it| !exclude.covers(&relative(it.path()), it.file_type().is_dir()));

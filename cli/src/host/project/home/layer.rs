@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::storage::directory_snapshots::is_database_name;
 use nix::sys::stat::{Mode, SFlag, mknod};
-use walkdir::WalkDir;
 
 use crate::files::{FileError, is_empty, read_error, remove, remove_all, write_error};
 
@@ -58,7 +57,7 @@ pub(crate) fn is_cached(file: &Path) -> bool {
 
 /// One of the files at or below `path` that hold state. Both are relative to the `layer`.
 pub(crate) fn kept_file(layer: &Path, path: &Path) -> Option<PathBuf> {
-    let entries = WalkDir::new(layer.join(path)).follow_root_links(false);
+    let entries = crate::host::walk(layer.join(path)).follow_root_links(false);
     let files = entries
         .into_iter()
         .flatten()

@@ -113,9 +113,7 @@ fn sweep(
     count: usize,
 ) -> Result<()> {
     let (from, mut passed) = (from.as_bytes(), Vec::new());
-    let rows = table
-        .range::<&[u8; 32]>(from..)?
-        .chain(table.range::<&[u8; 32]>(..from)?);
+    let rows = table.range(from..)?.chain(table.range(..from)?);
     for row in rows.take(count) {
         let (name, row) = row?;
         if remembered(row.value()).until < now {

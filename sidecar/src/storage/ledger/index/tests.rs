@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use byzantine_consensus::Answer;
+use redb::ReadableTable as _;
 use redb::backends::InMemoryBackend;
 use redb::{ReadableDatabase as _, ReadableTableMetadata as _};
 
