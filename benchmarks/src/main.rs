@@ -42,8 +42,7 @@ use crate::page::Section;
 const AFTER_HELP: &str = "\
 The default case is throughput, whose parts can be named directly: cargo xtask bench clients-200.
 With --programs DIR, the programs in DIR are used instead of a new build.
-With --against-release, the baseline is the last release, but always 24ab53a1 for overview and
-f637b30f for throughput.";
+With --against-release, the baseline is the last release.";
 
 /// Measures Byzantine, and fails if it misses a target.
 #[derive(Parser)]

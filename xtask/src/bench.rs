@@ -61,7 +61,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let mut benchmark = Command::new(provided.unwrap_or_else(|| built.join("benchmark")));
     benchmark.env("BYZANTINE_PROGRAMS", given.unwrap_or(built));
     if arguments.iter().any(|it| it == AGAINST_RELEASE) {
-        let release = releases::programs(releases::baseline(&arguments[0]), profile)?;
+        let release = releases::programs(profile)?;
         benchmark.arg("--baseline").arg(release);
     }
     run_command(benchmark.args(arguments))
@@ -124,13 +124,6 @@ mod tests {
             let words = given.split_whitespace().map(String::from);
             let (profile, arguments) = with_case_first(words.collect());
             assert_eq!(format!("{profile}: {}", arguments.join(" ")), expected);
-        }
-    }
-
-    #[test]
-    fn every_former_task_is_a_case() {
-        for task in crate::legacy::BENCHMARK_TASKS {
-            assert!(CASES.iter().any(|(name, _)| *name == task), "{task}");
         }
     }
 }

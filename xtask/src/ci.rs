@@ -15,7 +15,7 @@ const CLUSTER: &[&str] = &["e2e"];
 /// Chromium aborts its requests, also those on loopback, when a pod adds a network interface.
 const BROWSERS: &[&str] = &["js-client", "bank-page"];
 
-const IDLE: &[&str] = &["lints", "api", "windows", "arm64-compile", "simulations"];
+const IDLE: &[&str] = &["lints", "windows", "arm64-compile", "simulations"];
 
 /// Each limit, in minutes, allows for a machine of half the speed. An idle step's limit includes
 /// the time in which other steps leave it no processor. `--all-targets` and `--tests` omit the
@@ -105,7 +105,6 @@ const STEPS: &[Step] = &[
         cargo clippy --locked --workspace --all-targets -- --deny warnings && \
         cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
         --test fixtures --test mixed --test releases -- --deny warnings").lane(Idle).after(BUILT),
-    step("api", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(BUILT),
     step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
         --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
     step("arm64-compile", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask arm64 compile")

@@ -10,7 +10,7 @@ use crate::programs::{self, Programs};
 use crate::release::Release;
 use crate::scratch::Scratch;
 use crate::share::Share;
-use crate::{Done, images, legacy, options, releases, suite};
+use crate::{Done, images, options, releases, suite};
 
 const SUITE: &str = "e2e";
 
@@ -73,8 +73,8 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     };
     let programs = &programs.build(&TOOLS)?;
     let readme = !nodes && (arguments.is_empty() || arguments == [README]);
-    let (all, long) = (suite::list(SUITE, &[])?, suite::ignored(SUITE)?);
-    let mut names = suite::list(SUITE, &legacy::e2e_filters(&arguments, &all, &long))?;
+    let long = suite::ignored(SUITE)?;
+    let mut names = suite::list(SUITE, &arguments)?;
     let with_long = nodes
         || arguments.iter().any(|it| it == LONG_ONLY)
         || std::env::var_os(REQUESTS).is_some_and(|count| !count.is_empty());

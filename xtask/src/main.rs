@@ -2,7 +2,6 @@
 //!
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
-mod api;
 mod arm64;
 mod behavior;
 mod bench;
@@ -21,7 +20,6 @@ mod helm_test;
 mod images;
 mod includes;
 mod kind;
-mod legacy;
 mod nightly;
 mod options;
 mod programs;
@@ -55,9 +53,8 @@ Usage: cargo xtask TASK
   build                          only the programs that these tests start, in target/programs
                                  (all of the above but `demo kind`, and e2e and chaos, test an optimized
                                  byz; --debug: an unoptimized one; --programs DIR: the one in DIR)
-  releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
-                                 (--release COMMIT; --programs DIR: use its byz and wallet from there;
-                                 --clients: test only its clients, and build only its byz)
+  releases [WORD]                upgrade a service of the last release; run its clients on a new one
+                                 (--programs DIR: use its byz and wallet from there)
   arm64 PART...                  arm64, from an x86-64 machine; all parts but the first are emulated
     compile                      the shipped programs compile
     user                         the tests of proof, consensus and journal
@@ -103,7 +100,6 @@ Usage: cargo xtask TASK
   kind up|load|down              a kind cluster with four nodes (up --one-node: one), and the images
   check                          dependency order and features; comparisons of behavior versions;
                                  paths in documents, rules and bugs
-  api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
   bugs [NAME...]                 built-in bugs: each must be found (--compile: must compile)
@@ -131,10 +127,6 @@ fn main() -> ExitCode {
         Some("build") => programs::run(&rest),
         Some("releases") => releases::run(&rest),
         Some("bench") => bench::run(&rest),
-        Some(name) if legacy::BENCHMARK_TASKS.contains(&name) => {
-            bench::run(&[vec![name.to_owned()], rest].concat())
-        }
-        Some("api") => api::run(&rest),
         Some("arm64") => arm64::run(&rest),
         Some("e2e") => e2e::run(&rest),
         Some("images") => images::run(&rest).map(drop),

@@ -109,7 +109,7 @@ impl Kind {
             Self::Bare => "Bare app",
             Self::FanOut => "Fan-out",
             Self::Etcd => "etcd",
-            Self::Release => "f637b30f",
+            Self::Release => "Baseline",
             Self::Byzantine => "Byzantine",
             Self::Proxy => "byz proxy",
         }

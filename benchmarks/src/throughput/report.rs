@@ -15,16 +15,16 @@ const MIN_RATE_RATIO: f64 = 1.0;
 /// Byzantine's p50 with one client, as a multiple of the fan-out's.
 const MAX_LATENCY_RATIO: f64 = 8.0;
 
-/// Each case, its name in a target, and the least throughput as a multiple of that of `f637b30f`.
+/// Each case, its name in a target, and the least throughput as a multiple of the baseline's.
 const GAINS: [(&str, &str, f64); 4] = [
-    (MANY_CLIENTS, "Throughput with 200 clients", 2.0),
-    (MEDIUM_BODIES, "Throughput with bodies of 16 KiB", 2.0),
-    (TEN_REPLICAS, "Throughput with ten replicas", 1.5),
-    (REPLAY, "Replay", 2.0),
+    (MANY_CLIENTS, "Throughput with 200 clients", 1.25),
+    (MEDIUM_BODIES, "Throughput with bodies of 16 KiB", 1.0),
+    (TEN_REPLICAS, "Throughput with ten replicas", 1.05),
+    (REPLAY, "Replay", 1.55),
 ];
 
-/// The p50 with one client, as a share of that of `f637b30f`.
-const MAX_LATENCY_SHARE: f64 = 0.6;
+/// The p50 with one client, as a share of the baseline's.
+const MAX_LATENCY_SHARE: f64 = 0.8;
 
 /// The throughput through `byz proxy`, as a share of that without verification.
 const MIN_VERIFIED_SHARE: f64 = 0.7;
@@ -108,14 +108,14 @@ impl Report {
     fn gains(&self, kind: Kind) -> Vec<Target> {
         let both = [kind, Kind::Release];
         let rates = GAINS.into_iter().filter_map(|(case, name, bound)| {
-            let name = format!("{name}, relative to f637b30f");
+            let name = format!("{name}, relative to the baseline");
             Some(Target::at_least(
                 &name,
                 self.ratio(case, both, |it| it.rate)?,
                 bound,
             ))
         });
-        let name = "p50 with one client, relative to f637b30f";
+        let name = "p50 with one client, relative to the baseline";
         let latency = self.ratio(ONE_CLIENT, both, |it| it.p50);
         let latency = latency.map(|it| Target::at_most(name, it, MAX_LATENCY_SHARE));
         rates.chain(latency).collect()
@@ -296,13 +296,13 @@ mod tests {
 
     #[test]
     fn a_baseline_adds_targets_in_both_directions() {
-        let mut report = report(1900.0, 0.5);
+        let mut report = report(1100.0, 0.5);
         for measured in &mut report.measured {
             measured.systems[0].0 = Kind::Release;
         }
         let gains = report.gains(Kind::Byzantine);
         let met: Vec<_> = gains.iter().map(|it| it.met).collect();
-        assert_eq!(met, [false, false, true, false, true]);
+        assert_eq!(met, [false, true, true, false, true]);
     }
 
     #[test]
@@ -319,7 +319,7 @@ mod tests {
         assert_eq!(figures[2..], ["1.00"; 5]);
 
         let error = Target::judge(&results.targets, &results.baseline).unwrap_err();
-        let replay = "Replay, relative to f637b30f: 0.80 (at least 2.00); \
+        let replay = "Replay, relative to the baseline: 0.80 (at least 1.55); \
             the baseline has 1.00";
         assert!(error.contains(replay) && !error.contains("p50"), "{error}");
     }

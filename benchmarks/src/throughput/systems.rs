@@ -26,8 +26,7 @@ impl<'a> Systems<'a> {
     /// Starts Byzantine, which also waits until no test uses the machine, and the `baseline`'s.
     pub(crate) async fn new(case: Case, go_programs: &'a Path, baseline: Option<&Path>) -> Self {
         let launch = match case.section {
-            // The baseline must be able to read its manifest.
-            Section::Wallet => Launch::wallet_as_released().with_options(&["--no-project"]),
+            Section::Wallet => Launch::wallet_with("").with_options(&["--no-project"]),
             _ => launch_counter(go_programs),
         };
         let start = async |launch| start_replicas(launch, case.replicas).await;

@@ -15,8 +15,6 @@ use crate::service::Service;
 pub struct Pod {
     sidecar: Child,
     app: Child,
-    guard: Command,
-    directory: PathBuf,
     pub app_address: String,
 }
 
@@ -52,16 +50,7 @@ impl Pod {
         Self {
             sidecar,
             app: spawn(&mut guard, &directory.join("app.log")),
-            guard,
-            directory,
             app_address,
-        }
-    }
-
-    pub fn restart_app_if_ended(&mut self) {
-        if self.app.try_wait().expect("our child").is_some() {
-            mark_instance(&self.directory);
-            self.app = spawn(&mut self.guard, &self.directory.join("app.log"));
         }
     }
 

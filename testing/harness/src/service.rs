@@ -116,22 +116,6 @@ impl Launch {
         }
     }
 
-    /// The wallet without the fields that the released `byz` refuses as unknown.
-    pub fn wallet_as_released() -> Self {
-        let mut launch = Self::wallet_with("");
-        launch.manifest = launch.manifest.take().map(|text| {
-            let lines = text.split_inclusive('\n');
-            let unknown = ["readOnlyPaths:", "local:", "connections:"];
-            let known = lines.filter(|it| !unknown.iter().any(|field| it.contains(field)));
-            let command = "  annotations: {byzantine.dev/local-command: 'wallet --data {data}'}";
-            let metadata = format!("\nmetadata:\n{command}\n");
-            known
-                .collect::<String>()
-                .replace("\nmetadata:\n", &metadata)
-        });
-        launch
-    }
-
     #[must_use]
     pub fn in_directory(self, place: &Path) -> Self {
         let place = Some(place.to_owned());

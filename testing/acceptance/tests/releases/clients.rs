@@ -19,7 +19,7 @@ use byzantine_sidecar::Behavior;
 use serde_json::json;
 
 use crate::request::Request;
-use crate::{is_c1146d4, journal_app, released_behavior, released_byz, released_source};
+use crate::{RELEASED_BEHAVIOR, journal_app, released_byz, released_source};
 
 /// The status and body that a client accepted, or its error.
 type Outcome = Result<(u16, String), String>;
@@ -45,9 +45,8 @@ async fn verify_a_new_service_with_linked_proofs() {
 
 #[tokio::test]
 async fn verify_a_service_of_their_own_release() {
-    let reported = if is_c1146d4() { 0 } else { released_behavior() };
-    check(&released_byz(), reported, "Auto").await;
-    check(&released_byz(), reported, "Link").await;
+    check(&released_byz(), RELEASED_BEHAVIOR, "Auto").await;
+    check(&released_byz(), RELEASED_BEHAVIOR, "Link").await;
 }
 
 /// Keys begin with `prefix`. The first two requests are an attempt and its retry.
@@ -66,7 +65,7 @@ fn requests(prefix: &str, origin: &str) -> Vec<Request> {
             .header("x-stainless-retry-count", "0"),
         write("POST")
             .key(&key)
-            .header("x-stainless-retry-count", "0"),
+            .header("x-stainless-retry-count", "1"),
         Request::new("POST", "/entries", 422)
             .key(&key)
             .body("other"),
@@ -102,7 +101,6 @@ fn requests(prefix: &str, origin: &str) -> Vec<Request> {
         Request::new("GET", "/redirect", 303),
         Request::new("POST", "/redirect", 303),
         Request::new("GET", "/cookies", 200),
-        // Nearly the largest field block that `c1146d4` accepts.
         Request::new("GET", "/long-header?3850", 200),
         Request::new("GET", "/missing", 404),
         Request::new("POST", "/error", 500),
@@ -111,7 +109,7 @@ fn requests(prefix: &str, origin: &str) -> Vec<Request> {
     ]
 }
 
-/// `behavior` is what the service must report; `c1146d4` reports none.
+/// `behavior` is what the service must report.
 async fn check(byz: &Path, behavior: u32, transport: &str) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("byzantineservice.yaml");
@@ -135,11 +133,7 @@ async fn check(byz: &Path, behavior: u32, transport: &str) {
         Client::JavaScript,
         Client::Python,
     ] {
-        let mut requests = requests(&format!("{client:?}"), &service.gateway(0));
-        if behavior >= 2 {
-            // An SDK counts its attempts. Under version 1 that is another request.
-            "1".clone_into(&mut requests[1].headers[0].1);
-        }
+        let requests = requests(&format!("{client:?}"), &service.gateway(0));
         let outcomes = client.run(&service, &requests).await;
         assert_eq!(outcomes.len(), requests.len());
         let before = failures.len();

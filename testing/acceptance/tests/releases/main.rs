@@ -1,4 +1,4 @@
-//! Today's programs together with those of an earlier release. `cargo xtask releases` runs this.
+//! Today's programs together with those of the last release. `cargo xtask releases` runs this.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -6,35 +6,13 @@ mod clients;
 mod reconfiguring;
 mod request;
 mod rolling;
-mod voiding;
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use byzantine_harness::programs::repository;
 
-/// Whether the release is `c1146d4`, which has neither behavior versions nor reconfiguration.
-fn is_c1146d4() -> bool {
-    variable("BYZANTINE_RELEASE") == "c1146d4"
-}
-
-/// Whether the release precedes 0.2.0, and so knows neither pruned hashes nor recoveries.
-fn is_0_1() -> bool {
-    is_c1146d4() || variable("BYZANTINE_RELEASE") == "f637b30f"
-}
-
 /// The behavior version of a service that the release creates.
-fn released_behavior() -> u32 {
-    if is_c1146d4() {
-        1
-    } else if is_0_1() {
-        2
-    } else if variable("BYZANTINE_RELEASE") == "234d1082" {
-        3
-    } else {
-        7
-    }
-}
+const RELEASED_BEHAVIOR: u32 = 8;
 
 /// The release's `byz`.
 fn released_byz() -> PathBuf {
@@ -47,12 +25,8 @@ fn released_source(file: &str) -> PathBuf {
 }
 
 fn directory(name: &str) -> PathBuf {
-    variable(name).into()
-}
-
-fn variable(name: &str) -> OsString {
-    std::env::var_os(name)
-        .unwrap_or_else(|| panic!("{name} is not set: run `cargo xtask releases`"))
+    let value = std::env::var_os(name).map(PathBuf::from);
+    value.unwrap_or_else(|| panic!("{name} is not set: run `cargo xtask releases`"))
 }
 
 /// An unmodified app whose state is everything that it receives.

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::exchange::Received;
@@ -17,9 +17,9 @@ use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::reconfiguring::{agree, nothing_is_approved, released_client_verifies};
+use crate::reconfiguring::{agree, released_client_verifies};
 use crate::request::Request;
-use crate::{is_c1146d4, journal_app, released_behavior, released_byz};
+use crate::{journal_app, released_byz};
 
 /// Between two requests of the load.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -29,7 +29,7 @@ const IN_FLIGHT: usize = 4;
 /// The shortest upgrade: no unusual requests, and no reconfiguration.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_short_upgrade_loses_no_payment() {
-    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
+    let mut upgrade = Upgrade::start(Launch::wallet_with(""), released_wallet()).await;
     let client = upgrade.service.client();
     let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
@@ -62,11 +62,7 @@ async fn an_app_with_provided_determinism_is_upgraded() {
     let client = upgrade.service.client();
     let mut load = Load::steady(&client, calls, IN_FLIGHT, PAUSE);
     upgrade.roll(&mut load, journal_requests, "/echo").await;
-    if released_behavior() == 1 {
-        upgrade.adopt_new_http_rules().await;
-    } else {
-        upgrade.lower_the_body_limit().await;
-    }
+    upgrade.lower_the_body_limit().await;
     upgrade.replay(&mut load).await;
     stop.send(true).unwrap();
     let acknowledged = load.finish().await;
@@ -87,7 +83,7 @@ async fn an_app_with_provided_determinism_is_upgraded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_durable_wallet_is_upgraded() {
-    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
+    let mut upgrade = Upgrade::start(Launch::wallet_with(""), released_wallet()).await;
     let client = upgrade.service.following(None);
     let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
@@ -110,7 +106,7 @@ async fn the_durable_wallet_is_upgraded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
-    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
+    let mut upgrade = Upgrade::start(Launch::wallet_with(""), released_wallet()).await;
     let client = upgrade.service.following(None);
     let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
@@ -156,8 +152,6 @@ fn released_wallet() -> Vec<String> {
 
 fn journal_requests() -> Vec<Request> {
     let write = || Request::new("POST", "/entries", 201);
-    let beyond_version_1 = if released_behavior() == 1 { 502 } else { 200 };
-    let too_many = if released_behavior() == 1 { 300 } else { 5000 };
     vec![
         write(),
         write().body(&"long ".repeat(10_000)),
@@ -177,12 +171,12 @@ fn journal_requests() -> Vec<Request> {
         Request::new("GET", "/redirect", 303),
         Request::new("GET", "/cookies", 200),
         Request::new("GET", "/long-header?3700", 200),
-        Request::new("POST", "/long-header?5000", beyond_version_1),
-        Request::new("POST", "/long-header?20000", beyond_version_1),
+        Request::new("POST", "/long-header?5000", 200),
+        Request::new("POST", "/long-header?20000", 200),
         Request::new("POST", "/long-header?70000", 502),
         Request::new("POST", "/long-header?200000", 502),
         Request::new("POST", "/many-headers?80", 200),
-        Request::new("POST", &format!("/many-headers?{too_many}"), 502),
+        Request::new("POST", "/many-headers?5000", 502),
         Request::new("POST", "/brotli", 502),
         Request::new("POST", "/replica", 502),
     ]
@@ -198,8 +192,7 @@ fn wallet_requests() -> Vec<Request> {
     ]
 }
 
-/// Requests that only behavior version 2 orders.
-fn version_2_requests() -> Vec<Request> {
+fn large_heads() -> Vec<Request> {
     let read = || Request::new("GET", "/missing", 404);
     // More fields than the apps' HTTP servers accept.
     let many = (0..150).fold(Request::new("GET", "/", 431), |it, number| {
@@ -213,15 +206,15 @@ fn version_2_requests() -> Vec<Request> {
     ]
 }
 
-pub(crate) struct Upgrade {
-    pub(crate) service: Service,
+struct Upgrade {
+    service: Service,
     app: Vec<String>,
     pods: Vec<Pod>,
 }
 
 impl Upgrade {
     /// The release's `byz run` creates the service; from then on pods run it.
-    pub(crate) async fn start(launch: Launch, app: Vec<String>) -> Self {
+    async fn start(launch: Launch, app: Vec<String>) -> Self {
         // `byz run` copies its working directory for every replica.
         let project = tempfile::tempdir().unwrap();
         let launch = launch.in_project(project.path());
@@ -244,22 +237,20 @@ impl Upgrade {
             self.replace(replica, load).await;
             self.check(4 - replica, requests()).await;
             released_client_verifies(&self.service, read);
-            if replica > 0 && is_c1146d4() {
-                nothing_is_approved(&self.service).await;
-            }
         }
     }
 
     /// Upgrades one pod. While it is down, the load needs all three others, whatever their release.
     async fn replace(&mut self, replica: u8, load: &mut Load) {
         let index = usize::from(replica);
+        let behavior = self.service.status(replica).await.unwrap().behavior;
         self.pods.remove(index).stop().await;
         load.more(10).await;
         let pod = start_pod(&self.service, replica, &program("byz"), &self.app).await;
         self.pods.insert(index, pod);
         self.service.ready(replica).await;
         let status = self.service.status(replica).await.unwrap();
-        assert_eq!(status.behavior, released_behavior());
+        assert_eq!(status.behavior, behavior);
         // It must continue from its own data: with that of its peers, all else would pass too.
         let set_aside = self
             .service
@@ -273,56 +264,12 @@ impl Upgrade {
     }
 
     /// Replaces a pod with one that has today's sidecar.
-    pub(crate) async fn restart(&mut self, replica: u8) {
+    async fn restart(&mut self, replica: u8) {
         let index = usize::from(replica);
         self.pods.remove(index).stop().await;
         let pod = start_pod(&self.service, replica, &program("byz"), &self.app).await;
         self.pods.insert(index, pod);
         self.service.ready(replica).await;
-    }
-
-    /// Restarts each app that exits, as a kubelet does, until all replicas have left out a call.
-    pub(crate) async fn restart_apps_until_skipped(&mut self) {
-        let began = Instant::now();
-        loop {
-            let mut all = true;
-            for (replica, pod) in (0..).zip(&mut self.pods) {
-                pod.restart_app_if_ended();
-                let file = self.service.replica_directory(replica);
-                let status = self.service.status(replica).await;
-                all &= file.join("ledger/left-out").exists() && status.is_some_and(|it| it.ready);
-            }
-            if all {
-                return;
-            }
-            assert!(began.elapsed() < Duration::from_mins(2), "none is left out");
-            tokio::time::sleep(PAUSE).await;
-        }
-    }
-
-    /// Moves the journal app to behavior version 2 and a higher body limit.
-    async fn adopt_new_http_rules(&mut self) {
-        let large = Request::new("POST", "/entries", 201).body(&"large ".repeat(200_000));
-        let host = async |service: &Service| {
-            let echo = service
-                .client()
-                .call(&Call::get("/echo", fastrand::u64(..).to_string()), 0)
-                .await;
-            let headers = echo.json()["headers"].as_array().unwrap().clone();
-            let is_host = |it: &Value| it[0].as_str().unwrap().eq_ignore_ascii_case("host");
-            headers.into_iter().find(is_host).unwrap()[1].clone()
-        };
-        assert_eq!(large.send(&self.service.gateway(0)).await.status, 413);
-        let before = host(&self.service).await;
-        agree(&self.service, &["--behavior", "2", "--max-body", "4MB"]).await;
-        all_in(&mut self.service, 1, 0).await;
-        self.same_at_every_gateway(&large.key("large"), 0).await;
-        let after = host(&self.service).await;
-        assert!(
-            after != before && after.as_str().unwrap().starts_with("127.0.0.1"),
-            "{after}"
-        );
-        println!("  the app's host was {before} and is {after}");
     }
 
     /// Leaves a body in the log that the journal app's next configuration refuses.
@@ -374,18 +321,9 @@ impl Upgrade {
             - 60_000;
         let expired = Request::new("POST", "/other", 408).key(&format!("until-{expiry}-a"));
         self.same_at_every_gateway(&expired, upgraded).await;
-        for (number, request) in (0..).zip(version_2_requests()) {
-            if released_behavior() >= 2 {
-                let request = request.key(&format!("long-{upgraded}-{number}"));
-                self.same_at_every_gateway(&request, number).await;
-                continue;
-            }
-            for replica in self.service.replicas() {
-                let received = request.send(&self.service.gateway(replica)).await;
-                let ordered = received.header("byzantine-proof").is_some();
-                let client_error = (400..500).contains(&received.status) && !ordered;
-                assert!(client_error, "{request} at {replica}: {}", received.text());
-            }
+        for (number, request) in (0..).zip(large_heads()) {
+            let request = request.key(&format!("long-{upgraded}-{number}"));
+            self.same_at_every_gateway(&request, number).await;
         }
         for replica in self.service.replicas() {
             assert_agrees(&self.service.status(replica).await.unwrap());
@@ -450,7 +388,7 @@ impl Upgrade {
     }
 
     /// Asks every app directly for its state, which must be the same, and stops the pods.
-    pub(crate) async fn finish(self, target: &str) -> Value {
+    async fn finish(self, target: &str) -> Value {
         let positions = async || {
             let mut positions = Vec::new();
             for replica in self.service.replicas() {

@@ -13,8 +13,8 @@ use byzantine_harness::{Launch, Service};
 use serde_json::json;
 
 use super::{Outcome, driver, gateways, javascript, output, python};
+use crate::released_byz;
 use crate::request::Request;
-use crate::{is_0_1, released_byz};
 
 /// The libraries' default deadline, in seconds.
 const DEADLINE: u32 = 30;
@@ -56,7 +56,7 @@ async fn a_checkpoint_verifies_within_the_hashes_and_is_no_fork_below_them() {
     }
     for user in &old {
         user.gets_for_its_proof(&aging.service, 410).await;
-        user.fails(SHORT_DEADLINE, user.client.unavailable());
+        user.fails(SHORT_DEADLINE, "E_CHECKPOINT_EXPIRED");
         fs::remove_file(&user.checkpoint).unwrap();
         user.advances();
     }
@@ -76,29 +76,14 @@ async fn a_recovery_is_refused_until_the_policy_is_replaced() {
 
     let printed = byz(["policy", "--data", service.data().to_str().unwrap()]);
     assert_eq!(printed.code, Some(0), "{printed:#?}");
-    let refusal = if is_0_1() { "E_EPOCH" } else { "E_RECOVERED" };
     for user in &users {
-        user.fails(DEADLINE, &[refusal]);
+        user.fails(DEADLINE, "E_RECOVERED");
         fs::write(&user.policy, &printed.output).unwrap();
         user.advances();
         let saved = user.saved().unwrap();
         assert!(saved.lines().next().unwrap().contains("/1-"), "{saved}");
     }
     service.stop().await;
-}
-
-impl Client {
-    /// What its error says when no gateway supplies a consistency proof.
-    fn unavailable(self) -> &'static [&'static str] {
-        if !is_0_1() {
-            return &["E_CHECKPOINT_EXPIRED"];
-        }
-        match self {
-            Self::Call => &["exit status: 3", "too few gateways responded to"],
-            Self::JavaScript => &["E_TIMEOUT", "E_BUSY: no gateway has proven"],
-            Self::Python => &["NoAnswer", "no gateway proved that the log is consistent"],
-        }
-    }
 }
 
 impl User {
@@ -127,15 +112,17 @@ impl User {
         assert!(self.size() > before, "{client:?} is still at {before:?}");
     }
 
-    /// A call fails with these words, reports no fork, and leaves the checkpoint as it was.
+    /// A call fails with this code, reports no fork, and leaves the checkpoint as it was.
     #[track_caller]
-    fn fails(&self, deadline: u32, words: &[&str]) {
+    fn fails(&self, deadline: u32, code: &str) {
         let (client, before) = (self.client, self.saved());
         let Err(error) = self.read(deadline) else {
             panic!("{client:?} has accepted a response");
         };
-        let is_expected = words.iter().all(|it| error.contains(it));
-        assert!(is_expected, "{client:?} does not say {words:?}: {error}");
+        assert!(
+            error.contains(code),
+            "{client:?} does not say {code}: {error}"
+        );
         assert!(!error.contains("E_ROLLBACK"), "{client:?}: {error}");
         assert_eq!(self.saved(), before, "{client:?}");
     }
