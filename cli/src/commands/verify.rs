@@ -32,7 +32,7 @@ mod rejection;
 /// The longest file: the largest body, with room for its headers and a content coding.
 const MAX_FILE_BYTES: u64 = MAX_BODY_BYTES + MAX_BODY_BYTES / 8;
 
-/// The longest file that is held in memory, where what editors did to it can be recognized.
+/// The longest file that is held in memory, so that it may be UTF-16 or have an added line end.
 const EXAMINED_BYTES: usize = 20 << 20;
 
 /// Notes on a file that verifies.
@@ -121,8 +121,8 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     let saved = match file.response() {
         Ok(saved) => with_body(saved, is_whole, separate_start.as_deref(), path)?,
         Err(error) => {
-            let advice = file.diagnose_format().map(rejection::advice);
-            return Ok(rejection::unreadable(format, path, &error, advice));
+            let cause = error.to_string();
+            return Ok(rejection::unreadable(format, path, error.name(), &cause));
         }
     };
     let inputs = Inputs::new(arguments, &epochs, &saved)?;
@@ -159,10 +159,8 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     };
     let advice = match error {
         VerifyError::Body { .. } if !codings.is_empty() => Some(rejection::coded()),
-        VerifyError::Body { .. } if !is_examined => None,
-        _ => {
-            (inputs.advice(&file, &saved, &error)).or_else(|| epoch::advice(&epochs.get(), &error))
-        }
+        VerifyError::Body { .. } => Some(rejection::altered(&error)),
+        _ => (inputs.advice(&saved, &error)).or_else(|| epoch::advice(&epochs.get(), &error)),
     };
     Ok(rejection::refused(format, &error, advice))
 }
@@ -312,14 +310,9 @@ impl<'a> Inputs<'a> {
     }
 
     /// The most specific advice that the file and the command line suggest.
-    fn advice(
-        &self,
-        file: &SavedFile<'_>,
-        saved: &SavedResponse<'_>,
-        error: &VerifyError,
-    ) -> Option<Advice> {
+    fn advice(&self, saved: &SavedResponse<'_>, error: &VerifyError) -> Option<Advice> {
         rejection::preceded(saved, error)
-            .or_else(|| file.diagnose(saved, error).map(rejection::advice))
+            .or_else(|| rejection::unordered(saved, error))
             .or_else(|| self.missing_type(saved, error))
             .or_else(|| self.missing_client(error))
     }

@@ -86,7 +86,7 @@ fn changes_outside_the_response_do_not_matter() {
 }
 
 #[test]
-fn a_changed_body_is_refused_with_its_cause() {
+fn a_changed_body_is_refused_with_both_lengths() {
     let sample = Sample::new("transfer");
     let (head, body, length) = (&sample.head, &sample.body, sample.body.len());
     let with = |field: &str| head.replace("\r\n\r\n", &format!("\r\n{field}\r\n\r\n"));
@@ -97,27 +97,26 @@ fn a_changed_body_is_refused_with_its_cause() {
     );
     let pretty: Value = serde_json::from_str(body).unwrap();
     let challenge = head.replace(&format!("length: {length}"), "length: 2");
-    for (file, cause) in [
-        (format!("{longer}{body}\n"), "line end was added"),
-        (format!("{chunked}{body}\n"), "line end was added"),
-        (
-            format!("{chunked}{length:x}\r\n{body}\r\n0\r\n\r\n"),
-            "chunked",
-        ),
-        (head.clone(), "no body"),
-        (format!("{challenge}{head}{body}"), "two responses"),
-        (format!("{head}{pretty:#}"), "reformatted"),
-        (format!("{head}{}", &body[1..]), "truncated"),
-        (format!("{head}{body}\nmore\n"), "appended"),
-        (format!("{head}{}", body.to_uppercase()), "was altered"),
-        (format!("{head}{}\n", body.to_uppercase()), "edited"),
+    for (head, body) in [
+        (&longer, format!("{body}\n")),
+        (&chunked, format!("{body}\n")),
+        (&chunked, format!("{length:x}\r\n{body}\r\n0\r\n\r\n")),
+        (head, String::new()),
+        (&challenge, format!("{head}{body}")),
+        (head, format!("{pretty:#}")),
+        (head, body[1..].to_owned()),
+        (head, format!("{body}\nmore\n")),
+        (head, body.to_uppercase()),
+        (head, format!("{}\n", body.to_uppercase())),
     ] {
-        let (code, told) = sample.verify(&[], &[file.as_bytes()]);
-        assert_eq!((code, &told["error"]), (1, &"E_BODY".into()), "{cause}");
-        assert!(
-            told["message"].as_str().unwrap().contains(cause),
-            "{cause}: {told}"
-        );
+        let (code, told) = sample.verify(&[], &[format!("{head}{body}").as_bytes()]);
+        assert_eq!((code, &told["error"]), (1, &"E_BODY".into()), "{body}");
+        let message = told["message"].as_str().unwrap();
+        let certified = format!("certified: {length} bytes");
+        let received = format!("received:  {} bytes", body.len());
+        for part in [&certified, &received, "curl -si -o FILE URL"] {
+            assert!(message.contains(part), "{part}: {told}");
+        }
     }
     let body = format!("{body}\n");
     assert_eq!(sample.verify(&[], &[head.as_bytes(), body.as_bytes()]).0, 1);
@@ -129,24 +128,20 @@ fn a_changed_body_is_refused_with_its_cause() {
 }
 
 #[test]
-fn other_formats_are_named() {
+fn another_format_is_refused_with_what_was_found() {
     let sample = Sample::new("transfer");
     let clean = format!("{}{}", sample.head, sample.body);
     let unmarked = String::from_utf8(utf16(&clean)[2..].to_vec()).unwrap();
     for (file, cause) in [
-        (String::new(), "empty"),
-        (unmarked, "UTF-16"),
-        (clean.replace("\r\n", "\r"), "CR alone"),
-        (clean.replace("\r\n", "\r\r\n"), "CR CR LF"),
-        (format!("\u{1b}[34m{clean}"), "color"),
-        (format!("GET / HTTP/1.1\r\n\r\n{clean}"), "the request"),
-        (format!("*   Trying 127.0.0.1\n< {clean}"), "curl -v"),
-        (format!("  {clean}"), "wget"),
-        ("\r\nStatusCode        : 200".to_owned(), "PowerShell"),
-        (r#"{"log": {"creator": {}}}"#.to_owned(), "HAR"),
-        (sample.body.clone(), "without a status line"),
-        (format!("HTTP/1.1 302 Found\r\n\r\n{clean}"), "curl -L"),
-        ("HTTP/1.1 200\n\n{}".to_owned(), "byz call -i"),
+        (String::new(), r#"starts with """#),
+        (unmarked, r"H\x00T\x00T\x00P"),
+        (clean.replace("\r\n", "\r"), r#"with "HTTP/1.1 201 OK\r"#),
+        (clean.replace("\r\n", "\r\r\n"), r#"201 OK\r" instead"#),
+        (format!("\u{1b}[34m{clean}"), r"\x1b[34mHTTP"),
+        (format!("GET / HTTP/1.1\r\n\r\n{clean}"), "GET / HTTP/1.1"),
+        (format!("  {clean}"), r#""  HTTP/1.1"#),
+        (format!("HTTP/1.1 302 Found\r\n\r\n{clean}"), "redirect"),
+        ("HTTP/1.1 200\n\n{}".to_owned(), "has no proof"),
     ] {
         let (code, told) = sample.verify(&[], &[file.as_bytes()]);
         let message = told["message"].as_str().unwrap();

@@ -17,7 +17,6 @@ mod content;
 mod copied;
 mod cosignature;
 mod decoding;
-mod diagnosis;
 mod digest;
 mod encoding;
 mod enrolment;
@@ -73,7 +72,6 @@ pub use configuration::{
 pub use content::{Content, ContentHasher};
 pub use cosignature::{Cosignature, CosignerKey};
 pub use decoding::{content_decoder, decode_content};
-pub use diagnosis::Diagnosis;
 pub use digest::Digest;
 pub use encoding::decode_text;
 pub use enrolment::{Enrolment, Possession};

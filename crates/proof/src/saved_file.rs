@@ -1,14 +1,12 @@
 //! A file that holds a saved response, as editors and shells leave it.
 //!
 //! The text encoding and anything before the status line are normalized, since they are not part of
-//! the response. The body is never repaired; [`SavedFile::diagnose`] only says what happened to it.
+//! the response. The body is never repaired.
 
 use std::borrow::Cow;
 
-use crate::diagnosis::{self, Diagnosis};
 use crate::encoding::decode_text;
 use crate::saved_response::{SavedResponse, SavedResponseError};
-use crate::verify_error::VerifyError;
 
 /// The contents of a file, ready to be parsed as a response.
 #[derive(Debug, Clone)]
@@ -49,17 +47,6 @@ impl<'a> SavedFile<'a> {
     /// As [`SavedResponse::parse`].
     pub fn response(&self) -> Result<SavedResponse<'_>, SavedResponseError> {
         SavedResponse::parse(self.content())
-    }
-
-    /// What the file holds instead, if [`SavedFile::response`] fails and it is a known format.
-    pub fn diagnose_format(&self) -> Option<Diagnosis> {
-        self.response().err()?;
-        diagnosis::of_format(self.content())
-    }
-
-    /// How saving may have caused `error`. It explains a failure and never excuses one.
-    pub fn diagnose(&self, response: &SavedResponse<'_>, error: &VerifyError) -> Option<Diagnosis> {
-        diagnosis::of_failure(response, error, self.utf16)
     }
 
     fn content(&self) -> &[u8] {

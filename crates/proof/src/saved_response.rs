@@ -14,6 +14,9 @@ const MAX_HOPS: usize = 64;
 /// More header fields than any gateway sends.
 const MAX_FIELDS: usize = 1100;
 
+/// How much of a wrong first line an error shows.
+const SHOWN_BYTES: usize = 32;
+
 /// Fields that are never certified, and that each message of an exchange has for itself.
 const PER_MESSAGE: [&str; 2] = ["connection", "date"];
 
@@ -35,9 +38,9 @@ pub struct SavedResponse<'a> {
 /// Why bytes are no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SavedResponseError {
-    /// The first line is another one.
-    #[error("it does not start with a status line such as `HTTP/1.1 200 OK`")]
-    NoStatusLine,
+    /// The first line is another one; this is its start, escaped.
+    #[error("it starts with \"{0}\" instead of a status line such as \"HTTP/1.1 200 OK\\r\\n\"")]
+    NoStatusLine(String),
     /// The status is no number of three digits.
     #[error("`{0}` is not a status code")]
     Status(String),
@@ -127,7 +130,7 @@ impl<'a> SavedResponse<'a> {
 
     fn first(bytes: &'a [u8]) -> Result<Self, SavedResponseError> {
         let end = bytes.iter().position(|byte| *byte == b'\n');
-        let (line, rest) = bytes.split_at(end.ok_or(SavedResponseError::NoStatusLine)?);
+        let (line, rest) = bytes.split_at(end.ok_or_else(|| no_status_line(bytes))?);
         let (status, reason) = status(line.strip_suffix(b"\r").unwrap_or(line))?;
         let mut fields = vec![httparse::EMPTY_HEADER; MAX_FIELDS];
         let length = match httparse::parse_headers(&rest[1..], &mut fields) {
@@ -156,7 +159,7 @@ fn status(line: &[u8]) -> Result<(u16, &[u8]), SavedResponseError> {
     let versions: [&[u8]; 5] = [b"1.1 ", b"1.0 ", b"2 ", b"2.0 ", b"3 "];
     let version = line.strip_prefix(b"HTTP/");
     let code = version.and_then(|text| versions.iter().find_map(|known| text.strip_prefix(*known)));
-    let code = code.ok_or(SavedResponseError::NoStatusLine)?;
+    let code = code.ok_or_else(|| no_status_line(line))?;
     let end = code.iter().position(|byte| *byte == b' ');
     let (word, reason) = code.split_at(end.unwrap_or(code.len()));
     let digits = word.len() == 3 && word.iter().all(u8::is_ascii_digit);
@@ -167,9 +170,14 @@ fn status(line: &[u8]) -> Result<(u16, &[u8]), SavedResponseError> {
     // After a CR, for example, a reader would find header fields and a body in the reason phrase.
     let is_control = |byte: &u8| byte.is_ascii_control() && *byte != b'\t';
     if reason.iter().any(is_control) {
-        return Err(SavedResponseError::NoStatusLine);
+        return Err(no_status_line(line));
     }
     Ok((number, reason))
+}
+
+fn no_status_line(bytes: &[u8]) -> SavedResponseError {
+    let start = &bytes[..bytes.len().min(SHOWN_BYTES)];
+    SavedResponseError::NoStatusLine(start.escape_ascii().to_string())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use byzantine_proof::{Diagnosis, SavedResponse, SavedResponseError, VerifyError};
+use byzantine_proof::{READ_PROOF_HEADER, SavedResponse, VerifyError};
 use serde_json::json;
 
 use super::EXAMINED_BYTES;
@@ -17,8 +17,15 @@ const SAVE: &str = "save the headers and the body together: curl -si -o FILE URL
 /// A cause and a next step that are more specific than those of the error.
 pub(super) type Advice = (String, String);
 
-pub(super) fn advice(diagnosis: Diagnosis) -> Advice {
-    (diagnosis.cause.to_owned(), diagnosis.next_step.to_owned())
+/// Advice for the response to an unordered read, which has another kind of proof.
+pub(super) fn unordered(saved: &SavedResponse<'_>, error: &VerifyError) -> Option<Advice> {
+    let cause = "the response is marked as an unordered read (Byzantine-Read-Proof), which is in no \
+                 log; only the client that asked for it verifies such a proof";
+    let next = "send the request again without the Byzantine-Read header, and verify that \
+                response: `curl -si -o FILE URL` or `byz call -i -o FILE URL`";
+    let has_no_proof = matches!(error, VerifyError::NoProof { link: None });
+    let is_read = saved.field(READ_PROOF_HEADER).is_some();
+    (has_no_proof && is_read).then(|| (cause.to_owned(), next.to_owned()))
 }
 
 /// Advice for a response without a proof whose body is another response.
@@ -71,6 +78,13 @@ pub(super) fn refused(
     ExitCode::from(CANNOT_DECIDE)
 }
 
+/// For a wrong body, which need not be the gateway's fault.
+pub(super) fn altered(error: &VerifyError) -> Advice {
+    let next = "if an editor or a tool may have changed the file, save it again with \
+                `curl -si -o FILE URL`; otherwise keep it as evidence, and use another gateway";
+    (error.meaning().to_owned(), next.to_owned())
+}
+
 /// For a wrong body whose headers have a `Content-Encoding`.
 pub(super) fn coded() -> Advice {
     let cause = "the body is not the certified content, nor one compressed stream of it that no \
@@ -83,25 +97,18 @@ pub(super) fn coded() -> Advice {
 /// Only the start of such a file is decoded, and the rest must not go unchecked.
 pub(super) fn long_utf16(format: OutputFormat, path: &Path) -> ExitCode {
     let cause = format!("it is UTF-16 and larger than {} MiB", EXAMINED_BYTES >> 20);
-    let advice = Some((cause, SAVE.to_owned()));
-    unreadable(format, path, &SavedResponseError::NoStatusLine, advice)
+    let name = VerifyError::NoProof { link: None }.name();
+    unreadable(format, path, name, &cause)
 }
 
 /// A file that holds no response at all.
-pub(super) fn unreadable(
-    format: OutputFormat,
-    path: &Path,
-    error: &SavedResponseError,
-    advice: Option<Advice>,
-) -> ExitCode {
-    let (cause, next) = advice.unwrap_or_else(|| (error.to_string(), SAVE.to_owned()));
-    let name = error.name();
+pub(super) fn unreadable(format: OutputFormat, path: &Path, name: &str, cause: &str) -> ExitCode {
     match format {
         OutputFormat::Json => output::print_json(&json!({
-            "verified": false, "error": name, "message": cause, "nextStep": next,
+            "verified": false, "error": name, "message": cause, "nextStep": SAVE,
         })),
         OutputFormat::Text => output::note(format_args!(
-            "{name}: {} is not an HTTP response: {cause}\n  next: {next}",
+            "{name}: {} is not an HTTP response: {cause}\n  next: {SAVE}",
             path.display()
         )),
     }

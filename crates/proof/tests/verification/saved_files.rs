@@ -1,6 +1,6 @@
 //! Properties of saved files over random bodies.
 
-use byzantine_proof::{Digest, SavedFile, VerifyError};
+use byzantine_proof::SavedFile;
 
 fn body(random: &mut fastrand::Rng) -> Vec<u8> {
     let letter = |_| random.choice(*b"ab0 \r\n\0\xff").unwrap();
@@ -26,26 +26,4 @@ fn only_line_ends_beyond_the_content_length_are_ever_dropped() {
         dropped += usize::from(harmless);
     }
     assert!(dropped > 10, "{dropped}");
-}
-
-#[test]
-fn any_division_into_chunks_is_recognized() {
-    let mut random = fastrand::Rng::with_seed(2);
-    for _ in 0..500 {
-        let sent = body(&mut random);
-        let mut bytes = b"HTTP/1.1 200 OK\r\n\r\n".to_vec();
-        for chunk in sent.chunks(random.usize(1..30)).chain([&b""[..]]) {
-            bytes.extend([format!("{:x}\r\n", chunk.len()).as_bytes(), chunk, b"\r\n"].concat());
-        }
-        let file = SavedFile::new(&bytes);
-        let response = file.response().unwrap();
-        let error = VerifyError::Body {
-            certified_length: sent.len() as u64,
-            certified: Digest::of(&sent),
-            received_length: response.body.len() as u64,
-            received: Digest::of(response.body),
-        };
-        let cause = file.diagnose(&response, &error).unwrap().cause;
-        assert!(cause.contains("chunked"), "{cause}");
-    }
 }

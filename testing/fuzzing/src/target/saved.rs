@@ -1,11 +1,10 @@
-//! Reading a saved response never changes its body, and any failure can be diagnosed.
+//! Reading a saved response never changes its body.
 
-use byzantine_proof::{Digest, SavedFile, VerifyError};
+use byzantine_proof::SavedFile;
 
 pub(super) fn check(bytes: &[u8]) {
     let file = SavedFile::new(bytes);
     let Ok(response) = file.response() else {
-        let _ = file.diagnose_format();
         let _ = file.with_final_empty_line().response();
         return;
     };
@@ -14,11 +13,4 @@ pub(super) fn check(bytes: &[u8]) {
         let added = response.body.strip_prefix(delimited.body);
         assert!(added.is_some_and(|added| added.trim_ascii().is_empty()));
     }
-    let error = VerifyError::Body {
-        certified_length: 4,
-        certified: Digest::of(b"a\nb\n"),
-        received_length: response.body.len() as u64,
-        received: Digest::of(response.body),
-    };
-    let _ = file.diagnose(&response, &error);
 }
