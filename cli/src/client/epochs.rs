@@ -155,7 +155,7 @@ fn load(epochs: &mut Epochs, path: &Path) -> Result<(), CliError> {
     if !path.exists() {
         return Ok(());
     }
-    let loaded = epochs.load(&crate::files::pasted::paragraphs(&files::read(path)?));
+    let loaded = epochs.load(&crate::files::pasted::text(&files::read(path)?));
     Ok(loaded.map_err(|source| ClientError::Epochs {
         path: path.to_owned(),
         source,

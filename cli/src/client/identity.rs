@@ -52,7 +52,7 @@ fn parse(bytes: &[u8]) -> Result<SecretKey, &'static str> {
     if let Some(key) = from_der(bytes) {
         return Ok(key);
     }
-    let text = pasted::block(bytes);
+    let text = pasted::text(bytes);
     match PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()) {
         Ok(der) => from_der(der.secret_pkcs8_der()).ok_or("it is not an Ed25519 key"),
         Err(_) if text.contains("BEGIN ENCRYPTED") => Err("it is encrypted"),

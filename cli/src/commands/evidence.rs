@@ -46,7 +46,7 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
     let (path, format) = (&arguments.file, arguments.output);
     let bytes = files::read_start(path, MAX_EVIDENCE_BYTES as u64 + 1)?;
     let restored =
-        |error| Evidence::parse(crate::files::pasted::block(&bytes).as_bytes()).or(Err(error));
+        |error| Evidence::parse(crate::files::pasted::text(&bytes).as_bytes()).or(Err(error));
     let evidence =
         Evidence::parse(&bytes)
             .or_else(restored)
@@ -57,7 +57,7 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
             })?;
     let mut trust = Trust::new(membership::read_copy(&arguments.membership)?);
     if let Some(path) = arguments.epochs.clone() {
-        let file = crate::files::pasted::paragraphs(&files::read(&path)?);
+        let file = crate::files::pasted::text(&files::read(&path)?);
         let followed = trust.follow_accepting(&file, &arguments.accept_recovery);
         followed.map_err(|source| ClientError::Epochs { path, source })?;
     }

@@ -393,11 +393,11 @@ fn parse_key(text: &str) -> Result<IdempotencyKey, CliError> {
 /// Restores the one accepted form of a proof that an editor or shell has saved.
 fn read_proof(path: &Path) -> Result<String, CliError> {
     let bytes = files::read(path)?;
-    if decode_text("proof", &bytes).is_err() && std::str::from_utf8(&bytes).is_err() {
+    if decode_text(&bytes).is_err() {
         return Err(FileError::NotText {
             path: path.to_owned(),
         }
         .into());
     }
-    Ok(pasted::paragraphs(&bytes))
+    Ok(pasted::text(&bytes))
 }

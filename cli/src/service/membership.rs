@@ -26,8 +26,10 @@ pub(crate) fn read(directory: &Path) -> Result<Membership, CliError> {
 /// Reads a copy, whose encoding and white space may have changed on its way.
 pub(crate) fn read_copy(path: &Path) -> Result<Membership, CliError> {
     let bytes = files::read_start(path, MAX_MEMBERSHIP_BYTES)?;
-    let parsed =
-        decode_text("membership", &bytes).and_then(|_| Membership::parse(&pasted::block(&bytes)));
+    let parsed = match decode_text(&bytes) {
+        Ok(_) => Membership::parse(&pasted::text(&bytes)).map_err(|it| it.to_string()),
+        Err(problem) => Err(format!("it {problem}; save it as UTF-8")),
+    };
     parsed.map_err(|error| CliError::UnusableFile {
         why: format!("{} is not a membership: {error}", path.display()),
         next: "use the file `membership` beside the policy of `byz run`, or that key of the \

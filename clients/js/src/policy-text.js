@@ -29,15 +29,15 @@ export function demandOfPolicy(
  */
 export function readPolicy(input) {
   demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
-  const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
-  demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
+  const isFile = ArrayBuffer.isView(input)
+  demandOfPolicy(isFile || typeof input === 'string', 'is not a string', PASS_CONTENTS)
+  const text = isFile ? decodePolicy(input) : input.replace(/^\ufeff/, '')
   demandOfPolicy(toUtf8(text).length <= MAX_POLICY_BYTES, 'is larger than 64 KiB')
   demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
-  const content = text.replace(/^\ufeff/, '')
-  demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
-  const lines = content.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
+  demandOfPolicy(/[^ \t\n\f\r]/.test(text), 'is empty')
+  const lines = text.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
   const statements = lines.flatMap(statementIn)
-  const mayBePath = !/[\r\n]|^(log |#)/.test(content)
+  const mayBePath = !/[\r\n]|^(log |#)/.test(text)
   demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
   /** @param {string} pattern */
   const comments = (pattern) => lines.flatMap((line) => line.match(`^# ${pattern}$`)?.[1] ?? [])
@@ -54,11 +54,8 @@ export function readPolicy(input) {
  */
 function decodePolicy(view) {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
-  const utf16 = { 0xfffe: 'UTF-16LE', 0xfeff: 'UTF-16BE' }[bytes[0] * 256 + bytes[1]]
-  const encoding = utf16 ?? 'UTF-8'
-  // UTF-16 without a byte order mark is decoded leniently, so that its NUL bytes get reported.
-  const options = { fatal: Boolean(utf16) || !bytes.includes(0), ignoreBOM: !utf16 }
-  const text = tryTo(() => new TextDecoder(encoding, options).decode(bytes))
+  const encoding = { 0xfffe: 'UTF-16LE', 0xfeff: 'UTF-16BE' }[bytes[0] * 256 + bytes[1]] ?? 'UTF-8'
+  const text = tryTo(() => new TextDecoder(encoding, { fatal: true }).decode(bytes))
   demandOfPolicy(text !== undefined, `is not valid ${encoding}`, 'Save it as UTF-8')
   return text
 }

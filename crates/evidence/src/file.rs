@@ -87,8 +87,8 @@ impl Evidence {
         if bytes.len() > MAX_EVIDENCE_BYTES {
             return Err(FormatError::TooLong);
         }
-        let text = decode_text("evidence", bytes).map_err(|_| FormatError::NotText)?;
-        let mut lines = text.trim_start_matches('\u{feff}').trim_end().lines();
+        let text = decode_text(bytes).map_err(|_| FormatError::NotText)?;
+        let mut lines = text.trim_end().lines();
         if lines.next() != Some(HEADER) {
             return Err(FormatError::Header);
         }

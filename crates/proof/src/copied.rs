@@ -5,7 +5,7 @@
 //! do not matter. The words themselves must be exact.
 
 use crate::configuration::{Configuration, MAX_CONFIGURATION_BYTES};
-use crate::encoding::decode_text;
+use crate::encoding::reject_nul;
 use crate::error::ProofError;
 use crate::keys::PublicKey;
 use crate::membership::Member;
@@ -76,11 +76,11 @@ fn decode(bytes: &[u8]) -> Result<String, ProofError> {
             limit: MAX_FILE_BYTES,
         });
     }
-    match decode_text(FORMAT, bytes) {
-        // The words are ASCII, so only the text around them can be in a legacy code page.
-        Err(_) if !bytes.contains(&0) => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        decoded => decoded.map(Into::into),
-    }
+    // The words are ASCII, so the text around them may be malformed, as in a legacy code page.
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    let format = FORMAT;
+    reject_nul(&text).map_err(|problem| ProofError::Encoding { format, problem })?;
+    Ok(text.into_owned())
 }
 
 /// The words of a text, without the marks that quote a mail.

@@ -1,38 +1,42 @@
-//! The encodings in which editors and shells save text files.
+//! Decodes text files.
 
 use std::borrow::Cow;
 
-use crate::error::ProofError;
-
-/// Decodes a text file: UTF-16 if it starts with that byte order mark, and UTF-8 otherwise. The
-/// mark stays in the result as U+FEFF. `format` names the kind of file in errors.
-///
-/// # Errors
-/// [`ProofError::Encoding`].
-pub fn decode_text<'a>(format: &'static str, bytes: &'a [u8]) -> Result<Cow<'a, str>, ProofError> {
-    let invalid = |problem| ProofError::Encoding { format, problem };
-    let unit = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            reject_nul(format, bytes)?;
-            let text = std::str::from_utf8(bytes).map(Cow::Borrowed);
-            return text.map_err(|_| invalid("is not valid UTF-8"));
-        }
-    };
-    let (pairs, odd) = bytes.as_chunks::<2>();
-    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-    let text = text.ok().filter(|_| odd.is_empty()).map(Cow::Owned);
-    text.ok_or_else(|| invalid("has a UTF-16 byte order mark but is not valid UTF-16"))
+/// Why bytes are not text. The message is a predicate: it follows the name of the file.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum EncodingError {
+    /// There is a NUL character, which no format allows.
+    #[error("has NUL bytes, so it is probably UTF-16 without a byte order mark, or UTF-32")]
+    Nul,
+    /// Some bytes are no character.
+    #[error("is not valid {encoding} in line {line}")]
+    Malformed {
+        /// The encoding that the file was read in.
+        encoding: &'static str,
+        /// The line, counted from 1.
+        line: usize,
+    },
 }
 
-/// ASCII text in UTF-16 is valid UTF-8 in which every other byte is NUL.
-pub(crate) fn reject_nul(format: &'static str, bytes: &[u8]) -> Result<(), ProofError> {
-    if !bytes.contains(&0) {
-        return Ok(());
+/// Decodes UTF-8, or UTF-16 with a byte order mark. The mark is not part of the result.
+///
+/// # Errors
+/// [`EncodingError`].
+pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    reject_nul(&text)?;
+    if is_malformed {
+        let valid = text.split(char::REPLACEMENT_CHARACTER).next();
+        let line = valid.unwrap_or_default().split('\n').count();
+        let encoding = encoding.name();
+        return Err(EncodingError::Malformed { encoding, line });
     }
-    Err(ProofError::Encoding {
-        format,
-        problem: "contains NUL bytes, so it is probably UTF-16 without a byte order mark",
-    })
+    Ok(text)
+}
+
+pub(crate) fn reject_nul(text: &str) -> Result<(), EncodingError> {
+    if text.contains('\0') {
+        return Err(EncodingError::Nul);
+    }
+    Ok(())
 }

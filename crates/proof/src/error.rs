@@ -1,5 +1,6 @@
 //! What can be wrong with a text, a key or a signature.
 
+use crate::encoding::EncodingError;
 use crate::replica_id::ReplicaId;
 
 /// Why bytes were refused as a proof, a policy, a membership or a part of one.
@@ -197,8 +198,8 @@ pub enum ProofError {
     Encoding {
         /// The kind of text.
         format: &'static str,
-        /// What was found, as a predicate.
-        problem: &'static str,
+        /// What was found.
+        problem: EncodingError,
     },
     /// A character beyond ASCII where the format has none.
     #[error("{format}, line {line}: {} is only allowed in a comment", described(*.character))]

@@ -73,7 +73,7 @@ pub use content::{Content, ContentHasher};
 pub use cosignature::{Cosignature, CosignerKey};
 pub use decoding::{content_decoder, decode_content};
 pub use digest::Digest;
-pub use encoding::decode_text;
+pub use encoding::{EncodingError, decode_text};
 pub use enrolment::{Enrolment, Possession};
 pub use epochs::{EpochError, Epochs, MAX_EPOCHS_BYTES, claimed_origin};
 pub use error::ProofError;

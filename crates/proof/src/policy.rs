@@ -9,7 +9,7 @@ use std::mem::take;
 use crate::checked_lines::CheckedLines;
 use crate::cosignature::CosignerKey;
 use crate::digest::Digest;
-use crate::encoding::{decode_text, reject_nul};
+use crate::encoding::{EncodingError, decode_text, reject_nul};
 use crate::error::ProofError;
 use crate::membership::{MAX_MEMBERS, Membership};
 use crate::note::LogKey;
@@ -76,6 +76,11 @@ impl Policy {
     /// [`ProofError::Grammar`], [`ProofError::TooLong`], [`ProofError::Empty`],
     /// [`ProofError::Encoding`], [`ProofError::Character`], or a key's own error.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
+        reject_nul(text).map_err(undecodable)?;
+        Self::parse_decoded(text.strip_prefix('\u{feff}').unwrap_or(text))
+    }
+
+    fn parse_decoded(text: &str) -> Result<Self, ProofError> {
         if text.len() > MAX_POLICY_BYTES {
             let (length, limit) = (text.len(), MAX_POLICY_BYTES);
             return Err(ProofError::TooLong {
@@ -120,7 +125,7 @@ impl Policy {
     /// # Errors
     /// As [`Policy::parse`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ProofError> {
-        Self::parse(&decode_text(FORMAT, bytes)?)
+        Self::parse_decoded(&decode_text(bytes).map_err(undecodable)?)
     }
 
     /// Which log.
@@ -219,10 +224,13 @@ fn is_ended(origin: &Origin, ended_epochs: &[u64]) -> bool {
     epoch.is_some_and(|epoch| ended_epochs.iter().any(|ended| epoch <= *ended))
 }
 
-/// The text without a byte order mark and with LF line ends.
+fn undecodable(problem: EncodingError) -> ProofError {
+    let format = FORMAT;
+    ProofError::Encoding { format, problem }
+}
+
+/// The text with LF line ends.
 fn normalize(text: &str) -> Result<String, ProofError> {
-    reject_nul(FORMAT, text.as_bytes())?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim_ascii().is_empty() {
         return Err(ProofError::Empty { format: FORMAT });
     }

@@ -5,7 +5,8 @@
 
 use std::borrow::Cow;
 
-use crate::encoding::decode_text;
+use encoding_rs::{Encoding, UTF_8};
+
 use crate::saved_response::{SavedResponse, SavedResponseError};
 
 /// The contents of a file, ready to be parsed as a response.
@@ -18,12 +19,17 @@ pub struct SavedFile<'a> {
 impl<'a> SavedFile<'a> {
     /// Decodes UTF-16 that has a byte order mark; other bytes are taken as they are.
     pub fn new(bytes: &'a [u8]) -> Self {
-        let marked = matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
-        let text = marked.then(|| decode_text("response", bytes).ok());
-        let decoded = text.flatten().map(|text| text.into_owned().into_bytes());
+        let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
+        let content = &bytes[mark..];
+        // The body of a UTF-8 file may be binary.
+        if encoding == UTF_8 {
+            let (bytes, utf16) = (content.into(), false);
+            return Self { bytes, utf16 };
+        }
+        let text = encoding.decode_without_bom_handling_and_without_replacement(content);
         Self {
-            utf16: decoded.is_some(),
-            bytes: decoded.map_or(Cow::Borrowed(bytes), Cow::Owned),
+            utf16: text.is_some(),
+            bytes: text.map_or(bytes.into(), |it| it.into_owned().into_bytes().into()),
         }
     }
 
@@ -50,8 +56,7 @@ impl<'a> SavedFile<'a> {
     }
 
     fn content(&self) -> &[u8] {
-        let mark = "\u{feff}".as_bytes();
-        let mut bytes = self.bytes.strip_prefix(mark).unwrap_or(&self.bytes);
+        let mut bytes = &*self.bytes;
         while let [b'\r' | b'\n', rest @ ..] = bytes {
             bytes = rest;
         }

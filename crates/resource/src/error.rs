@@ -18,11 +18,8 @@ pub enum ResourceError {
         limit: usize,
     },
     /// The bytes are neither UTF-8 nor UTF-16.
-    #[error("cannot decode the manifest: {cause}\n    next: save the file as UTF-8")]
-    Encoding {
-        /// What is wrong with them, and where.
-        cause: String,
-    },
+    #[error("the manifest {0}\n    next: save the file as UTF-8")]
+    Encoding(byzantine_proof::EncodingError),
     /// The text is not YAML.
     #[error(
         "document {document} is not valid YAML: {cause}\n    next: check that line and the one \

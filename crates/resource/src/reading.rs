@@ -21,6 +21,15 @@ pub const MAX_MANIFEST_BYTES: usize = 1 << 20;
 /// The most kinds or names that a message lists.
 const MAX_LISTED: usize = 8;
 
+/// Decodes a manifest: UTF-8, or UTF-16 with a byte order mark. Pass the result to [`read`].
+///
+/// # Errors
+/// [`ResourceError::Encoding`] for any other encoding.
+pub fn decode(bytes: &[u8]) -> Result<String, ResourceError> {
+    let text = byzantine_proof::decode_text(bytes).map_err(ResourceError::Encoding)?;
+    Ok(text.into_owned())
+}
+
 /// Reads the only `ByzantineService` in YAML or JSON text. It may be an item of a `List`; objects
 /// of other kinds are ignored.
 ///

@@ -37,9 +37,11 @@ impl Call<'_> {
 
     /// The body, as UTF-8 or UTF-16 text without a byte order mark.
     pub(crate) fn text(&self) -> Result<String> {
-        let text = decode_text("request body", self.request.body());
-        let text = text.map_err(|error| Code::Invalid.error(error.to_string()))?;
-        Ok(text.trim_start_matches('\u{feff}').to_owned())
+        let invalid =
+            |problem| Code::Invalid.error(format!("the request body {problem}; save it as UTF-8"));
+        Ok(decode_text(self.request.body())
+            .map_err(invalid)?
+            .into_owned())
     }
 
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T> {

@@ -172,10 +172,10 @@ fn check_administrator(administrator: Option<&str>, request: &Request<Bytes>) ->
 /// The body as an editor may have saved it: with a byte order mark, with CRLF, in UTF-16, or with
 /// other whitespace at its end.
 fn text(request: &Request<Bytes>) -> Result<String> {
-    let text = decode_text("body", request.body())
-        .map_err(|error| Problem::malformed("the body", error, "send text in UTF-8"))?;
-    let text = text.trim_start_matches('\u{feff}').trim_end();
-    Ok(text.replace("\r\n", "\n") + "\n")
+    let malformed =
+        |problem| Problem::malformed("the body", format!("it {problem}"), "send text in UTF-8");
+    let text = decode_text(request.body()).map_err(malformed)?;
+    Ok(text.trim_end().replace("\r\n", "\n") + "\n")
 }
 
 fn no_route() -> Problem {

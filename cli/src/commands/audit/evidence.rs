@@ -159,7 +159,7 @@ fn read_checkpoint(path: &Path, trust: &Trust) -> Result<SignedNote, CliError> {
                its /.well-known/byzantine/checkpoint",
     };
     let bytes = files::read_start(path, MAX_NOTE_BYTES)?;
-    let note = SignedNote::parse(&crate::files::pasted::paragraphs(&bytes));
+    let note = SignedNote::parse(&crate::files::pasted::text(&bytes));
     let note = note.map_err(|it| unusable(it.to_string()))?;
     let certified = trust.certifier(&note);
     certified.map_err(|it| unusable(it.to_string()))?;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use byzantine_proof::tree::{leaf_hash, prefix_root, verify_consistency};
 use byzantine_proof::{
     Checkpoint, Cosignature, Digest, Epochs, NoteSignature, PROOF_HEADER, Policy, Reconfiguration,
-    SavedFile, SignedNote, TlogProof, decode_header, decode_text,
+    SavedFile, SignedNote, TlogProof, decode_header,
 };
 use clap::Args;
 use http::Uri;
@@ -244,7 +244,7 @@ fn accepting(path: &Path, digests: &[Digest], ended: &[u64]) -> Result<(String, 
         &lacking(ended, known.ended_epochs()),
     );
     let bytes = files::read(path)?;
-    let mut text = decode_text("policy", &bytes).map_err(invalid)?.into_owned();
+    let mut text = encoding_rs::UTF_8.decode(&bytes).0.into_owned();
     if !lines.is_empty() {
         text = format!("{}\n{lines}", text.trim_end());
     }
@@ -268,7 +268,7 @@ fn read_checkpoint(path: &Path) -> Result<Option<(u64, Digest)>, CliError> {
     if !path.exists() {
         return Ok(None);
     }
-    let text = pasted::paragraphs(&files::read_start(path, MAX_BYTES as u64)?);
+    let text = pasted::text(&files::read_start(path, MAX_BYTES as u64)?);
     let lines: String = text.split_inclusive('\n').take(3).collect();
     let stored = (!text.trim().is_empty()).then(|| Checkpoint::parse(&lines));
     let stored = stored
@@ -287,7 +287,7 @@ fn read_receipt(path: &Path) -> Result<(u64, Digest), CliError> {
     let file = SavedFile::new(&bytes);
     let header = file.response().ok().and_then(|it| it.field(PROOF_HEADER));
     let inline = header.and_then(|it| decode_header(it.as_bytes()).ok());
-    let proof = TlogProof::parse(&inline.unwrap_or_else(|| pasted::paragraphs(&bytes)));
+    let proof = TlogProof::parse(&inline.unwrap_or_else(|| pasted::text(&bytes)));
     let proof = proof.map_err(|_| CliError::UnusableFile {
         why: format!(
             "{} is neither a response with its proof nor a proof",

@@ -23,12 +23,11 @@ def read_policy(source: object) -> tuple[list[str], frozenset[str], frozenset[in
 
     A statement is a line that is neither blank nor a comment, with single spaces between its words.
     """
-    text = _decode(bytes(source)) if isinstance(source, bytes | bytearray) else source
-    if not isinstance(text, str):
-        raise ValueError(f"expected a policy, found {type(text).__name__}; {PASS_CONTENTS}")
+    if not isinstance(source, str | bytes | bytearray):
+        raise ValueError(f"expected a policy, found {type(source).__name__}; {PASS_CONTENTS}")
+    text = source.removeprefix("\ufeff") if isinstance(source, str) else _decode(bytes(source))
     require(len(text.encode(errors="replace")) <= MAX_POLICY_BYTES, TOO_LARGE)
     require("\0" not in text, HAS_NUL)
-    text = text.removeprefix("\ufeff")
     empty = "the policy is empty; get it again from whoever operates the service"
     require(text.strip(" \t\n\f\r"), empty)
     lines = [re.sub("[ \t]+", " ", line).strip(" ") for line in re.split("\r\n?|\n", text)]
@@ -44,11 +43,10 @@ def read_policy(source: object) -> tuple[list[str], frozenset[str], frozenset[in
 def _decode(data: bytes) -> str:
     require(len(data) <= MAX_FILE_BYTES, TOO_LARGE)
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    require(is_utf16 or 0 not in data, HAS_NUL)
-    encoding = "UTF-16" if is_utf16 else "UTF-8"
     try:
-        return data.decode(encoding)
-    except UnicodeDecodeError:
+        return data.decode("utf-16" if is_utf16 else "utf-8-sig")
+    except UnicodeDecodeError as error:
+        encoding = error.encoding.upper()
         raise ValueError(f"the policy is not valid {encoding}; save it as UTF-8") from None
 
 

@@ -69,6 +69,11 @@ fn refused(clean: &str) -> Vec<(&'static str, Vec<u8>, &'static str)> {
         ("en-dash", swapped("0-f9", "0\u{2013}f9"), "u+2013"),
         ("line-separator", swapped("\n", "\u{2028}"), "u+2028"),
         ("astral-character", swapped("\n", " 🔑\n"), "u+1f511"),
+        (
+            "utf16-second-bom",
+            utf16(&two_marks, u16::to_le_bytes),
+            "u+feff",
+        ),
         ("second-bom", two_marks.into(), "u+feff"),
     ]
 }
@@ -141,7 +146,8 @@ fn any_mix_of_padding_line_ends_and_encodings_gives_the_clean_policy() {
 #[test]
 fn invalid_encodings_are_named() {
     for (bytes, encoding) in [
-        (&b"# caf\xe9\n"[..], "valid UTF-8"),
+        (&b"#\n# caf\xe9\n"[..], "valid UTF-8 in line 2"),
+        (b"\xff\xfe\0\0l\0\0\0", "UTF-32"),
         (b"\xff\xfel\0o", "valid UTF-16"),
         (b"\xff\xfe\x00\xd8", "valid UTF-16"),
     ] {

@@ -108,9 +108,10 @@ fn saved(random: &mut fastrand::Rng) -> Vec<u8> {
     });
     let text = written.collect::<String>();
     let text = text.replace('\n', random.choice(["\n", "\r\n"]).unwrap());
+    let marked = format!("\u{feff}{}", text.trim_start_matches('\u{feff}'));
     match random.u8(..3) {
-        0 => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        1 => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        0 => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        1 => marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         _ => text.into_bytes(),
     }
 }
@@ -122,6 +123,19 @@ fn every_way_of_saving_a_manifest_gives_the_same_spec() {
         let text = decode(&saved(&mut fastrand::Rng::with_seed(seed))).unwrap();
         let spec = read_named(&text, "wallet").map(|service| service.spec);
         assert_eq!(spec.as_ref(), Ok(&clean), "seed {seed}");
+    }
+}
+
+#[test]
+fn other_encodings_are_named() {
+    for (bytes, cause) in [
+        (&b"a: b\n# Z\xfcrich"[..], "not valid UTF-8 in line 2"),
+        (b"a\0:\0 \0\xfc\0", "UTF-16 without a byte order mark"),
+        (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
+        (b"\xff\xfea\0b", "not valid UTF-16LE in line 1"),
+    ] {
+        let message = decode(bytes).unwrap_err().to_string();
+        assert!(message.contains(cause), "{message}");
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) fn read(path: &Path, chain: &Chain) -> Result<Checkpoint, Stop> {
         why,
         next: "give the file that `byz call --checkpoint` wrote for this service".to_owned(),
     };
-    let note = SignedNote::parse(&crate::files::pasted::paragraphs(&files::read(path)?));
+    let note = SignedNote::parse(&crate::files::pasted::text(&files::read(path)?));
     let note = note.map_err(|error| refused(error.to_string()))?;
     let mut memberships = chain.configurations().map(Configuration::membership);
     let Some(membership) = memberships.find(|it| *it.origin() == note.checkpoint.origin) else {
