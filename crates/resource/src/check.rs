@@ -11,10 +11,10 @@ use serde_json::json;
 
 use crate::error::ResourceError;
 use crate::problem::{Problem, excerpt};
+use crate::reading;
 use crate::reading::documents::{self, Object};
 use crate::reading::outline::{Position, Refusal};
 use crate::reading::shape::{self, Reading};
-use crate::reading::{self, characters};
 use crate::schema;
 use crate::service::ByzantineService;
 
@@ -67,38 +67,18 @@ pub enum Severity {
 /// It applies the rules of [`read`](crate::read) and those that concern only Kubernetes. Text
 /// without a service is invalid.
 pub fn check(text: &str) -> Report {
-    let text = match reading::prepared(text) {
-        Ok(text) => text,
-        Err(error) => return Report::refused((error, Position::START)),
-    };
-    let report = Report::of(&text);
-    // A stray character is the cause only if correcting it changes the errors.
-    let stray = characters::stray(&text).filter(|_| !report.is_valid());
-    let Some((stray, corrected)) = stray else {
-        return report;
-    };
-    let corrected = Report::of(&corrected);
-    let causes = |it: &Report| -> Vec<_> {
-        let errors = it.errors().map(|it| (it.path.clone(), it.cause.clone()));
-        errors.collect()
-    };
-    if causes(&corrected) == causes(&report) {
-        return report;
+    match reading::prepared(text) {
+        Ok(text) => Report::of(&text),
+        Err(error) => Report::refused((error, Position::START)),
     }
-    let mut report = Report::refused(stray);
-    report.findings.extend(corrected.findings);
-    report.sorted()
 }
 
 impl Report {
     /// Whether there is no error.
     pub fn is_valid(&self) -> bool {
-        self.errors().next().is_none()
-    }
-
-    fn errors(&self) -> impl Iterator<Item = &Finding> {
-        let findings = self.findings.iter();
-        findings.filter(|it| it.severity == Severity::Error)
+        self.findings
+            .iter()
+            .all(|it| it.severity != Severity::Error)
     }
 
     fn of(text: &str) -> Self {

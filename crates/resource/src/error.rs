@@ -37,7 +37,7 @@ pub enum ResourceError {
     Stray {
         /// The line, from 1.
         line: usize,
-        /// What it contains, such as a no-break space.
+        /// What it contains, such as an unrendered template.
         what: String,
         /// How to correct it.
         next_step: String,

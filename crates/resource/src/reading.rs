@@ -1,6 +1,5 @@
 //! Reads a manifest the way kubectl and the API server do, and validates it.
 
-pub(crate) mod characters;
 pub(crate) mod documents;
 mod location;
 mod mismatch;
@@ -53,7 +52,9 @@ pub(crate) fn prepared(text: &str) -> Result<String, ResourceError> {
         let (length, limit) = (text.len(), MAX_MANIFEST_BYTES);
         return Err(ResourceError::TooLong { length, limit });
     }
-    Ok(characters::without_byte_order_marks(text))
+    // Each document may start with a byte order mark, which the YAML library does not know.
+    let lines = text.split_inclusive('\n');
+    Ok(lines.map(|it| it.trim_start_matches('\u{feff}')).collect())
 }
 
 /// The error for objects of which none is a service.
@@ -64,17 +65,7 @@ pub(crate) fn absent(objects: &[Object]) -> ResourceError {
 }
 
 fn read_selected(text: &str, name: Option<&str>) -> Result<ByzantineService, ResourceError> {
-    let text = prepared(text)?;
-    parse(&text, name).map_err(|error| {
-        // A stray character is the cause only if correcting it changes the outcome.
-        let stray = characters::stray(&text)
-            .filter(|(_, corrected)| parse(corrected, name).err().as_ref() != Some(&error));
-        stray.map_or(error, |((cause, _), _)| cause)
-    })
-}
-
-fn parse(text: &str, name: Option<&str>) -> Result<ByzantineService, ResourceError> {
-    let objects = documents::objects(text).map_err(|(error, _)| error)?;
+    let objects = documents::objects(&prepared(text)?).map_err(|(error, _)| error)?;
     let object = select(&objects, name)?;
     let reading = shape::read(&object.node, schema::of_service());
     if let Some(mismatch) = reading.mismatches.first() {

@@ -5,7 +5,6 @@ use serde::de::{DeserializeSeed as _, IgnoredAny};
 use serde_json::Value;
 use serde_yaml::Deserializer;
 
-use super::characters;
 use super::node::{Loader, Node};
 use super::outline::{Outline, Position, Refusal};
 use crate::error::ResourceError;
@@ -121,7 +120,7 @@ fn syntax_error(text: &str, index: usize, error: &serde_yaml::Error) -> Refusal 
         column: it.column(),
     });
     let line = error.location().map(|location| location.line());
-    if let Some(line) = line.filter(|line| characters::is_template(text, *line)) {
+    if let Some(line) = line.filter(|line| is_template(text, *line)) {
         let template = ResourceError::Stray {
             line,
             what: "an unrendered template ({{ … }})".to_owned(),
@@ -134,8 +133,21 @@ fn syntax_error(text: &str, index: usize, error: &serde_yaml::Error) -> Refusal 
     if let Some(line) = line.filter(|_| !cause.contains(" at line ")) {
         cause = format!("{cause} at line {line}");
     }
+    let is_invisible =
+        |it: &char| !it.is_ascii_whitespace() && (it.is_whitespace() || it.is_control());
+    if let Some((at, character)) = text.char_indices().find(|(_, it)| is_invisible(it)) {
+        let line = Position::START.after(&text[..at]).line;
+        cause = format!("{cause} (line {line} has the invisible character {character:?})");
+    }
     let document = index + 1;
     (ResourceError::Syntax { document, cause }, position)
+}
+
+/// Whether that line has an unquoted template action such as `{{ .Values.image }}`.
+fn is_template(text: &str, line: usize) -> bool {
+    let line = text.lines().nth(line.saturating_sub(1));
+    let before = line.and_then(|line| line.split_once("{{"));
+    before.is_some_and(|(before, _)| !before.contains(['"', '\'', '#']))
 }
 
 fn yaml(text: &str) -> Result<Vec<Object>, Refusal> {

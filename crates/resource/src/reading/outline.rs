@@ -9,6 +9,7 @@ use std::rc::Rc;
 use granit_parser::{Event, Parser, ScalarStyle};
 
 use crate::error::ResourceError;
+use crate::problem::printable;
 
 /// Why a whole file is refused, and where.
 pub(crate) type Refusal = (ResourceError, Position);
@@ -63,6 +64,7 @@ pub(crate) enum Duplicate {
 #[derive(Default)]
 struct Children {
     items: Vec<Outline>,
+    /// By their names as messages show them, with escapes.
     fields: BTreeMap<String, Outline>,
 }
 
@@ -91,7 +93,7 @@ impl Outline {
     }
 
     pub(crate) fn field(&self, name: &str) -> Option<&Self> {
-        self.children.fields.get(name)
+        self.children.fields.get(&printable(name))
     }
 
     pub(crate) fn item(&self, index: usize) -> Option<&Self> {
@@ -100,13 +102,14 @@ impl Outline {
 
     /// The position of a path such as `spec.app.env[0].name`, or of its nearest ancestor that exists.
     pub(crate) fn find(&self, path: &str) -> Position {
-        let path = path.trim_start_matches(['.', '[', ']', '"']);
+        let path = printable(path.trim_start_matches(['.', '[', ']', '"']));
         // The key of a label or an annotation may contain dots, so the longest one is tried first.
         let ends = path.rmatch_indices(['.', '[', ']', '"', ' ']);
         let mut ends = [path.len()].into_iter().chain(ends.map(|(end, _)| end));
         let found = ends.find_map(|end| {
             let (step, rest) = path.split_at(end);
-            let child = self.field(step).or_else(|| self.item(step.parse().ok()?));
+            let field = self.children.fields.get(step);
+            let child = field.or_else(|| self.item(step.parse().ok()?));
             Some(child.filter(|_| end > 0)?.find(rest))
         });
         found.unwrap_or(self.position)
@@ -174,6 +177,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Position)>> Builder<I> {
                 }
                 continue;
             }
+            let name = printable(&name);
             let field = Outline {
                 position: key.position,
                 has_plain_key: key.is_plain,

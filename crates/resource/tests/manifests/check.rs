@@ -129,7 +129,10 @@ fn what_kubectl_reads_differently_is_an_error() {
     for text in "no on Y 010 1e3 8080 1.10 0x1F 1_000 true ~ .inf".split(' ') {
         assert_eq!(argument(text), ["5:26 Error spec.app.args[0]"], "{text}");
     }
-    assert_eq!(argument("\u{201c}a\u{201d}"), ["5:26 Error"]);
+    assert_eq!(
+        argument("\u{201c}a\u{201d}"),
+        ["5:26 Error spec.app.args[0]"]
+    );
     for text in "\"no\"|'010'|!!str 1|nO|1.2.3|1:30|2024-01-01|_1|-v".split('|') {
         assert_eq!(argument(text), [""; 0], "{text}");
     }
@@ -202,8 +205,8 @@ fn other_kinds_are_counted_and_mistakes_in_a_header_are_errors() {
         (format!("{other}kind: Pod"), "12:1 Error kind"),
         ("replicas: 7".to_owned(), "7:1 Error"),
         ("a: b: c".to_owned(), "7:5 Error"),
-        (format!("// a\n{other}"), "7:1 Error"),
-        (other.replace("spec:", "spec:\u{a0}"), "10:6 Error"),
+        (format!("// a\n{other}"), "8:11 Error"),
+        (other.replace("spec:", "spec:\u{a0}"), "11:6 Error"),
         (valid.clone(), "9:12 Warning metadata.name"),
     ] {
         assert_eq!(
