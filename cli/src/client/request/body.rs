@@ -1,12 +1,12 @@
 //! The request body, from curl's data options.
 
-use std::fmt::Write as _;
 use std::io::BufReader;
 use std::path::Path;
 
 use byzantine_proof::split_url;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use http::Method;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
 use crate::client::input;
 use crate::error::CliError;
@@ -15,6 +15,13 @@ use crate::files::spool::{Body, MAX_BODY_BYTES, Quota, Spool};
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 pub(crate) const BINARY: &str = "application/octet-stream";
+
+/// What curl percent-encodes: all but the unreserved characters of RFC 3986.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -98,7 +105,7 @@ impl BodyOptions {
             return url.to_owned();
         }
         let base = url.split('#').next().unwrap_or_default();
-        let name = percent_encoded(name.as_encoded_bytes(), "%20");
+        let name = percent_encode(name.as_encoded_bytes(), ENCODED);
         format!("{}/{name}", base.strip_suffix('/').unwrap_or(base))
     }
 
@@ -160,27 +167,15 @@ fn push_form_field(spool: &mut Spool, text: &str) -> Result<(), CliError> {
     if !name.is_empty() {
         spool.push(format!("{name}=").as_bytes())?;
     }
-    let mut push = |bytes: &[u8]| spool.push(percent_encoded(bytes, "+").as_bytes());
+    let mut push = |bytes: &[u8]| {
+        let encoded = percent_encode(bytes, ENCODED).to_string();
+        spool.push(encoded.replace("%20", "+").as_bytes())
+    };
     if is_file {
         input::read_chunks(Path::new(value), push)
     } else {
         Ok(push(value.as_bytes())?)
     }
-}
-
-fn percent_encoded(bytes: &[u8], space: &str) -> String {
-    let mut text = String::new();
-    for &byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            text.push(char::from(byte));
-        } else if byte == b' ' {
-            text.push_str(space);
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(text, "%{byte:02X}");
-        }
-    }
-    text
 }
 
 impl Args for BodyOptions {

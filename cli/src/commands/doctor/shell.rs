@@ -7,21 +7,11 @@ use crate::output::printable;
 /// Joins the words, and quotes those that need it.
 pub(super) fn line(words: &[String]) -> String {
     let quoted = words.iter().map(|word| {
-        if printable(word) == *word && !word.contains(['\t', '\n']) {
-            quote(word)
-        } else {
-            escape(word)
-        }
+        let is_visible = printable(word) == *word && !word.contains(['\t', '\n']);
+        let quoted = shlex::try_quote(word).ok().filter(|_| is_visible);
+        quoted.unwrap_or_else(|| escape(word).into())
     });
     quoted.collect::<Vec<_>>().join(" ")
-}
-
-fn quote(word: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-./:=,@+".contains(it);
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Quotes a word as `$'…'`, for characters that a terminal would interpret or alter.
