@@ -3,10 +3,11 @@
 //! It reads every `#include`, also those that an `#if` leaves out. It does not see a call to a
 //! function that the caller declares itself.
 
+use std::io::Write as _;
 use std::path::Path;
 
 use crate::Done;
-use crate::command::{files, read, root, unless_any};
+use crate::command::{command, files, output, read, root, unless_any};
 
 const LIBRARY: &str = "crates/determinism/library/";
 const LAUNCHER: &str = "crates/determinism/launcher/";
@@ -43,7 +44,10 @@ fn violations(file: &str, source: &str, all: &[String]) -> Vec<String> {
     if file.starts_with(LIBRARY) && position(file).is_none() {
         return vec!["is not in a listed folder".to_owned()];
     }
-    let code = without_comments(source);
+    let code = match without_comments(source) {
+        Ok(code) => code,
+        Err(error) => return vec![error],
+    };
     let operands = code.lines().filter_map(include_operand);
     operands
         .filter_map(|it| Some(format!("{it} {}", objection(file, it, all)?)))
@@ -116,36 +120,12 @@ fn include_operand(line: &str) -> Option<&str> {
     Some(operand.trim_start())
 }
 
-/// Joins continued lines and replaces each comment with a space, as the preprocessor does.
-fn without_comments(source: &str) -> String {
+/// Joins continued lines and removes comments, but obeys no directive.
+fn without_comments(source: &str) -> Result<String, String> {
     let joined = source.replace("\\\r\n", "").replace("\\\n", "");
-    let (mut code, mut rest) = (String::new(), joined.as_str());
-    while let Some(first) = rest.chars().next() {
-        let (length, is_comment) = if rest.starts_with("//") {
-            (rest.find('\n'), true)
-        } else if let Some(inside) = rest.strip_prefix("/*") {
-            (inside.find("*/").map(|at| at + "/**/".len()), true)
-        } else if ['"', '\''].contains(&first) {
-            (literal_length(rest, first), false)
-        } else {
-            (Some(first.len_utf8()), false)
-        };
-        let (token, after) = rest.split_at(length.unwrap_or(rest.len()));
-        code.push_str(if is_comment { " " } else { token });
-        rest = after;
-    }
-    code
-}
-
-/// The length of the literal that begins `text`. It ends with its line at the latest.
-fn literal_length(text: &str, quote: char) -> Option<usize> {
-    let mut is_escaped = true;
-    let is_end = |it| {
-        let is_end = it == '\n' || (it == quote && !is_escaped);
-        is_escaped = it == '\\' && !is_escaped;
-        is_end
-    };
-    text.find(is_end).map(|at| at + 1)
+    let (reader, mut writer) = std::io::pipe().map_err(|error| error.to_string())?;
+    std::thread::spawn(move || writer.write_all(joined.as_bytes()));
+    output(command("cc -fpreprocessed -dD -E -P -w -xc -").stdin(reader))
 }
 
 #[cfg(test)]
