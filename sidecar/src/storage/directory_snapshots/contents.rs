@@ -26,8 +26,17 @@ impl DirectorySnapshots {
         };
         let mut roots = Roots::new(&self.settings, &self.directory)?;
         roots.prepare(false)?;
-        let present = contents(roots.list(NO_POINT, &mut Omitted::new(), &mut |_, _| {})?);
-        let kept = contents(self.listing(&kept.summary)?);
+        let present = roots.list(NO_POINT, &mut Omitted::new(), &mut |_, _| {})?;
+        let bases = contents(roots.bases());
+        // A listing also has the files of a base whose time alone has changed, as in a copied disk.
+        let [kept, present] = [self.listing(&kept.summary)?, present].map(|listing| {
+            let mut listing = contents(listing);
+            for (root, tree) in &mut listing.0 {
+                let base = bases.0.get(root);
+                tree.retain(|path, node| base.and_then(|it| it.get(path)) != Some(node));
+            }
+            listing
+        });
         Ok(kept.differences(&present).take(SHOWN_PATHS).collect())
     }
 

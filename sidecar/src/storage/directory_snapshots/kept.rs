@@ -389,6 +389,22 @@ mod tests {
     }
 
     #[test]
+    fn a_file_of_the_base_differs_from_a_copy_by_its_content_and_not_by_its_time() {
+        let replica = Replica::new();
+        std::fs::write(replica.home.path().join("base/app"), "code").unwrap();
+        let expected: [(_, &[_]); 2] = [("code", &[]), ("data", &["/app (written only here)"])];
+        for (content, differences) in expected {
+            replica.store.restore().unwrap();
+            replica.write("app", content);
+            let file = std::fs::File::open(replica.path("app")).unwrap();
+            file.set_modified(std::time::UNIX_EPOCH).unwrap();
+            keep(&replica).unwrap();
+            replica.store.restore().unwrap();
+            assert_eq!(replica.store.differences_from_kept().unwrap(), differences);
+        }
+    }
+
+    #[test]
     fn emptied_directories_replace_no_copy() {
         let replica = Replica::new();
         assert_eq!(keep(&replica), None);

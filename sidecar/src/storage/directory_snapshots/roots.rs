@@ -119,10 +119,18 @@ impl Roots {
         self.has_bases = false;
     }
 
-    fn record_bases(&self) {
+    /// All entries of the bases.
+    pub(super) fn bases(&self) -> Listing {
         let trees = self.all.iter();
-        let trees = trees.map(|it| (it.name.clone(), it.base.tree().clone()));
-        if self.recorded_bases().set(trees.collect()).is_err() {
+        Listing(
+            trees
+                .map(|it| (it.name.clone(), it.base.tree().clone()))
+                .collect(),
+        )
+    }
+
+    fn record_bases(&self) {
+        if self.recorded_bases().set(self.bases().0).is_err() {
             // The present bases are a better guess than those of an earlier restore.
             let _ = fs::remove_file(&self.restored_bases);
         }
