@@ -35,6 +35,7 @@ spec:
       replay: Report
   http:
     maxBodyBytes: 65536
+    # Old data: a manifest of an earlier service stays valid.
     behavior: 2
     clientSignatures: true
     publicLedger: true

@@ -237,6 +237,7 @@ mod tests {
         };
         Report {
             replica,
+            behavior: byzantine_behavior::LATEST,
             view,
             primary: u32::try_from(view % 4).unwrap(),
             executed_sequence: executed,
@@ -276,6 +277,14 @@ mod tests {
                 replica: 3,
                 settled: true,
                 ..Divergence::default()
+            }];
+        }
+        // The app's nondeterminism could explain it.
+        assert!(Facts::new(&reports, 1, 128).diverged().is_empty());
+        for other in 0..2 {
+            reports.get_mut(&other).unwrap().observations = vec![Observation {
+                kind: "wrong-answer".to_owned(),
+                replica: Some(3),
             }];
         }
         assert_eq!(Facts::new(&reports, 1, 128).diverged(), BTreeSet::from([3]));

@@ -1,4 +1,5 @@
 # outcalls need behavior version 8
+# Before adoption: outcalls are refused.
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

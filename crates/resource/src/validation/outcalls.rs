@@ -151,7 +151,7 @@ mod tests {
     fn service(pointer: &str, value: Value) -> ByzantineService {
         let mut spec = json!({
             "app": {"image": "a", "port": 8080, "env": [{"name": "OWN", "value": "1"}]},
-            "http": {"behavior": 8},
+            "http": {"behavior": byzantine_behavior::LATEST},
             "outbound": {
                 "paths": ["/pay", "/"],
                 "relay": {
@@ -173,6 +173,7 @@ mod tests {
         serde_json::from_value(manifest).unwrap()
     }
 
+    /// Before adoption: outcalls are refused.
     #[test]
     fn each_mistake_is_reported_at_its_field() {
         assert_eq!(service("/app/port", json!(14102)).problems(), []);

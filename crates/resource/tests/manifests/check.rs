@@ -244,6 +244,7 @@ fn an_edited_manifest_is_valid_only_if_it_is_also_read() {
     assert!(valid > 10, "only {valid} edits were harmless");
 }
 
+/// Adoption: which version an earlier image can run.
 #[test]
 fn a_sidecar_image_of_an_unknown_release_is_a_warning_until_a_version_is_named() {
     let manifest = |image, http| {

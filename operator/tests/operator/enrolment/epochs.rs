@@ -73,7 +73,7 @@ async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_t
 async fn a_sidecar_stores_the_successor_and_enrols_next_keys_when_asked() {
     let (service, replicas, genesis) = started().await;
     let http = |max_body_bytes| HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes,
         key_retention_ms: 60_000,
         drop_request_headers: Vec::new(),

@@ -207,13 +207,14 @@ fn the_manifest_can_allow_mixed_architectures() {
     assert!(world.deleted_pods.is_empty());
 }
 
+/// Adoption: it leaves the pods alone.
 #[test]
 fn an_earlier_service_keeps_its_templates_after_it_adopts_the_version() {
     let mut world = world(|spec| {
         spec.http.behavior = Some(6);
         select(spec, "amd64");
     });
-    world.spec().http.behavior = Some(7);
+    world.spec().http.behavior = Some(byzantine_behavior::LATEST);
     world.settle();
     assert_eq!(recorded(&world), Value::Null);
     world.spec().template.node_selector.clear();

@@ -146,7 +146,7 @@ impl Consortium {
 
 fn default_http() -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: Http::DEFAULT_MAX_BODY_BYTES,
         key_retention_ms: 3_600_000,
         drop_request_headers: Vec::new(),
@@ -337,6 +337,7 @@ impl Site {
         let others = linked.iter().filter(|it| **it != replica);
         Report {
             replica,
+            behavior: byzantine_behavior::LATEST,
             executed_sequence: 100,
             peers: others.map(peer).collect(),
             enrolment: current.is_none().then(EnrolmentReport::default),

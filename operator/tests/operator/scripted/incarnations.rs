@@ -256,6 +256,8 @@ fn no_voter_is_given_up_for_a_failed_spec_or_beside_a_faulty_replica() {
     for report in diverged.observed.reports.values_mut() {
         let found = json!({"replica": 3, "sequence": 100, "settled": true});
         report.divergences = vec![serde_json::from_value(found).unwrap()];
+        let charge = json!({"kind": "wrong-answer", "replica": 3});
+        report.observations = vec![serde_json::from_value(charge).unwrap()];
     }
     for mut world in [failed, diverged] {
         raise(&mut world, 1);

@@ -185,6 +185,7 @@ pub(crate) fn reports(inner: &Inner) -> BTreeMap<u32, Report> {
     let running = (0..REPLICAS).filter(|ordinal| runs(inner, *ordinal));
     let report = |replica: u32| Report {
         replica,
+        behavior: byzantine_behavior::LATEST,
         executed_sequence: EXECUTED,
         peers: (0..REPLICAS)
             .filter(|peer| *peer != replica)

@@ -45,8 +45,6 @@ pub(crate) struct World {
     stranded: BTreeSet<String>,
     /// Whether the members admit a replica that has enrolled.
     pub(crate) admits: bool,
-    /// Whether the sidecars report the behavior version in the spec.
-    pub(crate) reports_behavior: bool,
     random: Random,
     made: u64,
 }
@@ -105,8 +103,9 @@ impl World {
     }
 
     fn of(observed: Observed, membership: Membership) -> Self {
+        let named = observed.service.spec.http.behavior;
         let http = HttpSettings {
-            behavior: 1,
+            behavior: named.unwrap_or(byzantine_behavior::LATEST),
             max_body_bytes: Http::DEFAULT_MAX_BODY_BYTES,
             key_retention_ms: 3_600_000,
             drop_request_headers: Vec::new(),
@@ -121,7 +120,6 @@ impl World {
             deleted_pods: Vec::new(),
             stranded: BTreeSet::new(),
             admits: true,
-            reports_behavior: false,
             random: Random::new(7),
             made: 0,
         }
@@ -431,14 +429,7 @@ impl World {
             replica,
             executed_sequence: 100,
             peers: peers.map(peer).collect(),
-            behavior: self
-                .observed
-                .service
-                .spec
-                .http
-                .behavior
-                .filter(|_| self.reports_behavior)
-                .unwrap_or(0),
+            behavior: self.current().http().behavior,
             divergences: runs(OUTVOTED)
                 .chain(runs(TOSSING))
                 .map(divergence)

@@ -32,14 +32,8 @@ fn set(world: &mut World, names: &[&str]) {
     });
 }
 
-fn adopting(mut world: World) -> World {
-    world.spec().http.behavior = Some(8);
-    world.settle();
-    world
-}
-
 fn calling(names: &[&str]) -> World {
-    let mut world = adopting(wallet());
+    let mut world = wallet();
     set(&mut world, names);
     world.settle();
     world
@@ -65,7 +59,7 @@ fn has_variable(world: &World, ordinal: u32, name: &str, port: u16) -> bool {
 
 #[test]
 fn an_upstream_is_agreed_after_its_ports_and_before_its_variable() {
-    let mut world = adopting(wallet());
+    let mut world = wallet();
     let label = world.label(0);
     set(&mut world, &["pay"]);
     while agreed(&world).is_empty() {
@@ -118,9 +112,11 @@ fn paths_the_key_and_what_only_the_relay_uses_replace_no_pod() {
     assert!(world.deleted_pods.is_empty());
 }
 
+/// Adoption: the advice to adopt.
 #[test]
 fn a_service_of_an_earlier_behavior_version_is_told_to_adopt() {
-    let mut world = wallet();
+    let mut world = World::new(|spec| spec.http.behavior = Some(7));
+    world.spec().http.behavior = None;
     set(&mut world, &["pay"]);
     world.settle();
     let (reason, message) = world.progress();
@@ -135,7 +131,7 @@ fn only_a_new_service_is_not_ready_before_it_can_make_outcalls() {
         let ready = status.conditions.into_iter().find(|it| it.type_ == "Ready");
         ready.unwrap().reason
     };
-    let mut world = adopting(wallet());
+    let mut world = wallet();
     world.admits = false;
     set(&mut world, &["pay"]);
     world.settle();
@@ -150,7 +146,7 @@ fn only_a_new_service_is_not_ready_before_it_can_make_outcalls() {
 
 #[test]
 fn readers_get_the_variables_and_leave_the_ports_of_upstreams_free() {
-    let mut world = adopting(World::new(as_directory));
+    let mut world = World::new(as_directory);
     add(&mut world.observed, |it| {
         (it.readers, it.crash_safe) = (1, Some(true));
     });

@@ -334,15 +334,19 @@ fn a_nearly_full_app_volume_hides_nothing_worse() {
     }
 }
 
+/// Adoption: when the status shows it.
 #[test]
 fn one_replica_does_not_decide_the_behavior_version() {
-    let mut observed = serving();
-    observed.reports.get_mut(&0).unwrap().behavior = 2;
-    assert_eq!(status(&observed).behavior, Some(1));
-    for ordinal in [1, 2] {
-        observed.reports.get_mut(&ordinal).unwrap().behavior = 2;
+    let (mut observed, latest) = (serving(), byzantine_behavior::LATEST);
+    for report in observed.reports.values_mut() {
+        report.behavior = 2;
     }
+    observed.reports.get_mut(&0).unwrap().behavior = latest;
     assert_eq!(status(&observed).behavior, Some(2));
+    for ordinal in [1, 2] {
+        observed.reports.get_mut(&ordinal).unwrap().behavior = latest;
+    }
+    assert_eq!(status(&observed).behavior, Some(latest));
 }
 
 /// A new Secret would have other randomness, and could name another behavior version.

@@ -189,20 +189,24 @@ fn a_rolling_version_that_is_outvoted_reaches_only_one_replica() {
     assert_eq!(world.status().condition("Stalled"), None);
 }
 
+/// Adoption: before it, any outvoted app stops a rollout.
 #[test]
 fn only_a_version_that_the_sidecars_blame_stops_a_rollout_where_outvoted_apps_vote() {
     use super::members::{OUTVOTED, TOSSING};
 
-    for (behavior, new, reached) in [(8, TOSSING, 4), (8, OUTVOTED, 1), (7, TOSSING, 1)] {
+    for (behavior, new, reached) in [
+        (None, TOSSING, 4),
+        (None, OUTVOTED, 1),
+        (Some(7), TOSSING, 1),
+    ] {
         let mut world = World::new(|spec| {
             spec.rollout.app = byzantine_resource::AppRollout::Rolling;
-            spec.http.behavior = Some(behavior);
+            spec.http.behavior = behavior;
         });
-        world.reports_behavior = true;
         new.clone_into(&mut world.spec().app.image);
         world.settle();
         let updated = (0..4).filter(|it| image(&world, *it) == new);
-        assert_eq!(updated.count(), reached, "{behavior} {new}");
+        assert_eq!(updated.count(), reached, "{behavior:?} {new}");
         if reached == 4 {
             let status = world.status();
             let condition = |kind| status.condition(kind).unwrap();
