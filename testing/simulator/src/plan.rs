@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::{Feature, LATEST, Version};
 use byzantine_consensus::{Config, Membership, ReplicaId};
 
 use crate::adversary::AttackKind;
@@ -41,23 +42,19 @@ const TICKS_PER_MILLE: u32 = 100;
 const FALSE_TICKS_PER_MILLE: u32 = 500;
 
 /// How many of the runs that can have outcalls have them, and how many of those with liars attack them.
-const OUTCALLS_PER_MILLE: u32 = 200;
+const OUTCALLS_PER_MILLE: u32 = 120;
 const FALSE_RECORDS_PER_MILLE: u32 = 400;
 
-/// How many runs in a thousand begin with an earlier behavior version, and how many of those adopt
-/// the latest one if liars copy late requests.
-const EARLIER_PER_MILLE: u32 = 300;
-const ADOPTING_PER_MILLE: u32 = 700;
-
-/// The behavior version of a run that names none, so that recorded seeds keep their schedules.
-pub const RECORDED_BEHAVIOR: u32 = 4;
+/// How many runs in a thousand begin with an earlier behavior version and adopt the current one, and
+/// how many of those whose first version certifies a 408 after a call have liars that copy late requests.
+const ADOPTING_PER_MILLE: u32 = 120;
+const LATE_COPIES_PER_MILLE: u32 = 500;
 
 /// The first behavior version in which only q members certify a response.
-pub const QUORUM_BEHAVIOR: u32 = 8;
+pub const QUORUM_BEHAVIOR: u32 = Feature::QuorumResponses.since();
 
-/// How many runs in a thousand have that version, and how many of those have pages that differ.
-const QUORUM_PER_MILLE: u32 = 600;
-const PAGES_PER_MILLE: u32 = 200;
+/// How many runs in a thousand have pages that differ.
+const PAGES_PER_MILLE: u32 = 125;
 
 /// The longest delay of a frame in a calm run with such pages.
 const CALM_LATENCY: u64 = 10 * MILLISECOND;
@@ -94,10 +91,12 @@ pub struct Options {
     pub bounded: bool,
     /// Whether the service gets schedules, by one more change.
     pub ticks: bool,
-    /// Whether the app makes outcalls, after one more change. The service has the latest behavior version.
+    /// Whether the app makes outcalls, after one more change.
     pub outcalls: bool,
-    /// The behavior version that the service has, or that a change of its settings adopts.
+    /// The behavior version that the service begins with.
     pub behavior: u32,
+    /// Whether it adopts the current one, by one more change.
+    pub adopts: bool,
     /// The state type of an app with pages that differ. It excludes changes and schedules.
     pub pages: Option<State>,
 }
@@ -108,22 +107,20 @@ impl Options {
         let long = Random::new(seed, "length").chance(LONG_PER_MILLE);
         let changing = Random::new(seed, "changing").chance(CHANGING_PER_MILLE);
         let mut rules = Random::new(seed, "rules");
-        let has_quorums = rules.chance(QUORUM_PER_MILLE);
+        let adopts = rules.chance(ADOPTING_PER_MILLE);
         let state = rules.pick(&[
             State::None,
             State::Memory,
             State::Directory,
             State::Directory,
         ]);
-        let has_pages = has_quorums && rules.chance(PAGES_PER_MILLE);
+        let has_pages = !adopts && rules.chance(PAGES_PER_MILLE);
+        let earlier = Random::new(seed, "behavior").pick(&Version::ALL[..Version::ALL.len() - 1]);
         Self {
-            behavior: if has_quorums {
-                QUORUM_BEHAVIOR
-            } else {
-                RECORDED_BEHAVIOR
-            },
+            behavior: if adopts { earlier.number } else { LATEST },
+            adopts,
             pages: has_pages.then_some(state),
-            outcalls: has_quorums && !has_pages && rules.chance(OUTCALLS_PER_MILLE),
+            outcalls: !adopts && !has_pages && rules.chance(OUTCALLS_PER_MILLE),
             seed,
             members,
             requests: if long { LONG_REQUESTS } else { REQUESTS },
@@ -186,8 +183,11 @@ impl Options {
         if self.outcalls {
             add("--outcalls".to_owned());
         }
-        if self.behavior != RECORDED_BEHAVIOR {
+        if self.behavior != LATEST {
             add(format!("--behavior {}", self.behavior));
+        }
+        if self.adopts {
+            add("--adopt".to_owned());
         }
         if let Some(state) = self.pages {
             add(format!("--pages {}", state.name()));
@@ -305,9 +305,9 @@ impl Plan {
         let has_ticks = options.ticks || attack == Some(AttackKind::FalseTicks);
         let has_outcalls = options.outcalls || attack == Some(AttackKind::FalseRecords);
         let (behavior, adopts) = if has_outcalls {
-            (QUORUM_BEHAVIOR, false)
+            (LATEST, false)
         } else {
-            behavior(options, attack)
+            (options.behavior, options.adopts)
         };
         let added = usize::from(has_ticks) + usize::from(has_outcalls) + usize::from(adopts);
         let low = 2 * tolerated + 1;
@@ -376,6 +376,11 @@ impl Plan {
         }
     }
 
+    /// The behavior version that the service ends with, or has throughout if it can have no changes.
+    pub const fn lasting_behavior(&self) -> u32 {
+        if self.adopts { LATEST } else { self.behavior }
+    }
+
     /// The service has the version from the start, and its members never change.
     fn with_pages(mut self, state: State) -> Self {
         let (options, mut random) = (&self.options, Random::new(self.options.seed, "page attack"));
@@ -388,7 +393,7 @@ impl Plan {
         Self {
             pages: Some(PagePlan::draw(options.seed, state, options.members)),
             attack: self.attack.map(|_| attack),
-            behavior: options.behavior,
+            behavior: self.lasting_behavior(),
             changes: 0,
             has_ticks: false,
             has_outcalls: false,
@@ -398,13 +403,12 @@ impl Plan {
     }
 
     /// Its members never change, so the attacks that need changes give way to that on its files.
-    /// Its replicas implement the rules before [`QUORUM_BEHAVIOR`].
     fn with_directory(self) -> Self {
         let excluded = NOT_WITH_DIRECTORY.iter().chain(Fault::OF_SNAPSHOTS);
         Self {
             faults: excluded.fold(self.faults.with(Fault::Directory), Faults::without),
             attack: self.attack.map(|it| it.min(AttackKind::FalseFiles)),
-            behavior: self.behavior.min(QUORUM_BEHAVIOR - 1),
+            behavior: self.lasting_behavior(),
             changes: 0,
             has_ticks: false,
             has_outcalls: false,
@@ -609,6 +613,10 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {
         drawn = on_changes.pick(AttackKind::ON_CHANGES);
     }
+    let mut on_adoption = Random::new(options.seed, "attack on the adoption");
+    if !Feature::TrueRefusals.is_in(options.behavior) && on_adoption.chance(LATE_COPIES_PER_MILLE) {
+        drawn = AttackKind::LateCopies;
+    }
     if options.ticks && Random::new(options.seed, "tick attack").chance(FALSE_TICKS_PER_MILLE) {
         drawn = AttackKind::FalseTicks;
     }
@@ -622,25 +630,6 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
         None if faults.has(Fault::Mutation) => Some(AttackKind::NearValid),
         None => None,
     }
-}
-
-/// The first behavior version, and whether a change is added for it, from a stream of their own.
-fn behavior(options: &Options, attack: Option<AttackKind>) -> (u32, bool) {
-    let mut random = Random::new(options.seed, "behavior");
-    if !random.chance(EARLIER_PER_MILLE) {
-        return (options.behavior, false);
-    }
-    let (earlier, adopts) = (random.pick(&[2, 3]), random.chance(ADOPTING_PER_MILLE));
-    if options.behavior >= QUORUM_BEHAVIOR && attack != Some(AttackKind::LateCopies) {
-        let adopts = options.changes > 0;
-        let first = if adopts {
-            QUORUM_BEHAVIOR - 1
-        } else {
-            options.behavior
-        };
-        return (first, adopts);
-    }
-    (earlier, adopts && attack == Some(AttackKind::LateCopies))
 }
 
 fn liars(faults: Faults, tolerated: usize, members: usize, random: &mut Random) -> Vec<usize> {

@@ -1,11 +1,12 @@
 //! Which runs: the arguments that a seed file, a command line and a reproduction share.
 
+use byzantine_behavior::LATEST;
 use clap::Parser;
 
 use crate::adversary::AttackKind;
 use crate::fault::Faults;
 use crate::pages::State;
-use crate::plan::{Options, RECORDED_BEHAVIOR, REQUESTS};
+use crate::plan::{Options, REQUESTS};
 
 /// The arguments of one run.
 #[derive(Debug, Clone, Parser)]
@@ -51,9 +52,12 @@ pub struct Selection {
     /// The app makes outcalls
     #[arg(long)]
     pub outcalls: bool,
-    /// The behavior version that the service has or adopts
-    #[arg(long, default_value_t = RECORDED_BEHAVIOR, value_parser = clap::value_parser!(u32).range(4..=8))]
+    /// The behavior version that the service begins with
+    #[arg(long, default_value_t = LATEST, value_parser = clap::value_parser!(u32).range(1..=i64::from(LATEST)))]
     pub behavior: u32,
+    /// The service adopts the current version, by one more change
+    #[arg(long, requires = "behavior")]
+    pub adopt: bool,
     /// The app has this state type, and pages that differ between replicas
     #[arg(long)]
     pub pages: Option<State>,
@@ -80,6 +84,7 @@ impl Selection {
             ticks: self.ticks,
             outcalls: self.outcalls,
             behavior: self.behavior,
+            adopts: self.adopt,
             pages: self.pages,
         }
     }
@@ -117,7 +122,8 @@ mod tests {
         options.changes = 2;
         options.bounded = true;
         options.ticks = true;
-        (options.behavior, options.pages) = (8, Some(State::Memory));
+        (options.behavior, options.adopts) = (LATEST - 1, true);
+        options.pages = Some(State::Memory);
         let read = Selection::parse_line(&options.arguments()).unwrap();
         assert_eq!(read.options(), options);
     }

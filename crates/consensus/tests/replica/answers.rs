@@ -1,10 +1,15 @@
 //! RESULTs, PROMISEs and ATTESTs: rules 13 to 17 and 22.
 
-use byzantine_consensus::limits::{BATCH_REQUESTS, INLINE_BYTES, UNCERTIFIED_BYTES};
+use std::time::Duration;
+
+use byzantine_consensus::limits::{BATCH_REQUESTS, INLINE_BYTES, UNCERTIFIED_BYTES, WINDOW};
 use byzantine_consensus::{Ask, Event, Frame, Give, Rejection, Sequence};
 
 use crate::group::forge::digest;
 use crate::group::{ALL, Group, TIMEOUT, millis};
+
+/// The long wait of rule 88.
+const APP_TIMEOUT: u64 = 30_000;
 
 fn submit_full_batch(group: &mut Group, gateway: usize) {
     let requests = (0..BATCH_REQUESTS).map(|_| group.new_request()).collect();
@@ -14,16 +19,36 @@ fn submit_full_batch(group: &mut Group, gateway: usize) {
 
 /// Replicas 0 and 1 answered alike, 2 otherwise, and 3 is a liar that has said nothing yet.
 fn one_result_short() -> Group {
-    let mut group = Group::of_four();
+    short_of_one_result(Group::of_four())
+}
+
+fn short_of_one_result(mut group: Group) -> Group {
     group.crash(3);
     group.odd(&[2], true);
     group.serve(0, 1);
     group
 }
 
+/// Lets time pass until a replica has promised, and returns how long that took.
+fn until_promised(group: &mut Group, id: usize) -> Duration {
+    let waited = group.advance_until(APP_TIMEOUT + TIMEOUT, |it| {
+        !it.said(id, "PROMISE").is_empty()
+    });
+    waited.expect("the wait ends")
+}
+
+#[test]
+fn what_one_more_result_could_settle_is_promised_after_the_long_wait() {
+    let mut group = one_result_short();
+    assert_eq!(until_promised(&mut group, 0), millis(APP_TIMEOUT));
+    group.advance(TIMEOUT);
+    assert_eq!(group.statuses(2), [502], "only two apps gave one response");
+}
+
+/// Before adoption: the wait is short, and f+1 PROMISEs decide.
 #[test]
 fn what_one_more_result_could_settle_is_promised_after_half_a_second() {
-    let mut group = one_result_short();
+    let mut group = short_of_one_result(Group::of_version(4, 1, WINDOW, 7));
     let waited = group.advance_until(TIMEOUT, |it| !it.said(0, "PROMISE").is_empty());
     assert_eq!(waited, Some(millis(TIMEOUT / 4)));
     group.advance(TIMEOUT);
@@ -35,7 +60,7 @@ fn a_replica_that_promised_does_not_settle_by_results_also_after_a_restart() {
     for renewed in [false, true] {
         let mut group = one_result_short();
         group.network.isolate(1);
-        group.advance(TIMEOUT / 2);
+        until_promised(&mut group, 1);
         group.handle_all(1, renewed.then_some(Event::Renew).into_iter().collect());
         group.reboot(&[1]);
         group.handle_all(1, group.replay(1, "RESULT"));
@@ -66,7 +91,7 @@ fn a_replica_that_cosigned_promises_nothing_when_a_result_is_taken_back_after_a_
             &Frame::Result(group.result(3, 1, &[Some(digest(1))])),
         );
         group.network.heal();
-        group.advance(5 * TIMEOUT);
+        group.advance(APP_TIMEOUT + 5 * TIMEOUT);
         assert_eq!(
             (group.said(1, "PROMISE"), group.statuses(1)),
             (vec![], vec![200])

@@ -1,7 +1,10 @@
 //! Rule 11 after a key's expiry: from behavior version 4 on, a key that has a call gets no 408.
 //!
 //! A twin is another request under the key of a call. An auditor judges each log again.
+//!
+//! Old data: each case also runs in an earlier version, whose logs audits and replays judge as before.
 
+use byzantine_behavior::LATEST;
 use byzantine_consensus::{
     Found, Judge, Judgement, LedgerState, Members, Misjudgement, Request, Sequence,
 };
@@ -12,9 +15,9 @@ use crate::group::{ALL, Group, MINUTE, TIMEOUT, post};
 const GRACE: u64 = 10 * MINUTE;
 
 /// The status of a late twin in each version.
-const VERSIONS: [(u32, u16); 2] = [(3, 408), (4, 422)];
+const VERSIONS: [(u32, u16); 2] = [(3, 408), (LATEST, 422)];
 
-fn in_version(behavior: u32) -> Group {
+fn of_version(behavior: u32) -> Group {
     Group::starting_with(|http| HttpSettings { behavior, ..http })
 }
 
@@ -62,14 +65,14 @@ fn assert_log(group: &Group, first: Members, statuses: &[u16]) {
 
 #[test]
 fn a_late_twin_gets_a_408_only_before_version_4() {
-    for (version, late) in [(1, 408), (2, 408), (3, 408), (4, 422)] {
+    for (version, late) in [(1, 408), (2, 408), (3, 408), (4, 422), (LATEST, 422)] {
         for (pause, statuses) in [
             (MINUTE, vec![200, 422]),
             (MINUTE + 1, vec![200, late]),
             (MINUTE + GRACE, vec![200, late]),
             (MINUTE + GRACE + 1, vec![200]),
         ] {
-            let mut group = in_version(version);
+            let mut group = of_version(version);
             let [write, twin] = twins(&group, MINUTE);
             ask(&mut group, &write);
             group.jump(pause);
@@ -82,8 +85,8 @@ fn a_late_twin_gets_a_408_only_before_version_4() {
 
 #[test]
 fn an_expired_key_without_a_call_gets_a_408_for_each_request() {
-    for version in [3, 4] {
-        let mut group = in_version(version);
+    for version in [3, LATEST] {
+        let mut group = of_version(version);
         let requests = twins(&group, MINUTE);
         group.jump(2 * MINUTE);
         for request in &requests {
@@ -97,7 +100,7 @@ fn an_expired_key_without_a_call_gets_a_408_for_each_request() {
 fn a_read_keeps_the_408_from_its_key_only_until_it_is_forgotten() {
     for (version, late) in VERSIONS {
         for (pause, status) in [(GRACE, late), (GRACE + 1, 408)] {
-            let mut group = in_version(version);
+            let mut group = of_version(version);
             let [mut read, twin] = twins(&group, MINUTE);
             read.method = "GET".into();
             ask(&mut group, &read);
@@ -111,7 +114,7 @@ fn a_read_keeps_the_408_from_its_key_only_until_it_is_forgotten() {
 #[test]
 fn a_call_before_the_adoption_of_version_4_counts_after_it() {
     for (version, late) in VERSIONS {
-        let mut group = in_version(2);
+        let mut group = of_version(2);
         let (first, [write, twin]) = (group.members(0), twins(&group, MINUTE));
         ask(&mut group, &write);
         group.jump(2 * MINUTE);
@@ -124,9 +127,9 @@ fn a_call_before_the_adoption_of_version_4_counts_after_it() {
 
 #[test]
 fn a_call_after_the_adoption_of_version_4_counts_too() {
-    let mut group = in_version(3);
+    let mut group = of_version(3);
     let first = group.members(0);
-    group.reconfigure(&group.with_behavior(4));
+    group.reconfigure(&group.with_behavior(LATEST));
     let [write, twin] = twins(&group, MINUTE);
     ask(&mut group, &write);
     group.jump(2 * MINUTE);
@@ -164,7 +167,7 @@ fn a_write_that_is_signed_again_after_a_key_rotation_is_a_twin() {
 #[test]
 fn a_call_counts_before_it_is_certified() {
     for (version, late) in VERSIONS {
-        let mut group = in_version(version);
+        let mut group = of_version(version);
         let [write, twin] = twins(&group, 100);
         group.network.withhold("ATTEST", ALL);
         ask(&mut group, &write);
@@ -183,7 +186,7 @@ fn a_call_counts_before_it_is_certified() {
 #[test]
 fn a_call_counts_after_all_have_lost_power() {
     for (version, late) in VERSIONS {
-        let mut group = in_version(version);
+        let mut group = of_version(version);
         let [write, twin] = twins(&group, MINUTE);
         ask(&mut group, &write);
         group.reboot(ALL);
@@ -197,7 +200,7 @@ fn a_call_counts_after_all_have_lost_power() {
 #[test]
 fn a_call_counts_at_a_replica_that_missed_it() {
     for (version, late) in VERSIONS {
-        let mut group = in_version(version);
+        let mut group = of_version(version);
         let [write, twin] = twins(&group, MINUTE);
         group.network.isolate(3);
         ask(&mut group, &write);
@@ -214,8 +217,10 @@ fn a_call_counts_at_a_replica_that_missed_it() {
 #[test]
 fn an_auditor_objects_to_the_leaf_of_the_other_version() {
     let (late, reused) = ("a 408 (key expired)", "a 422 (key reused)");
-    for (version, other, certified, expected) in [(3, 4, late, reused), (4, 3, reused, late)] {
-        let mut group = in_version(version);
+    for (version, other, certified, expected) in
+        [(3, LATEST, late, reused), (LATEST, 3, reused, late)]
+    {
+        let mut group = of_version(version);
         let [write, twin] = twins(&group, MINUTE);
         ask(&mut group, &write);
         group.jump(2 * MINUTE);
@@ -226,6 +231,6 @@ fn an_auditor_objects_to_the_leaf_of_the_other_version() {
             certified,
             expected,
         };
-        assert_eq!(audit(&group, in_version(other).members(0)), Err(objection));
+        assert_eq!(audit(&group, of_version(other).members(0)), Err(objection));
     }
 }

@@ -1,5 +1,6 @@
 //! Which PROMISEs are evidence from behavior version 8 on, and what they decide: rule 87.
 
+use byzantine_behavior::LATEST;
 use byzantine_consensus::limits::BATCH_REQUESTS;
 use byzantine_consensus::{Evidence, Finding, Frame, Rejection, Resolution, Sequence};
 use proptest::prelude::*;
@@ -12,8 +13,7 @@ use Finding::{Differing, Marked, TooFew};
 
 /// The status that a RESOLVE with these PROMISEs certifies, if it is accepted. Each is of another
 /// member, and has the leaf of the app that it names.
-fn decided(behavior: u32, promises: &[(usize, Option<Finding>)]) -> Option<u16> {
-    let mut group = Group::of_version(4, 1, 8, behavior);
+fn decided(mut group: Group, promises: &[(usize, Option<Finding>)]) -> Option<u16> {
     group.odd(ALL, true);
     group.network.withhold("PROMISE", ALL);
     group.serve(0, 1);
@@ -44,24 +44,31 @@ fn a_leaf_needs_q_promises_or_f_plus_1_marks() {
         (&[plain, plain, other, (2, None)], Some(502)),
         (&[marked, marked], None),
     ] {
-        assert_eq!(decided(8, promises), status, "{promises:?}");
+        assert_eq!(
+            decided(Group::new(4, 1, 8), promises),
+            status,
+            "{promises:?}"
+        );
     }
 }
 
+/// Old data: an uncertified journal can hold such a RESOLVE.
 #[test]
 fn earlier_versions_take_f_plus_1_promises_and_neither_findings_nor_further_ones() {
     let (plain, other) = ((1, None), (2, None));
-    assert_eq!(decided(7, &[plain, plain, other]), Some(200));
-    assert_eq!(decided(7, &[plain, plain, other, other]), None);
-    assert_eq!(decided(7, &[plain, plain, (2, Some(TooFew))]), None);
+    let earlier = || Group::of_version(4, 1, 8, 7);
+    assert_eq!(decided(earlier(), &[plain, plain, other]), Some(200));
+    assert_eq!(decided(earlier(), &[plain, plain, other, other]), None);
+    assert_eq!(decided(earlier(), &[plain, plain, (2, Some(TooFew))]), None);
 }
 
+/// Adoption: findings are malformed before it.
 #[test]
 fn a_promise_has_one_list_of_findings_that_is_no_longer_than_a_batch() {
     for (behavior, lists, is_taken) in [
-        (8, &[BATCH_REQUESTS][..], true),
-        (8, &[BATCH_REQUESTS + 1], false),
-        (8, &[1, 1], false),
+        (LATEST, &[BATCH_REQUESTS][..], true),
+        (LATEST, &[BATCH_REQUESTS + 1], false),
+        (LATEST, &[1, 1], false),
         (7, &[1], false),
     ] {
         let mut group = Group::of_version(4, 1, 8, behavior);

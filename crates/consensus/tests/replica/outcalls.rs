@@ -28,7 +28,7 @@ fn allow(group: &mut Group, key: &SecretKey) {
 }
 
 fn calling_in(window: u64) -> Group {
-    let mut group = Group::of_version(4, 1, window, 8);
+    let mut group = Group::new(4, 1, window);
     allow(&mut group, &relay(1));
     group
 }

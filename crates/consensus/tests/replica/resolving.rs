@@ -221,12 +221,13 @@ fn flawed<T: Clone>(
 }
 
 #[test]
-fn evidence_is_the_sound_promises_of_exactly_n_minus_f_members() {
+fn evidence_is_the_sound_promises_of_at_least_n_minus_f_members() {
     let group = Group::of_four();
     let promise = |id, sequence| group.promise(id, sequence, &[None]);
-    assert!(is_agreed_to(Evidence::Promises(
-        [1, 2, 3].map(|id| promise(id, 1)).to_vec()
-    )));
+    for ids in [&[1, 2, 3][..], &[1, 2, 3, 0]] {
+        let promises = ids.iter().map(|id| promise(*id, 1)).collect();
+        assert!(is_agreed_to(Evidence::Promises(promises)), "{ids:?}");
+    }
     let mut unsound = promise(3, 1).body;
     unsound.answers.push(PromisedAnswer {
         index: 0,
@@ -236,7 +237,7 @@ fn evidence_is_the_sound_promises_of_exactly_n_minus_f_members() {
     for promises in flawed(
         promise,
         vec![
-            vec![promise(3, 1), promise(0, 1)],
+            vec![promise(3, 1), promise(3, 1)],
             vec![group.sign(3, unsound)],
         ],
     ) {
@@ -264,9 +265,10 @@ fn evidence_is_results_in_which_a_quorum_names_each_leaf() {
     }
 }
 
+/// Before adoption: f+1 PROMISEs decide a response.
 #[test]
 fn one_group_of_apps_wins_all_disputes_of_a_resolve() {
-    let mut group = Group::of_four();
+    let mut group = Group::of_version(4, 1, byzantine_consensus::limits::WINDOW, 7);
     group.split(&[2, 3]);
     // The first three PROMISEs at the primary favor one group in sequence 1, and the other in 2.
     group.network.lose(|sent| match &sent.frame {

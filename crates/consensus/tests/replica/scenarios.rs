@@ -1,11 +1,12 @@
 //! Scenarios as readable text: `tests/scenarios/*.txt`.
 //!
 //! A line is a command, and the indented lines below it are what it must print. The first command
-//! is `group N F WINDOW`, in behavior version 2, or `marking N F WINDOW`, in version 8; `run` and
-//! `act` have all others. Times are milliseconds.
+//! is `group N F WINDOW`, followed by `behavior VERSION` for an earlier one; `run` and `act` have all
+//! others. Times are milliseconds.
 
 use std::collections::BTreeMap;
 
+use byzantine_behavior::LATEST;
 use byzantine_consensus::limits::BATCH_REQUESTS;
 use byzantine_consensus::{Answer, Event, Finding, Frame, Notice, Rejection, Sequence};
 
@@ -56,13 +57,16 @@ fn run(group: &mut Group, words: &[&str]) -> Vec<String> {
     }
 }
 
+/// Adoption: a scenario can begin with an earlier version.
 fn act(group: &mut Group, words: &[&str]) {
     let ids: Vec<usize> = words.iter().filter_map(|word| word.parse().ok()).collect();
     let last = || words[words.len() - 1].parse().unwrap();
     match words[0] {
-        "group" => *group = Group::new(ids[0], ids[1], last()),
-        "marking" => *group = Group::of_version(ids[0], ids[1], last(), 8),
-        "adopt" => group.reconfigure(&group.with_behavior(8)),
+        "group" => {
+            let behavior = words.get(5).map_or(LATEST, |it| it.parse().unwrap());
+            *group = Group::of_version(ids[0], ids[1], ids[2] as u64, behavior);
+        }
+        "adopt" => group.reconfigure(&group.with_behavior(LATEST)),
         "batch" => {
             let requests = words[2..].iter().map(|it| post(&it[1..], it));
             group.handle(ids[0], Event::Submitted(requests.collect()));

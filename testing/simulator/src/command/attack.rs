@@ -85,6 +85,7 @@ impl AttackRun {
             options.chaos = Some(1);
             options.allowed = Faults::NONE.with(Fault::Liar);
             (options.shun, options.changes, options.pages) = (true, 0, None);
+            (options.behavior, options.adopts) = (byzantine_behavior::LATEST, false);
             let attacked = run(&options, false);
             note(&options, &attacked, &mut broken);
             options.attack = None;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use byzantine_behavior::LATEST;
 use clap::Args;
 use serde_json::json;
 
@@ -71,8 +72,8 @@ pub(super) struct Swarm {
     /// Let the app make outcalls in every run, and not only in some
     #[arg(long)]
     outcalls: bool,
-    /// The behavior version that services have or adopt, if not the seed's choice
-    #[arg(long, value_parser = clap::value_parser!(u32).range(4..=8))]
+    /// The behavior version that services keep, if not the current one
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=i64::from(LATEST)))]
     behavior: Option<u32>,
     /// State types of apps with pages that differ, with commas between them; runs take turns
     #[arg(long, value_delimiter = ',')]
@@ -120,18 +121,15 @@ impl Swarm {
         let members = in_turn(&self.n, number).unwrap_or(4);
         let drawn = Options::swarm(first.wrapping_add(number), members);
         let pages = in_turn(&self.pages, number / self.n.len() as u64);
-        let needs_quorums = pages.is_some() || self.outcalls;
-        let usual = if needs_quorums {
-            QUORUM_BEHAVIOR
-        } else {
-            drawn.behavior
-        };
-        let behavior = self.behavior.unwrap_or(usual);
+        let needs_latest = pages.is_some() || self.outcalls;
+        let kept = self.behavior.or(needs_latest.then_some(LATEST));
+        let behavior = kept.unwrap_or(drawn.behavior);
         let needs_bank =
             self.reconfigure || self.bounded || self.ticks || self.outcalls || self.with.is_some();
         let may_differ = behavior >= QUORUM_BEHAVIOR && !needs_bank;
         Options {
             behavior,
+            adopts: drawn.adopts && kept.is_none(),
             pages: pages.or(drawn.pages.filter(|_| may_differ)),
             requests: self.requests.unwrap_or(drawn.requests),
             allowed: allowed(self.only, self.without),

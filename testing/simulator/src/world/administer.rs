@@ -231,7 +231,7 @@ impl World {
             return (Edit::Schedules, SCHEDULES_CHANGED);
         }
         let (slots, whole) = (self.newest().roster.slots.clone(), self.whole());
-        let latest = self.plan.options.behavior.max(self.plan.behavior);
+        let latest = self.plan.lasting_behavior();
         let is_outdated = self.newest().chain.current().http().behavior < latest;
         let random = &mut self.admin.random;
         let broken = slots.iter().position(|slot| !whole.contains(slot));

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use byzantine_behavior::LATEST;
 use byzantine_simulator::AttackKind;
 use byzantine_simulator::check::AROUND_EXPIRY;
 use byzantine_simulator::directory::AROUND_DIRECTORIES;
@@ -11,7 +12,7 @@ use byzantine_simulator::fault::Faults;
 use byzantine_simulator::pages::{
     CERTIFIED_FILES, MUTED, OPPOSED, State, TURN, UNMUTED, VOUCHED_FILES,
 };
-use byzantine_simulator::plan::{Options, QUORUM_BEHAVIOR, RECORDED_BEHAVIOR};
+use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
 use byzantine_simulator::world::{AROUND_OUTCALLS, AROUND_TICKS, run};
 
@@ -50,7 +51,7 @@ fn liars_that_equivocate_are_convicted_and_nobody_else_is() {
     let convicts = |seed: &u64| {
         let options = Options {
             attack: Some(AttackKind::parse("equivocate").unwrap()),
-            ..earlier(*seed, 4)
+            ..current(*seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "seed {seed}");
@@ -77,7 +78,7 @@ fn unordered_reads_are_linearizable_under_attack() {
     for seed in 0..20 {
         let options = Options {
             attack: AttackKind::parse("stale-reads"),
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -94,7 +95,7 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
     for seed in 0..12 {
         let options = Options {
             attack: AttackKind::parse("empty-batches"),
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -106,13 +107,13 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
 #[test]
 fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
     let mut seen = BTreeSet::new();
-    // Some paths occur in one run of a hundred. Two of these seeds reach each.
-    for seed in [27, 51, 62, 97, 192, 235, 242, 246, 252, 776] {
+    // Some paths occur in one run of a hundred. These seeds reach each.
+    for seed in [27, 51, 62, 97, 126, 192, 235, 242, 246, 252, 776] {
         let options = Options {
             attack: Some(AttackKind::FalseFiles),
             requests: 12,
             chaos: Some(2000),
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -129,7 +130,7 @@ fn a_correct_primary_leaves_no_restart_point_due() {
         let options = Options {
             allowed: faults,
             forced: faults,
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -143,7 +144,7 @@ fn replicas_prune_transfer_state_and_void_calls() {
     for seed in 0..12 {
         let options = Options {
             forced: Faults::parse("context,snapshots,absence,voids").unwrap(),
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -162,7 +163,7 @@ fn replicas_prune_entries_and_adopt_anchors() {
         let options = Options {
             forced: Faults::parse("context,snapshots").unwrap(),
             bounded: true,
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -180,7 +181,7 @@ fn each_due_tick_runs_once_under_attack() {
     for seed in 0..30 {
         let options = Options {
             attack: AttackKind::parse("false-ticks"),
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -199,8 +200,7 @@ fn no_outcall_is_sent_twice_whatever_becomes_of_it() {
         let options = Options {
             attack: (seed % 2 == 0).then_some(AttackKind::FalseRecords),
             outcalls: true,
-            behavior: QUORUM_BEHAVIOR,
-            ..earlier(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -212,13 +212,16 @@ fn no_outcall_is_sent_twice_whatever_becomes_of_it() {
     panic!("no run had: {unseen:?}");
 }
 
+/// Adoption: late copies come before and after it.
 #[test]
 fn a_late_copy_of_a_write_that_ran_gets_a_408_only_before_version_4() {
     let mut unseen = AROUND_EXPIRY.to_vec();
     for seed in 0..100 {
         let options = Options {
             attack: Some(AttackKind::LateCopies),
-            ..earlier(seed, 4)
+            behavior: 3,
+            adopts: true,
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -237,7 +240,7 @@ fn a_replica_recovers_from_a_corrupt_snapshot() {
         let options = Options {
             allowed: faults,
             forced: faults,
-            ..earlier(*seed, 4)
+            ..current(*seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -258,14 +261,12 @@ fn pages_that_differ_cost_only_their_own_requests() {
     ];
     for seed in 0..400 {
         let options = Options {
-            behavior: QUORUM_BEHAVIOR,
             pages: Some(if seed % 4 == 0 {
                 State::Memory
             } else {
                 State::Directory
             }),
-            outcalls: false,
-            ..Options::swarm(seed, 4)
+            ..current(seed, 4)
         };
         let report = run(&options, false);
         assert_eq!(report.violation, None, "{}", options.arguments());
@@ -277,28 +278,29 @@ fn pages_that_differ_cost_only_their_own_requests() {
     panic!("no run had: {unseen:?}");
 }
 
+/// Adoption: what a service risks until then.
 #[test]
 fn a_liar_gets_two_stored_values_certified_only_before_version_8() {
-    let is_lost = |seed, behavior| {
+    let loses_with_behavior = |seed, behavior| {
         let options = Options {
             allowed: Faults::parse("context,liar").unwrap(),
             attack: Some(AttackKind::BothSides),
             behavior,
             pages: Some(State::Directory),
-            outcalls: false,
-            ..Options::swarm(seed, 4)
+            ..current(seed, 4)
         };
         let violation = run(&options, false).violation;
         violation.is_some_and(|it| ["contradiction", "durability"].contains(&it.invariant))
     };
-    let seed = (0..100).find(|seed| is_lost(*seed, QUORUM_BEHAVIOR - 1));
-    assert!(!is_lost(seed.unwrap(), QUORUM_BEHAVIOR));
+    let seed = (0..100).find(|seed| loses_with_behavior(*seed, 7));
+    assert!(!loses_with_behavior(seed.unwrap(), LATEST));
 }
 
-/// The run of the swarm in the behavior version for which the seeds of these tests were chosen.
-fn earlier(seed: u64, members: usize) -> Options {
+/// The run of the swarm, with the bank and in the current behavior version from the start.
+fn current(seed: u64, members: usize) -> Options {
     Options {
-        behavior: RECORDED_BEHAVIOR,
+        behavior: LATEST,
+        adopts: false,
         pages: None,
         outcalls: false,
         ..Options::swarm(seed, members)

@@ -72,7 +72,7 @@ pub struct Group {
 impl Group {
     /// Members that have started and greeted each other.
     pub fn new(members: usize, faults: usize, window: u64) -> Self {
-        Self::of_version(members, faults, window, 2)
+        Self::of_version(members, faults, window, byzantine_behavior::LATEST)
     }
 
     /// Like `new`, in a behavior version.

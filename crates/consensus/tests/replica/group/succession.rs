@@ -232,7 +232,7 @@ impl Node {
 
 fn http(max_body_bytes: u64) -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes,
         key_retention_ms: super::DAY,
         drop_request_headers: Vec::new(),
