@@ -3,6 +3,8 @@
 //! The text of a certified error is hashed into its leaf. If it changed, replicas of two releases
 //! would disagree during an upgrade. Release c1146d4 wrote `golden/certified-v1.txt` by running this
 //! file, so `BYZANTINE_REWRITE` does not apply: a new response needs a new behavior version.
+//!
+//! Old data: replays and audits compare with these bytes.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -15,6 +17,7 @@ use byzantine_consensus::{
     VerdictWriter as _,
 };
 use byzantine_proof::{Digest, FieldNames, ServiceName};
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::message::request::RequestRules;
 use byzantine_sidecar::message::response::{AppBody, AppResponse, Responder};
 use http::{HeaderName, HeaderValue, StatusCode};
@@ -260,7 +263,11 @@ fn unusable_responses(record: &mut Record) {
 
     // The names of dropped fields leave no room for the request's lines in the error's block.
     let names = FieldNames::new(["d".repeat(4096).as_str()]).unwrap();
-    let crowded = Responder::new(service(), RequestRules::new(names, MAX_BODY_BYTES), []);
+    let crowded = Responder::new(
+        service(),
+        RequestRules::new(names, MAX_BODY_BYTES).of_version(Behavior::V1),
+        [],
+    );
     let answer = crowded.answer(PLACE, &request("GET", "/"), response(200, &[], b""));
     record.answer("field block filled by dropped names", &answer);
 }
@@ -377,7 +384,9 @@ fn service() -> ServiceName {
 
 fn rules() -> RequestRules {
     let dropped = FieldNames::new(["x-dropped"]).unwrap();
-    RequestRules::new(dropped, MAX_BODY_BYTES).reserving(Some("/snapshot"))
+    RequestRules::new(dropped, MAX_BODY_BYTES)
+        .of_version(Behavior::V1)
+        .reserving(Some("/snapshot"))
 }
 
 fn responder() -> Responder {

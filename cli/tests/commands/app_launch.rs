@@ -1,10 +1,11 @@
 //! The directory, arguments and variables that an app gets from each command that starts one.
 //!
-//! Its responses may depend on them, so `app_launch.txt` must not change for a released behavior
-//! version: stored requests would replay differently.
+//! Its responses may depend on them, so the record of a released behavior version must not change:
+//! stored requests would replay differently.
 
 use std::collections::BTreeSet;
 
+use byzantine_behavior::LATEST;
 use regex_lite::Regex;
 
 use crate::local::{Project, free_ports};
@@ -24,7 +25,7 @@ kind: ByzantineService
 metadata: {name: shop}
 spec:
   faultTolerance: 0
-  http: {behavior: 7}
+  http: {behavior: VERSION}
   app:
     image: shop
     state: {type: Directory}
@@ -55,11 +56,23 @@ fn take_starts(project: &Project, command: &str) -> String {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
-fn every_command_starts_an_app_as_it_always_has() {
+fn every_command_starts_an_app_as_recorded() {
+    check_starts_of_version(LATEST, include_str!("app_launch.txt"));
+}
+
+/// Old data: a replay needs the environment of the first run.
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn every_command_starts_an_app_of_version_7_as_it_always_has() {
+    check_starts_of_version(7, include_str!("app_launch_7.txt"));
+}
+
+fn check_starts_of_version(behavior: u32, expected: &str) {
     let project = Project::new();
     let root = project.root.to_str().unwrap();
     project.write("project/start.sh", RECORDER);
-    project.write("shop.yaml", &MANIFEST.replace("ROOT", root));
+    let manifest = MANIFEST.replace("VERSION", &behavior.to_string());
+    project.write("shop.yaml", &manifest.replace("ROOT", root));
     let app = format!(
         "--view copy -- /bin/sh start.sh {root}/starts {{port}} {{replica}} {{data}}/db {root}/project/file"
     );
@@ -82,7 +95,6 @@ fn every_command_starts_an_app_as_it_always_has() {
         &format!("--data ../data -f ../shop.yaml {app}"),
     );
     found += &starts_of("doctor", &format!("--pause 0s {app}"));
-    let expected = include_str!("app_launch.txt");
     assert!(
         found == expected,
         "the apps were started like this:\n{found}"

@@ -42,6 +42,7 @@ fn page(replica: u8, directory: &Value) -> String {
         fault_tolerance: 1,
         ready: directory["points"]["remedy"].is_null(),
         directory: serde_json::from_value(directory.clone()).unwrap(),
+        behavior: byzantine_behavior::LATEST,
         ..Status::default()
     };
     let body = json!(status)

@@ -58,7 +58,7 @@ fn admitted() -> String {
         Membership::new(service, epoch.into(), 1, 3, (0..4).map(member).collect()).unwrap()
     };
     let http = HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1024,
         key_retention_ms: 60_000,
         drop_request_headers: Vec::new(),

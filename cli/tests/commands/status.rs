@@ -52,6 +52,7 @@ pub(crate) fn status_with(
             quorum: 3,
             fault_tolerance: 1,
             ready: true,
+            behavior: byzantine_behavior::LATEST,
             ..Status::default()
         };
         admin(&report(&mut status))

@@ -15,7 +15,7 @@ fn report(status: &Status, page: &str, opposed: &[u8], charged: &[u8]) -> Value 
         })
     };
     let mut report = json!(status);
-    report["behavior"] = json!(8);
+    report["behavior"] = json!(byzantine_behavior::LATEST);
     report["observations"] = charged.iter().map(seen).collect();
     report["differences"] = json!({
         "nondeterministic": opposed.len() > 1, "suspects": charged,
@@ -133,6 +133,7 @@ fn a_snapshot_comes_before_the_choice_of_a_replica() {
     );
 }
 
+/// Adoption: the advice to adopt.
 #[test]
 fn on_kubernetes_an_earlier_version_is_advised_the_field_that_adopts_the_latest() {
     for (is_upgraded, start) in [
@@ -160,8 +161,9 @@ fn on_kubernetes_an_earlier_version_is_advised_the_field_that_adopts_the_latest(
             let address = admin(&it).replace("http://", "");
             cluster.write(&format!("port-forward-wallet-{replica}-0"), &address);
         }
-        let patch = r#"byzantineservice wallet -n shop --type=merge -p '{"spec":{"http":{"behavior":8}}}'`"#;
-        let text = cluster.check("status wallet -n shop", 0, patch);
+        let patch = json!({"spec": {"http": {"behavior": byzantine_behavior::LATEST}}});
+        let patch = format!("byzantineservice wallet -n shop --type=merge -p '{patch}'`");
+        let text = cluster.check("status wallet -n shop", 0, &patch);
         assert!(steps(&text)[0].starts_with(start), "{text}");
     }
 }

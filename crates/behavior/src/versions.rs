@@ -95,6 +95,9 @@ pub enum LibraryVersion {
 }
 
 impl LibraryVersion {
+    /// That of new services.
+    pub const LATEST: Self = Version::of(LATEST).library;
+
     /// The first behavior version that has it.
     pub fn number(self) -> u32 {
         let first = Version::ALL.iter().find(|it| it.library == self);

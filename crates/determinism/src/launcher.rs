@@ -32,14 +32,6 @@ pub enum LauncherSupport {
 ///
 /// # Errors
 /// The launcher cannot be executed, or fails.
-pub fn launcher_support(launcher: &Path, program: &Path) -> io::Result<LauncherSupport> {
-    launcher_support_with(launcher, program, Behavior::V2)
-}
-
-/// Like `launcher_support`, for a service of the given behavior version.
-///
-/// # Errors
-/// The launcher cannot be executed, or fails.
 pub fn launcher_support_with(
     launcher: &Path,
     program: &Path,

@@ -24,7 +24,7 @@ pub mod workers;
 pub use byzantine_behavior::LibraryVersion as Behavior;
 #[doc(hidden)]
 pub use drift::Drift;
-pub use launcher::{LauncherSupport, install_launcher, launcher_support, launcher_support_with};
+pub use launcher::{LauncherSupport, install_launcher, launcher_support_with};
 pub use library::{environment, install, is_static};
 pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
 pub use page::{Page, Start, expect_start, warning_record};

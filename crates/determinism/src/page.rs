@@ -85,14 +85,6 @@ impl Page {
     ///
     /// # Errors
     /// What the system says.
-    pub fn open(path: &Path, start: &Start, stands: Duration) -> io::Result<Self> {
-        Self::open_with(path, start, stands, Behavior::V1)
-    }
-
-    /// Like `open`, for a service of the given behavior version.
-    ///
-    /// # Errors
-    /// What the system says.
     pub fn open_with(
         path: &Path,
         start: &Start,

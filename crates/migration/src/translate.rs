@@ -14,6 +14,7 @@ use byzantine_proof::{
     BatchLeaf, Checkpoint, Digest, FieldBlock, LeafKind, LegacyKind, Membership, RequestFields,
     ResponseLeaf, forwarded,
 };
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::message::migrated::MigratedCall;
 use byzantine_sidecar::message::request::RequestRules;
 
@@ -233,7 +234,8 @@ impl Translation<'_> {
             headers: forwarded(&lines, dropped).into_iter().collect(),
             ..stored.clone()
         };
-        let base = RequestRules::new(dropped.clone(), BODY_BYTES).check(&canonical);
+        let rules = RequestRules::new(dropped.clone(), BODY_BYTES).of_version(Behavior::V1);
+        let base = rules.check(&canonical);
         base.map_or_default(|it| (Some(it.digest), it.fields))
     }
 }

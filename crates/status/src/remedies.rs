@@ -69,6 +69,7 @@ mod tests {
         assert_eq!(most(&[KeptFiles, NoCopy]), Some((KeptFiles, 1)));
     }
 
+    /// Adoption: the advice names the first version with requested points.
     #[test]
     fn the_first_text_in_backticks_is_a_complete_command() {
         let (data, pods) = (" --data d", " notes -n shop");

@@ -160,7 +160,7 @@ fn first_configuration(size: u8) -> Configuration {
     let (faults, members) = (size / 3, (0..size).map(member).collect());
     let membership = Membership::new(service, 0, faults, 2 * faults + 1, members).unwrap();
     let http = HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1024,
         key_retention_ms: 60_000,
         drop_request_headers: Vec::new(),

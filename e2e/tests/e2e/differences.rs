@@ -38,7 +38,6 @@ fn apply(namespace: &Namespace) -> Service {
                 "files": [{"configMap": "code", "mountPath": "/code"}],
                 "state": {"type": "Directory", "path": "/data", "crashSafe": true},
             },
-            "http": {"behavior": 8},
             "storage": {"retention": "Delete"},
         },
     });
@@ -98,7 +97,10 @@ async fn writes_that_differ_lose_no_write_in_a_rolling_upgrade_or_with_a_deleted
     let namespace = Namespace::new("e2e-differences");
     let service = apply(&namespace);
     service.full_strength();
-    assert_eq!(service.object()["status"]["behavior"], 8);
+    assert_eq!(
+        service.object()["status"]["behavior"],
+        byzantine_proof::HttpSettings::LATEST_BEHAVIOR
+    );
     let (stop, stopped) = watch::channel(false);
     let [coins, notes] = ["coin", "note"].map(|page| write(&service, page, stopped.clone()));
 

@@ -10,6 +10,7 @@ use serde_json::json;
 /// The chart's default.
 const SIDECAR: &str = "registry.invalid/byzantine/sidecar:dev";
 
+/// Adoption: a service leaves the version that its image gave it.
 #[test]
 fn a_known_image_gets_the_latest_version_and_another_one_a_warning() {
     let namespace = Namespace::new("e2e-sidecar-image");

@@ -74,15 +74,7 @@ pub struct Inputs {
 }
 
 impl Inputs {
-    /// Reads the secret, and lays out what an unmodified app is started with.
-    ///
-    /// # Errors
-    /// [`SidecarError::Secret`] or [`SidecarError::Page`].
-    pub fn open(app: &App) -> Result<Self, SidecarError> {
-        Self::open_with(app, Behavior::V1)
-    }
-
-    /// Like `open`, for a service of the given behavior version.
+    /// Reads the secret, and lays out what an unmodified app of this version is started with.
     ///
     /// # Errors
     /// [`SidecarError::Secret`] or [`SidecarError::Page`].
@@ -229,7 +221,7 @@ impl Inputs {
             reader: None,
             first_start: 0,
             start: Start::Fresh,
-            behavior: Behavior::V1,
+            behavior: Behavior::LATEST,
             policy: OutboundPolicy::default(),
         }
     }

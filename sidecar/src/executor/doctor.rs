@@ -116,8 +116,7 @@ impl SoloApp {
     /// The HTTP rules of a new service, with `dropped` as its `spec.http.dropResponseHeaders`.
     pub fn rules(hosts: Hosts, max_body_bytes: usize, dropped: &[String]) -> Responder {
         let service = ServiceName::parse("app.default.local").expect("these are three labels");
-        let rules = RequestRules::new(FieldNames::default(), max_body_bytes);
-        let rules = rules.version(Behavior::LATEST, hosts);
+        let rules = RequestRules::new(FieldNames::default(), max_body_bytes).hosting(hosts);
         Responder::new(service, rules, dropped.iter().map(String::as_str))
     }
 

@@ -282,6 +282,7 @@ mod tests {
         assert!(once.len() - early.len() < 2 * DATA_BYTES);
     }
 
+    /// Old data: version 7 certified a push as it came.
     #[test]
     fn a_push_without_bands_passes_and_only_version_8_rewrites_a_push() {
         let report = b"000eunpack ok\n0014ok refs/heads/a\n0000";
@@ -289,7 +290,7 @@ mod tests {
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, PUSH.try_into().unwrap())]);
         let push = Some(GitRequest::Push);
         assert!(GitPackets::of(push, &headers, Behavior::V7).is_none());
-        assert!(GitPackets::of(push, &headers, Behavior::V8).is_some());
+        assert!(GitPackets::of(push, &headers, Behavior::LATEST).is_some());
     }
 
     #[test]
@@ -306,14 +307,15 @@ mod tests {
         }
     }
 
+    /// Old data: version 5 certified a fetch as it came.
     #[test]
     fn only_an_uncompressed_fetch_is_rewritten_and_only_from_version_6() {
         let (fetch, mut headers) = (Some(GitRequest::Fetch), HeaderMap::new());
-        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_none());
+        assert!(GitPackets::of(fetch, &headers, Behavior::LATEST).is_none());
         headers.insert(header::CONTENT_TYPE, FETCH.try_into().unwrap());
-        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_some());
+        assert!(GitPackets::of(fetch, &headers, Behavior::LATEST).is_some());
         assert!(GitPackets::of(fetch, &headers, Behavior::V5).is_none());
         headers.insert(header::CONTENT_ENCODING, "gzip".parse().unwrap());
-        assert!(GitPackets::of(fetch, &headers, Behavior::V6).is_none());
+        assert!(GitPackets::of(fetch, &headers, Behavior::LATEST).is_none());
     }
 }

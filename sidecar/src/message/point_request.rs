@@ -130,7 +130,11 @@ mod tests {
     }
 
     /// As the call with the ordinal 8.
-    fn read(request: Request, behavior: u32) -> PointRequest {
+    fn read(request: Request) -> PointRequest {
+        read_of_version(request, byzantine_behavior::LATEST)
+    }
+
+    fn read_of_version(request: Request, behavior: u32) -> PointRequest {
         let item = ExecutionItem {
             place: Place {
                 sequence: Sequence(3),
@@ -154,10 +158,13 @@ mod tests {
         }
     }
 
+    /// Old data: logs of earlier versions have such requests too.
     #[test]
     fn an_adoption_needs_a_quorum_for_its_exact_place_in_any_behavior_version() {
         let adopted = PointRequest::Adoption(Digest::of(b"files"));
-        assert_eq!(read(request(&[adoption(7); 3], &[0, 1, 2], 0), 3), adopted);
+        let right = request(&[adoption(7); 3], &[0, 1, 2], 0);
+        assert_eq!(read_of_version(right.clone(), 3), adopted);
+        assert_eq!(read(right), adopted);
         let wrong = [
             request(&[adoption(7); 2], &[0, 1], 0),
             request(&[adoption(6); 3], &[0, 1, 2], 0),
@@ -167,21 +174,23 @@ mod tests {
             request(&[adoption(7); 3], &[0, 1, 2], 1),
         ];
         for request in wrong {
-            assert_eq!(read(request, 3), PointRequest::Nothing);
+            assert_eq!(read_of_version(request.clone(), 3), PointRequest::Nothing);
+            assert_eq!(read(request), PointRequest::Wishes(Vec::new(), 2));
         }
     }
 
+    /// Old data: votes in a log of version 4 make no point.
     #[test]
     fn votes_count_once_for_each_member_and_only_from_behavior_version_5() {
         let votes = [PointVote::demand(4), PointVote::repair(2)];
         let request = request(&votes.map(Statement::Wish), &[0, 1], 0);
         let counted = PointRequest::Wishes(votes.to_vec(), 2);
-        assert_eq!(read(request.clone(), 5), counted);
-        assert_eq!(read(request, 4), PointRequest::Nothing);
+        assert_eq!(read(request.clone()), counted);
+        assert_eq!(read_of_version(request, 4), PointRequest::Nothing);
 
         let signed = Signed::new(Statement::Wish(votes[0]), &membership(0), &key(0));
         let twice = with_body(encode(&vec![(0_u8, signed); 2]));
-        assert_eq!(read(twice, 5), PointRequest::Wishes(Vec::new(), 2));
+        assert_eq!(read(twice), PointRequest::Wishes(Vec::new(), 2));
     }
 
     #[test]
@@ -205,7 +214,7 @@ mod tests {
                 1 => body.truncate(place),
                 _ => body.insert(place, random.u8(..)),
             }
-            assert_eq!(read(with_body(body), 3), PointRequest::Nothing);
+            assert_eq!(read(with_body(body)), PointRequest::Wishes(Vec::new(), 2));
         }
     }
 }

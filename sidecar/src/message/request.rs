@@ -58,51 +58,35 @@ pub struct RequestRules {
 }
 
 impl RequestRules {
-    /// The rules of behavior version 1. `dropped`: `spec.http.dropRequestHeaders`.
+    /// The current rules, for clients on loopback. `dropped`: `spec.http.dropRequestHeaders`.
     pub fn new(dropped: FieldNames, max_body_bytes: usize) -> Self {
         Self {
             dropped,
             max_body_bytes,
             reserved: None,
-            behavior: Behavior::V1,
-            hosts: None,
+            behavior: Behavior::LATEST,
+            hosts: Hosts::local(&[]).ok(),
             signatures: ClientSignatures::default(),
             schedules: Schedules::default(),
         }
     }
 
-    /// The rules of behavior version 2, under which the app sees its client's host if that is
-    /// among `hosts`.
+    /// Sets the hosts that the app may see, if the behavior version shows it any.
     #[must_use]
-    pub fn version_2(self, hosts: Hosts) -> Self {
+    pub fn hosting(self, hosts: Hosts) -> Self {
         Self {
-            behavior: Behavior::V2,
-            hosts: Some(hosts),
+            hosts: self.hosts.and(Some(hosts)),
             ..self
         }
     }
 
-    /// The rules of behavior version 3: those of version 2, with more per-attempt fields.
+    /// Changes the current rules to those of a behavior version.
     #[must_use]
-    pub fn version_3(self, hosts: Hosts) -> Self {
-        Self {
-            behavior: Behavior::V3,
-            ..self.version_2(hosts)
-        }
-    }
-
-    /// The rules of behavior version 4: those of version 3, where a request is determined by its digests.
-    #[cfg(test)]
-    pub(crate) fn version_4(self, hosts: Hosts) -> Self {
-        self.version(Behavior::V4, hosts)
-    }
-
-    /// The rules of a behavior version after the first.
-    #[must_use]
-    pub(crate) fn version(self, behavior: Behavior, hosts: Hosts) -> Self {
+    pub fn of_version(self, behavior: Behavior) -> Self {
         Self {
             behavior,
-            ..self.version_2(hosts)
+            hosts: self.hosts.filter(|_| behavior.has(Feature::ClientHost)),
+            ..self
         }
     }
 
@@ -572,7 +556,7 @@ fn check_body(request: &Request, limit: usize) -> Result<(), Problem> {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::limits::REQUEST_FIELDS;
+    use byzantine_consensus::limits::{EXTENDED_REQUEST_FIELDS, REQUEST_FIELDS};
 
     use http::Request as HttpRequest;
 
@@ -610,7 +594,7 @@ mod tests {
             .header("idempotency-key", "\"k\"");
         let request = canonical(builder, b"x").unwrap();
         let fields: Vec<(&str, &[u8])> = request
-            .headers
+            .fields()
             .iter()
             .map(|(name, value)| (name.as_str(), &value[..]))
             .collect();
@@ -629,7 +613,7 @@ mod tests {
             ("http://evil.example/a?b", "/a?b"),
             ("https://evil.example", "/"),
             ("http://evil.example?x", "/?x"),
-            ("/a?", "/a?"),
+            ("/a?", "/a"),
         ] {
             assert_eq!(
                 canonical(HttpRequest::get(sent), b"").unwrap().target,
@@ -671,15 +655,22 @@ mod tests {
         let h2c = HttpRequest::get("/")
             .header("upgrade", "h2c")
             .header("connection", "upgrade");
-        assert!(canonical(h2c, b"").unwrap().headers.is_empty());
+        assert!(canonical(h2c, b"").unwrap().fields().is_empty());
     }
 
+    /// Old data: version 1 certified a refusal of them.
     #[test]
-    fn odd_header_values_are_refused() {
-        for bad in [&b"\xc3\xa4"[..], b"\x80", b"a\xff"] {
-            let value = http::HeaderValue::from_bytes(bad).unwrap();
+    fn header_values_keep_bytes_beyond_ascii() {
+        for odd in [&b"\xc3\xa4"[..], b"\x80", b"a\xff"] {
+            let value = http::HeaderValue::from_bytes(odd).unwrap();
             let builder = HttpRequest::get("/").header("x-city", value);
-            assert_eq!(kind(builder), ProblemKind::InvalidHeader);
+            let (head, ()) = builder.body(()).unwrap().into_parts();
+            let request = rules().canonicalise(&head, Bytes::new()).unwrap();
+            assert_eq!(request.fields()[0].1, odd);
+            let refused = rules()
+                .of_version(Behavior::V1)
+                .canonicalise(&head, Bytes::new());
+            assert_eq!(refused.unwrap_err().kind, ProblemKind::InvalidHeader);
         }
     }
 
@@ -697,6 +688,7 @@ mod tests {
         assert_eq!(problem.kind, ProblemKind::BodyTooLarge);
     }
 
+    /// Old data: version 1 has a lower limit.
     #[test]
     fn more_fields_than_the_core_takes_are_refused_since_http2_does_not_count_them() {
         let with = |count| {
@@ -704,9 +696,18 @@ mod tests {
                 it.header(format!("x{at}"), "1")
             })
         };
-        let most = canonical(with(REQUEST_FIELDS), b"").unwrap();
-        assert_eq!(Request::decode(&most.encode()), Some(most));
-        assert_eq!(kind(with(REQUEST_FIELDS + 1)), ProblemKind::HeadersTooLarge);
+        for (rules, limit) in [
+            (rules(), EXTENDED_REQUEST_FIELDS),
+            (rules().of_version(Behavior::V1), REQUEST_FIELDS),
+        ] {
+            let [most, more] = [limit, limit + 1].map(|count| {
+                let (head, ()) = with(count).body(()).unwrap().into_parts();
+                rules.canonicalise(&head, Bytes::new())
+            });
+            let most = most.unwrap();
+            assert_eq!(Request::decode(&most.encode()), Some(most));
+            assert_eq!(more.unwrap_err().kind, ProblemKind::HeadersTooLarge);
+        }
     }
 
     #[test]
@@ -725,7 +726,7 @@ mod tests {
             headers("x\r\nevil", b"1"),
             headers("x", b"1\r\nevil: 2"),
             headers("X", b"1"),
-            headers(&"x".repeat(1024), b"1"),
+            headers(&"x".repeat(32 << 10), b"1"),
             Request {
                 headers: vec![("x".to_owned(), b"1".to_vec()); 2],
                 ..good.clone()

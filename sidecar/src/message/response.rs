@@ -514,7 +514,8 @@ mod tests {
             ("x-city", b"Z\xc3\xbcrich"),
         ];
         let (leaf, block, content) = answer("GET", response(200, &headers, b"hi"));
-        let expected = "request-dropped\n\
+        let expected = "request-dropped grpc-previous-rpc-attempts retry-attempt x-retry-count \
+            x-stainless-retry-count\n\
             cache-control: no-store\nset-cookie: b=1\nset-cookie: a=1\nx-city;bs: WsO8cmljaA==\n";
         assert!(block.to_text().ends_with(expected), "{block:?}");
         assert_eq!(
@@ -606,6 +607,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_certified_is_a_certified_502() {
+        use byzantine_consensus::limits::EXTENDED_FIELD_BYTES;
+
         let coding = |name| response(200, &[("content-encoding", name)], b"x");
         assert!(refused(coding(b"br")).contains("coding"));
         assert!(refused(coding(b"gzip, gzip")).contains("coding"));
@@ -619,9 +622,11 @@ mod tests {
         large.body = AppBody::TooLarge;
         assert!(refused(large).contains("maxBodyBytes"));
         let mut long = response(200, &[], b"");
-        long.headers
-            .insert("x-long", HeaderValue::from_bytes(&[b'x'; 4096]).unwrap());
-        assert!(refused(long).contains("4096"));
+        long.headers.insert(
+            "x-long",
+            HeaderValue::from_bytes(&vec![b'x'; FieldBlock::MAX_BYTES]).unwrap(),
+        );
+        assert!(refused(long).contains(&format!("at most {EXTENDED_FIELD_BYTES} ")));
         assert!(refused(response(101, &[], b"")).contains("101"));
     }
 

@@ -46,6 +46,7 @@ impl HttpRules {
             .map_err(|_| refused("http.dropRequestHeaders", names, "header names"))?;
         let limit = usize::try_from(http.max_body_bytes).unwrap_or(usize::MAX);
         let mut rules = RequestRules::new(dropped, limit)
+            .of_version(Behavior::from_number(http.behavior).unwrap_or(Behavior::LATEST))
             .reserving(config.app.state.snapshot_path.as_deref())
             .scheduling(configuration.schedules().clone())
             .signing(origins.switched(http.client_signatures));
@@ -59,8 +60,7 @@ impl HttpRules {
             let rule = "each entry is [scheme://]host[:port] in lower case";
             let hosts = hosts.map_err(|_| refused("http.hosts", &http.hosts, rule))?;
             host.clone_from(&hosts.default_site().authority);
-            let behavior = Behavior::from_number(http.behavior).unwrap_or(Behavior::LATEST);
-            rules = rules.version(behavior, hosts);
+            rules = rules.hosting(hosts);
         }
         let dropped = http.drop_response_headers.iter().map(String::as_str);
         let responder = Responder::new(service.clone(), rules, dropped);

@@ -151,7 +151,7 @@ impl Goal<'_> {
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::Certificate;
-    use byzantine_proof::{Digest, HttpSettings, ReplicaId};
+    use byzantine_proof::{Digest, ReplicaId};
 
     use super::super::confirmation::Trusted;
     use super::super::snapshots::Mark;
@@ -190,7 +190,7 @@ mod tests {
         all: &[&Holdings],
         question: impl FnOnce(Goal<'_>) -> T,
     ) -> T {
-        let mut http = HttpSettings::placeholder();
+        let mut http = byzantine_test_support::http_settings();
         http.key_retention_ms = key_retention_ms;
         let end = LedgerState {
             sequence: Sequence(20),

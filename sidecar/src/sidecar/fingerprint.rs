@@ -87,6 +87,14 @@ mod tests {
     use super::*;
 
     fn edited(secret: u8, edit: impl FnOnce(&mut Value)) -> Fingerprint {
+        edited_of_version(Behavior::LATEST, secret, edit)
+    }
+
+    fn edited_of_version(
+        behavior: Behavior,
+        secret: u8,
+        edit: impl FnOnce(&mut Value),
+    ) -> Fingerprint {
         let mut file = json!({
             "membership": "m", "keys": "k", "data": "d", "peers": [],
             "listen": {"http": "[::]:1", "peer": "[::]:2", "admin": "[::]:3"},
@@ -97,7 +105,7 @@ mod tests {
         });
         edit(&mut file);
         let config = serde_json::from_value(file).unwrap();
-        of(&config, Behavior::V2, &Secret::new([secret; 32]))
+        of(&config, behavior, &Secret::new([secret; 32]))
     }
 
     #[test]
@@ -132,9 +140,15 @@ mod tests {
         assert_ne!(state(Some(50_001)), state(Some(50_000)));
     }
 
+    /// Old data: the sidecars of earlier releases compute these.
     #[test]
     fn the_values_are_stable_across_releases() {
-        let recorded = json!({"http": "ba26feb24cffc2bf", "secret": "00f0538cef1798f0", "start": "7", "state": "ebc874b4b085b086"});
-        assert_eq!(json!(edited(1, |_| {})), recorded);
+        for (behavior, http) in [
+            (Behavior::V2, "ba26feb24cffc2bf"),
+            (Behavior::V8, "24caadc4d94dbb80"),
+        ] {
+            let recorded = json!({"http": http, "secret": "00f0538cef1798f0", "start": "7", "state": "ebc874b4b085b086"});
+            assert_eq!(json!(edited_of_version(behavior, 1, |_| {})), recorded);
+        }
     }
 }

@@ -112,6 +112,7 @@ mod tests {
         }
     }
 
+    /// Old data: a service without a record has version 1.
     #[test]
     fn a_new_replica_follows_the_record_of_its_service() {
         let new = Replica::of_service(Some(Behavior::V2));
@@ -119,6 +120,7 @@ mod tests {
         assert_eq!(Replica::of_service(None).behavior().unwrap(), Behavior::V1);
     }
 
+    /// Old data: a replica stays with the version that it was created with.
     #[test]
     fn the_pin_outlives_the_ledger_and_the_service_record() {
         let replica = Replica::of_service(Some(Behavior::V2));
@@ -128,6 +130,7 @@ mod tests {
         assert_eq!(replica.behavior().unwrap(), Behavior::V2);
     }
 
+    /// Old data: a replica of a release without versions.
     #[test]
     fn a_replica_with_data_and_no_pin_is_old_whatever_the_service_record_says() {
         let replica = Replica::of_service(Some(Behavior::V2));
@@ -140,6 +143,7 @@ mod tests {
         assert_eq!(replica.behavior().unwrap(), Behavior::V1);
     }
 
+    /// Old data: what each version has written.
     #[test]
     fn each_version_has_its_own_record_and_data_format() {
         for (behavior, record, format) in [
@@ -165,6 +169,7 @@ mod tests {
         }
     }
 
+    /// Old data: a record of version 2.
     #[test]
     fn an_edited_record_is_read_and_an_unknown_version_is_refused() {
         let replica = Replica::of_service(None);

@@ -129,7 +129,9 @@ mod tests {
         for name in [LEDGER, JOURNAL, FORMAT_FILE] {
             let data = tempfile::tempdir().unwrap();
             fs::write(data.path().join(name), "old").unwrap();
-            let error = claim(data.path(), Behavior::V1).unwrap_err().to_string();
+            let error = claim(data.path(), Behavior::LATEST)
+                .unwrap_err()
+                .to_string();
             assert!(
                 error.contains("another version") && error.contains("--fresh"),
                 "{error}"
@@ -142,13 +144,13 @@ mod tests {
     #[test]
     fn an_own_directory_is_taken_by_one_process_at_a_time() {
         let data = tempfile::tempdir().unwrap();
-        let first = claim(data.path(), Behavior::V1).unwrap();
+        let first = claim(data.path(), Behavior::LATEST).unwrap();
         fs::write(data.path().join(LEDGER), "").unwrap();
         assert!(matches!(
-            claim(data.path(), Behavior::V1),
+            claim(data.path(), Behavior::LATEST),
             Err(SidecarError::DataDirectoryInUse { .. })
         ));
         drop(first);
-        claim(data.path(), Behavior::V1).unwrap();
+        claim(data.path(), Behavior::LATEST).unwrap();
     }
 }

@@ -107,9 +107,7 @@ fn read(path: &Path) -> io::Result<Evidence> {
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::{Keys, Members, Sequence, View, Vote};
-    use byzantine_proof::{
-        Digest, HttpSettings, Member, Membership, ReplicaId, SecretKey, ServiceName,
-    };
+    use byzantine_proof::{Digest, Member, Membership, ReplicaId, SecretKey, ServiceName};
 
     use super::*;
 
@@ -126,7 +124,7 @@ mod tests {
         };
         let name = ServiceName::new("echo", "local", "test.example").unwrap();
         let membership = Membership::new(name, 0, 1, 3, (0..4).map(member).collect());
-        let http = HttpSettings::placeholder();
+        let http = byzantine_test_support::http_settings();
         Chain::new(membership.unwrap(), http)
     }
 

@@ -296,10 +296,12 @@ fn base_digests(path: &Path) -> Option<[String; 2]> {
 mod tests {
     use super::*;
 
+    /// Old data: the description of a ledger from an earlier service.
     const DOCUMENT: &str = r#"{"sequence":7,"firstBodies":1,"settings":{"behavior":2,"start":5,
         "state":{"type":"Directory"},"healthPath":"/up","restartEvery":10,"exclude":["*.log"],
         "http":{"maxBodyBytes":99,"publicLedger":true},"base":null}}"#;
 
+    /// Old data: edits of that description.
     #[test]
     fn settings_that_no_sidecar_accepts_are_refused() {
         assert!(LedgerDescription::parse(DOCUMENT.as_bytes()).is_ok());

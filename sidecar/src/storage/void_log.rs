@@ -202,7 +202,7 @@ fn before_live_votes(history: &dyn History, item: &ExecutionItem) -> Result<Sequ
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::{Body, Place, Request, UnixMillis};
-    use byzantine_proof::{Digest, HttpSettings};
+    use byzantine_proof::Digest;
 
     use super::*;
     use crate::message::void_vote::tests::{key, membership, vote};
@@ -265,7 +265,7 @@ mod tests {
         }
 
         fn read(&self, from: u64) -> VoidLog {
-            let chain = Chain::new(membership(0), HttpSettings::placeholder());
+            let chain = Chain::new(membership(0), byzantine_test_support::http_settings());
             let mut log = VoidLog::default();
             while !log.read(self, &chain, Sequence(from)).unwrap() {}
             log

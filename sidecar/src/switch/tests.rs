@@ -37,7 +37,7 @@ impl Service {
         let name = ServiceName::new("app", "local", "test.example").unwrap();
         let membership = Membership::new(name, 0, 1, 3, members.collect()).unwrap();
         let http = HttpSettings {
-            behavior: 2,
+            behavior: HttpSettings::LATEST_BEHAVIOR,
             max_body_bytes: 1024,
             key_retention_ms: 1000,
             drop_request_headers: Vec::new(),

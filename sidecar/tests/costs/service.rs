@@ -55,8 +55,7 @@ impl Service {
         let directory = tempfile::tempdir().unwrap();
         let home = directory.path();
         Members::new(home);
-        std::fs::write(home.join("secret"), "5".repeat(64)).unwrap();
-        std::fs::write(home.join("behavior"), "3\n").unwrap();
+        crate::support::write_secret(home);
         std::fs::write(home.join("instance"), "1").unwrap();
         let [gateways, peers, admins] = [(); 3].map(|()| [(); 4].map(|()| free_address()));
         let config = |id| configure(home, id, [&gateways, &peers, &admins]);

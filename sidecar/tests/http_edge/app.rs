@@ -13,11 +13,12 @@ use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
 use byzantine_proof::{Digest, ResponseLeaf};
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::Honest;
 use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
 use byzantine_sidecar::executor::determinism::Inputs;
-use byzantine_sidecar::executor::{Executor, ExecutorParts, SoloApp};
-use byzantine_sidecar::message::request::Hosts;
+use byzantine_sidecar::executor::{Executor, ExecutorParts};
+use byzantine_sidecar::message::response::Responder;
 use byzantine_sidecar::storage::blobs::BlobStore;
 use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::LedgerError;
@@ -34,7 +35,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{Barrier, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::service::{MAX_BODY, responder};
+use crate::service::{MAX_BODY, membership, rules};
 
 /// `app.timeout` in the tests of calls that exceed it. The others allow [`LATE_TIMEOUT`].
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(300);
@@ -202,6 +203,7 @@ struct Storage {
     snapshot_path: Option<String>,
     read_paths: ReadPaths,
     connections: Connections,
+    behavior: Behavior,
     /// It measures whatever the link [`DISK`] points to.
     disk: Arc<DiskMonitor>,
 }
@@ -217,6 +219,7 @@ impl Storage {
             snapshot_path: None,
             read_paths: ReadPaths::default(),
             connections: Connections::PerCall,
+            behavior: Behavior::LATEST,
             disk: Arc::new(DiskMonitor::new(directory.join(DISK))),
         }
     }
@@ -252,7 +255,7 @@ impl Bench {
         let directory = tempfile::tempdir().unwrap();
         let storage = Storage::new(directory.path());
         let app = (address, kind, concurrent_reads, LATE_TIMEOUT);
-        let started = start(app, directory.path(), &storage, (Sequence(0), 0, None));
+        let started = start_executor(app, directory.path(), &storage, (Sequence(0), 0, None));
         let (executions, outcomes, diverged, health, executor) = started;
         let (next, instances) = ((1, 1), 0);
         Self {
@@ -290,12 +293,19 @@ impl Bench {
         bench
     }
 
-    /// The same, with the latest behavior version and reused connections.
+    /// The same, with reused connections.
     pub(crate) fn reusing(kind: StateKind, concurrent_reads: bool) -> Self {
         let mut bench = Self::reading(kind, concurrent_reads);
         bench.storage.connections = Connections::Reuse;
         bench.restart_executor();
         bench
+    }
+
+    /// Restarts the executor under the rules of a behavior version.
+    pub(crate) fn of_version(mut self, behavior: Behavior) -> Self {
+        self.storage.behavior = behavior;
+        self.restart_executor();
+        self
     }
 
     /// Restarts the executor with this read path.
@@ -362,7 +372,7 @@ impl Bench {
         let last = Sequence(self.next.0 - 1);
         let path = self.directory.path();
         let app = (self.address, self.kind, self.concurrent_reads, self.timeout);
-        let started = start(
+        let started = start_executor(
             app,
             path,
             &self.storage,
@@ -443,8 +453,15 @@ impl Bench {
 
     /// Runs a batch that is not certified yet.
     pub(crate) async fn run_uncertified(&mut self, calls: &[&str]) -> Vec<String> {
+        let execution = self.batch(calls);
+        self.send(execution).await;
+        self.uncertified_outcomes().await
+    }
+
+    /// The outcomes of the next batch, which is not certified yet.
+    pub(crate) async fn uncertified_outcomes(&mut self) -> Vec<String> {
         let replay = self.replay.take();
-        let outcomes = self.run(calls).await;
+        let outcomes = self.outcomes().await;
         self.replay = replay;
         outcomes
     }
@@ -513,7 +530,8 @@ type Started = (
     JoinHandle<()>,
 );
 
-fn start(
+/// Before adoption: a bench can have the rules of an earlier version.
+fn start_executor(
     (address, kind, concurrent_reads, timeout): (SocketAddr, StateKind, bool, Duration),
     directory: &Path,
     storage: &Storage,
@@ -555,11 +573,12 @@ fn start(
         blobs: Arc::new(BlobStore::open(directory.join("blobs"), |_| false).unwrap()),
         room: Arc::clone(&storage.disk),
         checkpoint_interval: 8,
-        responder: match storage.connections {
-            Connections::PerCall => responder(),
-            _ => SoloApp::rules(Hosts::local(&[]).unwrap(), MAX_BODY, &[]),
-        },
-        inputs: Inputs::open(&app).unwrap(),
+        responder: Responder::new(
+            membership().service().clone(),
+            rules().of_version(storage.behavior),
+            [],
+        ),
+        inputs: Inputs::open_with(&app, storage.behavior).unwrap(),
         app,
         host: "wallet.bank".into(),
         max_body_bytes: MAX_BODY,

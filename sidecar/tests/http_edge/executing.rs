@@ -1,6 +1,7 @@
 //! What the app is sent, in which order, and what comes of it.
 
 use byzantine_consensus::Judgement;
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::config::StateKind;
 
 use crate::app::{Bench, Shared, item};
@@ -15,7 +16,7 @@ async fn calls_are_sent_in_order_with_their_stamps() {
     let state = state.lock().unwrap();
     assert_eq!(state.ordinals, [1, 2, 3, 4]);
     let seen = state.seen.as_ref().unwrap();
-    assert_eq!(seen["host"], "wallet.bank");
+    assert_eq!(seen["host"], "localhost");
     assert_eq!(seen["accept-encoding"], "identity");
     assert_eq!(seen["idempotency-key"], "\"k-/c\"");
     assert_eq!(seen["byzantine-time"], "2000");
@@ -109,8 +110,19 @@ async fn a_stateless_app_is_sent_a_broken_call_again() {
 }
 
 #[tokio::test]
-async fn connections_are_kept() {
+async fn each_call_has_its_own_connection() {
     let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
+    let _app = bench.start_app(&state).await;
+    bench.run(&["POST /a"; 50]).await;
+    let connections = state.lock().unwrap().connections;
+    assert!(connections >= 50, "{connections}");
+}
+
+/// Before adoption: connections are reused.
+#[tokio::test]
+async fn connections_are_kept() {
+    let (bench, state) = (Bench::new(StateKind::Memory), Shared::default());
+    let mut bench = bench.of_version(Behavior::V3);
     let _app = bench.start_app(&state).await;
     let started = std::time::Instant::now();
     bench.run(&["POST /a"; 50]).await;

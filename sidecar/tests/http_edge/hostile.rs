@@ -187,7 +187,7 @@ fn heads() -> Vec<(String, Fate)> {
         (get("xyz\r\n"), Refused(400)),
         (get("x: a\0b\r\n"), Refused(400)),
         (get("x: a\u{7f}\r\n"), Refused(400)),
-        (get("x: ä\r\n"), Refused(400)),
+        (get("x: ä\r\n"), Ordered(&["GET /g"])),
         (get("ä: x\r\n"), Refused(400)),
         (get("x: y\r\n  folded: z\r\n"), Refused(400)),
         (get("idempotency-key: a b\r\n"), Refused(400)),
@@ -239,7 +239,7 @@ fn lines() -> Vec<(String, Fate)> {
         (line("TRACE /g HTTP/1.1"), Refused(501)),
         (line("BYZANTINE-REFUSED /host HTTP/1.1"), Refused(400)),
         (
-            line(&format!("GET /{} HTTP/1.1", "g".repeat(9000))),
+            line(&format!("GET /{} HTTP/1.1", "g".repeat(60 << 10))),
             Refused(400),
         ),
         (

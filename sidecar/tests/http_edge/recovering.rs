@@ -49,9 +49,11 @@ async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
     assert_eq!(second.lock().unwrap().ordinals, [1, 2, 3]);
 }
 
+/// Before adoption: in version 1, a dropped connection counts as a crash.
 #[tokio::test]
 async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let (bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
     first.lock().unwrap().break_after = Some(2);
     let app = bench.start_app(&first).await;
     assert_eq!(
@@ -68,6 +70,18 @@ async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
     bench.until(|health| health.healthy).await;
     assert_eq!(bench.run(&["POST /e"]).await, ["200 4"]);
     assert_eq!(second.lock().unwrap().ordinals, [1, 2, 3, 4, 5]);
+}
+
+#[tokio::test]
+async fn a_dropped_connection_gets_a_502_and_the_app_goes_on() {
+    let (mut bench, state) = (Bench::new(StateKind::Memory), Shared::default());
+    state.lock().unwrap().break_after = Some(2);
+    let _app = bench.start_app(&state).await;
+    let outcomes = bench.run(&["POST /a", "POST /b", "POST /c"]).await;
+    let statuses: Vec<_> = outcomes.iter().map(|it| &it[..3]).collect();
+    assert_eq!(statuses, ["200", "502", "200"]);
+    assert_eq!(state.lock().unwrap().ordinals, [1, 2, 3]);
+    assert_eq!(bench.health.borrow().diverged, None);
 }
 
 #[tokio::test]
@@ -302,9 +316,11 @@ async fn a_stream_without_an_end_is_left_behind() {
     assert_eq!(bench.run(&["POST /b"]).await, ["200 2"]);
 }
 
+/// Before adoption: in version 1, a dropped connection counts as a crash.
 #[tokio::test]
 async fn a_call_that_breaks_the_app_costs_two_starts_of_it() {
-    let (mut bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let (bench, first) = (Bench::new(StateKind::Memory), Shared::default());
+    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /break"]).await, ["lost"]);
     app.kill().await;

@@ -4,13 +4,7 @@ use byzantine_consensus::Sequence;
 use byzantine_sidecar::config::{ReplayCheck, StateKind};
 use byzantine_sidecar::submission::Diverged;
 
-use crate::app::{Bench, Process, Shared};
-
-fn breaking() -> Shared {
-    let state = Shared::default();
-    state.lock().unwrap().break_before = Some(1);
-    state
-}
+use crate::app::{Bench, Process, Shared, until_stalled};
 
 /// A replica whose app has executed the write.
 async fn peer() -> Bench {
@@ -23,11 +17,20 @@ async fn peer() -> Bench {
 /// A replica that has given the write up before it was certified.
 async fn after_two_crashes(replay: ReplayCheck) -> Bench {
     let mut bench = Bench::checking(StateKind::Memory, replay);
-    let app = bench.start_app(&breaking()).await;
-    assert_eq!(bench.run_uncertified(&["POST /a"]).await, ["lost"]);
-    app.kill().await;
-    let app = bench.start_app(&breaking()).await;
-    assert_eq!(bench.run_uncertified(&["GET /b"]).await, ["lost"]);
+    let mut write = Some(bench.batch(&["POST /a"]));
+    for _ in 0..2 {
+        let state = Shared::default();
+        state.lock().unwrap().stall_at = Some(1);
+        let app = bench.start_app(&state).await;
+        if let Some(write) = write.take() {
+            bench.send(write).await;
+        }
+        until_stalled(&state).await;
+        app.kill().await;
+    }
+    let app = bench.start_app(&Shared::default()).await;
+    assert_eq!(bench.uncertified_outcomes().await, ["lost"]);
+    assert_eq!(bench.run_uncertified(&["GET /b"]).await, ["200 0"]);
     app.kill().await;
     bench
 }
@@ -66,9 +69,11 @@ async fn a_divergence_of_an_earlier_instance_does_not_excuse_the_missing_write()
     assert_eq!(bench.run(&["POST /e"]).await, ["lost"]);
 }
 
+/// Before adoption: in version 1, a dropped connection counts as a crash.
 #[tokio::test]
 async fn durable_data_without_a_write_that_is_then_certified_is_not_used() {
-    let mut bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict);
+    let bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict);
+    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
     let state = Shared::default();
     let _app = bench.start_app(&state).await;
     let outcomes = bench.run_uncertified(&["POST /break", "POST /b"]).await;
@@ -83,7 +88,17 @@ async fn durable_data_without_a_write_that_is_then_certified_is_not_used() {
 async fn an_acknowledged_write_that_is_given_up_is_reported() {
     let mut bench = after_two_crashes(ReplayCheck::Report).await;
     bench.certify_first_like(&peer().await);
-    let _app = start_without_the_write(&mut bench).await;
+    // Now that it is acknowledged, the write is tried again, and keeps crashing the app.
+    let _app = loop {
+        let state = Shared::default();
+        state.lock().unwrap().stall_at = Some(1);
+        let app = bench.start_app(&state).await;
+        tokio::select! {
+            () = until_stalled(&state) => app.kill().await,
+            () = bench.until(|it| it.replay_differences.is_some()) => break app,
+        }
+    };
+    assert_eq!(bench.run_uncertified(&["GET /c"]).await, ["200 0"]);
     let reported = bench.health.borrow().replay_differences.clone().unwrap();
     assert!(reported.first.contains("POST /a (request 1.0) was skipped"));
 }

@@ -44,12 +44,12 @@ impl Replica {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let chain = Chain::new(directory.path());
-        fs::write(directory.path().join("secret"), "5".repeat(64)).unwrap();
+        crate::support::write_secret(directory.path());
         let ledger = Arc::new(chain.open(&directory.path().join("ledger")).unwrap());
         let members = (*chain.members.membership).clone();
         ledger.sign_by(&byzantine_proof::Chain::new(
             members,
-            HttpSettings::placeholder(),
+            byzantine_test_support::http_settings(),
         ));
         ledger.bound(u64::MAX);
         Self {
@@ -104,7 +104,7 @@ impl Replica {
 
     /// Its free space is that of the file system of `volume`.
     fn source(&self, volume: &Path) -> Source {
-        self.source_with(volume, HttpSettings::placeholder())
+        self.source_with(volume, byzantine_test_support::http_settings())
     }
 
     fn source_with(&self, volume: &Path, http: HttpSettings) -> Source {
@@ -376,7 +376,7 @@ fn a_replica_that_has_just_adopted_an_anchor_makes_no_backup() {
     let members = (*replica.chain.members.membership).clone();
     joined.sign_by(&byzantine_proof::Chain::new(
         members,
-        HttpSettings::placeholder(),
+        byzantine_test_support::http_settings(),
     ));
     joined.adopt(replica.ledger.tip()).unwrap();
     replica.ledger = Arc::new(joined);
@@ -388,7 +388,7 @@ fn a_replica_that_has_just_adopted_an_anchor_makes_no_backup() {
 #[test]
 fn a_refusal_after_the_key_retention_was_raised_names_that_setting() {
     let replica = Replica::pruned();
-    let mut http = HttpSettings::placeholder();
+    let mut http = byzantine_test_support::http_settings();
     http.key_retention_ms = EXPIRY;
     let source = replica.source_with(replica.directory.path(), http);
     let taken = source.take(&request(), io::sink(), |_, _| Ok(()));

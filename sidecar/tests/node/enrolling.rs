@@ -20,7 +20,7 @@ impl Lonely {
         let (admin, volume) = (free_address(), directory.path().join("volume"));
         std::fs::create_dir(&volume).unwrap();
         let secret = directory.path().join("secret");
-        std::fs::write(&secret, "5".repeat(64)).unwrap();
+        crate::support::write_secret(directory.path());
         let peers: Vec<String> = (0..4).map(|_| free_address().to_string()).collect();
         // As all replicas share it: no replica is named.
         let config = json!({

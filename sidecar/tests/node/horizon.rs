@@ -136,7 +136,7 @@ impl Pair {
 
 fn open(chain: &Chain, path: &Path, volume: Option<u64>) -> Ledger {
     let http = HttpSettings {
-        behavior: 3,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1 << 20,
         key_retention_ms: MINUTE,
         drop_request_headers: Vec::new(),

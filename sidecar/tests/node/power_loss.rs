@@ -23,7 +23,7 @@ fn executed_writes_keep_their_responses() {
     let directory = tempfile::tempdir().unwrap();
     let home = directory.path();
     Members::new(home);
-    fs::write(home.join("secret"), "5".repeat(64)).unwrap();
+    crate::support::write_secret(home);
     let library = compile(home);
     let [peers, gateways, admins] = [(); 3].map(|()| [(); 4].map(|()| free_address()));
     let applied = [(); 4].map(|()| Arc::new(AtomicU64::new(0)));

@@ -128,19 +128,23 @@ fn a_paused_service_refuses_requests_across_a_restart_until_the_pause_ends() {
     eventually("answers", || replicas.iter().all(Replica::answers));
 }
 
+/// Adoption: from the first version, which also raises the format.
 #[test]
 fn a_replica_that_has_lost_its_proofs_does_not_start() {
-    let (directory, mut replicas) = serving();
+    let (directory, mut replicas) =
+        crate::service::serving_of_version(byzantine_sidecar::Behavior::V1);
     let initial = current(&replicas[0]);
     let format = directory.path().join("replica-0/data/FORMAT");
     assert_eq!(std::fs::read(&format).unwrap(), b"byzantine-data/4\n");
     let mut http = initial.http().clone();
-    http.behavior = 2;
+    http.behavior = byzantine_behavior::LATEST;
     reconfigure(
         &replicas.each_ref(),
         &initial.successor(Change::Http(http)).unwrap(),
     );
-    assert_eq!(std::fs::read(&format).unwrap(), b"byzantine-data/6\n");
+    let adopted = byzantine_behavior::Version::of(byzantine_behavior::LATEST).data_format;
+    let expected = format!("byzantine-data/{adopted} behavior=1\n");
+    assert_eq!(std::fs::read_to_string(&format).unwrap(), expected);
     eventually("answers", || replicas.iter().all(Replica::answers));
 
     replicas[0].process.stop();
@@ -195,7 +199,8 @@ fn a_retry_gets_its_response_although_one_of_its_headers_is_dropped_by_now() {
         &initial.successor(Change::Http(http)).unwrap(),
     );
     assert_eq!(send("X-Tenant: a\r\n"), 200);
-    assert_eq!(send("X-Tenant: a\r\nX-Other: b\r\n"), 422);
+    // Under the earlier settings it may have been the same request, so no 422 may verify for it.
+    assert_eq!(send("X-Tenant: a\r\nX-Other: b\r\n"), 410);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use byzantine_proof::ReplicaId;
+use byzantine_sidecar::Behavior;
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -53,9 +54,14 @@ impl Replica {
 
 /// Four replicas that have each answered a request.
 pub(crate) fn serving() -> (TempDir, [Replica; 4]) {
+    serving_of_version(Behavior::LATEST)
+}
+
+pub(crate) fn serving_of_version(behavior: Behavior) -> (TempDir, [Replica; 4]) {
     let directory = tempfile::tempdir().unwrap();
     Members::new(directory.path());
-    std::fs::write(directory.path().join("secret"), "5".repeat(64)).unwrap();
+    crate::support::write_secret(directory.path());
+    behavior.write(directory.path()).unwrap();
     let peers = [(); 4].map(|()| free_address());
     let replicas = [0, 1, 2, 3].map(|id| Replica::start(directory.path(), id, &peers));
     let is_linked = |it: &Replica| {

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use byzantine_proof::{Membership, ReplicaId, SavedResponse, ServiceName};
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::storage::keystore::Keystore;
 use byzantine_test_support::PATIENCE;
 
@@ -31,6 +32,12 @@ impl Members {
         std::fs::write(directory.join("membership"), membership.to_text()).unwrap();
         Self { membership, keys }
     }
+}
+
+/// Writes the secret of a new service, and its behavior version.
+pub(crate) fn write_secret(directory: &Path) {
+    std::fs::write(directory.join("secret"), "5".repeat(64)).unwrap();
+    Behavior::LATEST.write(directory).unwrap();
 }
 
 /// A process that is killed when this is dropped.

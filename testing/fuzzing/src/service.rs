@@ -7,5 +7,7 @@ use byzantine_proof::{Chain, HttpSettings, Membership};
 pub(crate) fn chain() -> Chain {
     let membership = Membership::parse(include_str!("membership.txt"));
     let membership = membership.expect("the file is a membership");
-    Chain::new(membership, HttpSettings::placeholder())
+    let mut http = HttpSettings::placeholder();
+    http.behavior = HttpSettings::LATEST_BEHAVIOR;
+    Chain::new(membership, http)
 }

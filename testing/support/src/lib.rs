@@ -1,8 +1,10 @@
-//! What the tests of several crates share: waiting for a condition, free ports, and sample causes.
+//! What the tests of several crates share: waiting for a condition, free ports, and samples.
 
 pub mod causes;
 mod ports;
+mod settings;
 mod waiting;
 
 pub use ports::free_address;
+pub use settings::http_settings;
 pub use waiting::{Attempt, PATIENCE, eventually, eventually_async};

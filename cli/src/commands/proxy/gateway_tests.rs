@@ -4,7 +4,7 @@ use bytes::Bytes;
 use byzantine_proof::FieldNames;
 use byzantine_sidecar::gateway::Pages;
 use byzantine_sidecar::message::problem::{Problem as GatewayProblem, ProblemKind as Kind};
-use byzantine_sidecar::message::request::{Hosts, RequestRules};
+use byzantine_sidecar::message::request::RequestRules;
 use http::request::Parts;
 use http::{Request, Version};
 use serde_json::Value;
@@ -78,7 +78,7 @@ fn the_same_methods_and_targets_are_refused() {
     let targets = targets.split(' ').chain(long.iter().map(String::as_str));
     let targets: Vec<&str> = targets.collect();
     let methods = ["GET", "CONNECT", "TRACE", &"M".repeat(32), &"M".repeat(33)];
-    let gateway = RequestRules::new(FieldNames::default(), 0).version_2(Hosts::local(&[]).unwrap());
+    let gateway = RequestRules::new(FieldNames::default(), 0);
     let upgrades = ["-", "H2C", "websocket"];
     for mut head in heads(&methods, &targets, &[("upgrade", &upgrades)]) {
         for version in [Version::HTTP_10, Version::HTTP_11] {

@@ -276,11 +276,13 @@ mod tests {
         assert_eq!(next.drop_request_headers, ["x-trace"]);
     }
 
+    /// Old data: a service that was created with version 1 needs consent.
     #[test]
     fn only_a_higher_body_limit_of_a_new_service_needs_no_consent() {
-        let [low, high] = [1000, 2000].map(|bytes| settings(&limited(bytes), 2));
-        assert!(only_widens(&low, &high, Behavior::V2));
-        assert!(!only_widens(&high, &low, Behavior::V2));
+        let [low, high] =
+            [1000, 2000].map(|bytes| settings(&limited(bytes), byzantine_behavior::LATEST));
+        assert!(only_widens(&low, &high, Behavior::LATEST));
+        assert!(!only_widens(&high, &low, Behavior::LATEST));
         assert!(!only_widens(&low, &high, Behavior::V1));
     }
 }

@@ -227,6 +227,7 @@ mod tests {
         assert!(error.contains("not Directory"), "{error}");
     }
 
+    /// Adoption: the advice names the first version with requested points.
     #[test]
     fn each_outcome_takes_two_of_four_reports_or_the_only_one() {
         let differs = json!({"ordinal": 10, "peer": 0, "fromCertified": false, "count": 1,

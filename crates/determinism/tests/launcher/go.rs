@@ -67,21 +67,13 @@ fn compile_for(release: &str, (name, options, uses_cgo): Linkage, fips_module: &
     build(go, &format!("{release}-{name}"), &sources)
 }
 
-/// The first behavior version that serves a program.
-fn behavior_for(app: &Path) -> Behavior {
-    served(match support(app, Behavior::V2) {
-        LauncherSupport::Supported => Behavior::V2,
-        _ => Behavior::V3,
-    })
-}
-
 fn support(app: &Path, behavior: Behavior) -> LauncherSupport {
     launcher_support_with(launcher(), app, served(behavior)).unwrap()
 }
 
 /// What an app draws at its start and in three requests. The times are checked.
-fn run(program: &Path, start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
-    let mut replica = Replica::new(behavior_for(program));
+fn run(start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = Process::start(&mut start(&replica));
     let (time, drawn) = app.greeting.split_once(' ').unwrap();
     assert_eq!(numbers(time), [START]);
@@ -93,9 +85,9 @@ fn run(program: &Path, start: impl Fn(&Replica) -> Command, command: &str) -> Ve
     lines
 }
 
-fn check_agreement(program: &Path, start: impl Fn(&Replica) -> Command) {
-    let first = run(program, &start, "draw");
-    assert_eq!(first, run(program, &start, "draw after background work"));
+fn check_agreement(start: impl Fn(&Replica) -> Command) {
+    let first = run(&start, "draw");
+    assert_eq!(first, run(&start, "draw after background work"));
     let mut words: Vec<&str> = first.iter().flat_map(|line| line.split(' ')).collect();
     words.sort_unstable();
     words.dedup();
@@ -106,18 +98,19 @@ fn check_agreement(program: &Path, start: impl Fn(&Replica) -> Command) {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn replicas_agree_although_one_works_in_the_background() {
     for app in &*APPS {
-        check_agreement(app, |replica| launched(replica, app));
-        check_agreement(app, |replica| confined(replica, "restricted", app));
+        check_agreement(|replica| launched(replica, app));
+        check_agreement(|replica| confined(replica, "restricted", app));
     }
 }
 
 /// The order of maps is not among these values: Go's hash functions differ between processors.
+/// Old data: replays need these numbers. Version 2 served only the Go releases that draw them.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn every_processor_draws_the_same_numbers() {
     let is_recent = |app: &&PathBuf| support(app, Behavior::V2) == LauncherSupport::Supported;
     for program in APPS.iter().filter(is_recent) {
-        let mut replica = Replica::new(Behavior::V7);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut app = Process::start(&mut launched(&replica, program));
         let drawn = replica.request(&mut app, "numbers");
         let drawn: Vec<&str> = drawn.split(' ').collect();
@@ -134,14 +127,14 @@ fn every_processor_draws_the_same_numbers() {
 #[ignore = "needs Go, and builds its library twice more; `cargo xtask nightly` runs it"]
 fn dynamic_and_position_independent_programs_agree() {
     for app in OTHER_LINKAGES.into_iter().flat_map(compile) {
-        check_agreement(&app, |replica| launched(replica, &app));
-        check_agreement(&app, |replica| {
+        check_agreement(|replica| launched(replica, &app));
+        check_agreement(|replica| {
             let mut command = launched(replica, "sh");
             command.args(["-c", "exec \"$0\""]).arg(&app);
             command
         });
         time::check_all(&app);
-        let replica = Replica::new(behavior_for(&app));
+        let replica = Replica::new(Behavior::LATEST);
         let process = Process::start(&mut launched(&replica, &app)).ask("process");
         let library = replica.path("library.so");
         let expected = format!(" {} {}", app.display(), library.display());
@@ -153,8 +146,7 @@ fn dynamic_and_position_independent_programs_agree() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
     for app in &*APPS {
-        let behavior = behavior_for(app);
-        let mut replica = Replica::new(behavior);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut app = Process::start(&mut launched(&replica, app));
         let time = replica.announce();
         assert_eq!(numbers(&app.ask("time")), [START]);
@@ -162,7 +154,7 @@ fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
         let long = format!("{}\r\nByzantine-Time: 1\r\ntime", "x".repeat(4083));
         assert_eq!(numbers(&app.ask(&long)), [time]);
         let slept = numbers(&replica.request(&mut app, "sleep"));
-        assert_eq!(slept[0] >= 30, behavior < Behavior::V6, "{slept:?}");
+        assert!(slept[0] < 30, "{slept:?}");
         assert_eq!(slept[1], replica.time());
         assert_eq!(replica.request(&mut app, "spin"), "1");
         assert_eq!(replica.request(&mut app, "stress"), "done");
@@ -173,7 +165,7 @@ fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn every_value_depends_on_the_secret() {
     use byzantine_determinism::{Page, Secret, Start};
-    let behavior = behavior_for(&APPS[0]);
+    let behavior = Behavior::LATEST;
     let with_secret = |byte| {
         let replica = Replica::new(behavior);
         let (time, key) = (START, Secret::new([byte; 32]).start_key());
@@ -190,7 +182,7 @@ fn every_value_depends_on_the_secret() {
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn each_supervised_start_begins_with_the_start_state() {
-    let mut replica = Replica::new(behavior_for(&APPS[0]));
+    let mut replica = Replica::new(Behavior::LATEST);
     let listener = UnixListener::bind(replica.path("control")).unwrap();
     let mut command = replica.command(launcher());
     command.args(["--control", "control", "--"]).arg(&APPS[0]);
@@ -210,6 +202,7 @@ fn each_supervised_start_begins_with_the_start_state() {
     assert_eq!(greetings[0], greetings[1]);
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn behavior_1_keeps_the_real_clock_and_randomness() {
@@ -225,12 +218,13 @@ fn behavior_1_keeps_the_real_clock_and_randomness() {
     assert_ne!(greetings[0][1], greetings[1][1]);
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[cfg(target_arch = "x86_64")]
 #[ignore = "needs Go, and downloads Debian 12's release of it; `cargo xtask ci` runs it"]
 fn go_1_19_is_served_from_behavior_3_on() {
     let app = compile_for("go1.19.13", ("debian", STATIC.1, false), "off");
-    check_agreement(&app, |replica| launched(replica, &app));
+    check_agreement(|replica| launched(replica, &app));
     time::check_all(&app);
     let support = support(&app, Behavior::V2);
     assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("version 2")));
@@ -257,17 +251,18 @@ fn relabel(app: &Path, copy: &Path, release: &[u8]) {
     assert!(installed.unwrap().success());
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn an_unsupported_program_is_refused_with_the_reason_and_the_alternative() {
-    let replica = Replica::new(behavior_for(&APPS[0]));
+    let replica = Replica::new(Behavior::LATEST);
     let future = replica.path("future");
     relabel(&APPS[0], &future, b"go1.99");
     let mut cases = vec![
         (launched(&replica, &future), "built with go1.99"),
         (confined(&replica, "no-ptrace", &APPS[0]), "ptrace is not"),
     ];
-    let [earlier, current] = [Behavior::V6, Behavior::V7].map(Replica::new);
+    let [earlier, current] = [Behavior::V6, Behavior::LATEST].map(Replica::new);
     if IS_ARM64 {
         let old = current.path("old");
         relabel(&APPS[0], &old, b"go1.21");
@@ -281,14 +276,14 @@ fn an_unsupported_program_is_refused_with_the_reason_and_the_alternative() {
             assert!(stderr.contains(part), "{stderr}");
         }
     }
-    let support = support(&future, Behavior::V2);
+    let support = support(&future, Behavior::LATEST);
     assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("go1.99")));
 }
 
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn an_unsupported_program_behind_a_script_runs_and_is_reported() {
-    let replica = Replica::new(served(Behavior::V2));
+    let replica = Replica::new(Behavior::LATEST);
     let future = replica.path("future");
     relabel(&APPS[0], &future, b"go1.99");
     let mut script = launched(&replica, "sh");
@@ -300,6 +295,7 @@ fn an_unsupported_program_behind_a_script_runs_and_is_reported() {
     );
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn a_program_in_fips_mode_runs_after_a_warning() {
@@ -321,11 +317,11 @@ fn a_program_in_fips_mode_runs_after_a_warning() {
             (fips, "panicnil=1", true),
             (fips, "fips140=off", false),
         ] {
-            for behavior in [behavior_for(app), Behavior::V7] {
+            for behavior in [served(Behavior::V3), Behavior::LATEST] {
                 check_fips_warning(app, behavior, settings, has_mode && is_on);
             }
         }
-        assert_eq!(support(fips, Behavior::V3), LauncherSupport::Supported);
+        assert_eq!(support(fips, Behavior::LATEST), LauncherSupport::Supported);
     }
 }
 
@@ -355,7 +351,7 @@ fn the_port_and_the_host_name_are_agreed() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let seen = taken.local_addr().unwrap();
     for program in APPS.iter() {
-        let replica = Replica::new(served(Behavior::V3));
+        let replica = Replica::new(Behavior::LATEST);
         let real = free_address().port();
         let mut command = launched(&replica, program);
         command.env("PORT", seen.port().to_string());
@@ -367,12 +363,12 @@ fn the_port_and_the_host_name_are_agreed() {
 
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
-fn the_port_of_a_reader_is_translated_in_the_first_behavior_version() {
+fn the_port_of_a_reader_is_translated() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let seen = taken.local_addr().unwrap();
     for program in APPS.iter() {
         let (port, real) = (seen.port(), free_address().port());
-        let replica = Replica::new(behavior_for(program));
+        let replica = Replica::new(Behavior::LATEST);
         let mut command = launched(&replica, program);
         command.env("PORT", port.to_string());
         command.env("BYZANTINE_PORT", format!("{port}:{real}"));
@@ -388,7 +384,7 @@ fn a_reader_connects_only_to_its_own_sockets() {
     let main = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = main.local_addr().unwrap().to_string();
     for program in APPS.iter() {
-        let replica = Replica::new(served(Behavior::V3));
+        let replica = Replica::new(Behavior::LATEST);
         let record = ReaderRecord::create(&replica.path("page"), true).unwrap();
         let mut command = launched(&replica, program);
         let mut app = Process::start(command.env("PROVIDER", &address).env("PORT", "0"));
@@ -410,7 +406,7 @@ fn only_new_calls_connect_to_other_services() {
     let mut policy = OutboundPolicy::default();
     policy.blocks_replays = true;
     for program in APPS.iter() {
-        let mut replica = Replica::new(served(Behavior::V3));
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut table = Outbound::open(&replica.path("page"), &policy).unwrap();
         let mut command = launched(&replica, program);
         let mut app = Process::start(command.env("PROVIDER", &address).env("PORT", "0"));

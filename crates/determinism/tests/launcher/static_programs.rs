@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use byzantine_determinism::{Behavior, LauncherSupport, launcher_support_with};
 
 use crate::replica::{Process, Replica, START, numbers};
-use crate::support::{IS_ARM64, build, confined, launched, launcher, outcome, recorded, served};
+use crate::support::{IS_ARM64, build, confined, launched, launcher, outcome, recorded};
 
 const LOADER: &str = if IS_ARM64 {
     "/lib/ld-linux-aarch64.so.1"
@@ -25,7 +25,7 @@ fn compile(compiler: &str, linkage: &str) -> PathBuf {
 
 /// Checks the times of a short run, and returns its random numbers.
 fn run(start: impl Fn(&Replica) -> Command) -> Vec<u64> {
-    let mut replica = Replica::new(served(Behavior::V2));
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = Process::start(&mut start(&replica));
     let mut lines = vec![(START, app.greeting.clone())];
     for _ in 0..2 {
@@ -63,6 +63,7 @@ fn every_processor_draws_the_same_numbers() {
     assert_eq!(run(|replica| launched(replica, &*APP)), agreed);
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[cfg(target_arch = "aarch64")]
 fn an_earlier_service_keeps_the_real_clock_on_arm64() {
@@ -97,7 +98,7 @@ fn a_program_behind_a_script_is_reached() {
 
 #[test]
 fn without_ptrace_it_runs_after_a_warning() {
-    let replica = Replica::new(served(Behavior::V2));
+    let replica = Replica::new(Behavior::LATEST);
     let (code, stderr) = outcome(&mut confined(&replica, "no-ptrace", &APP));
     assert_eq!((code, stderr.lines().count()), (Some(0), 1), "{stderr}");
     for part in ["warning", "ptrace is not allowed", "Byzantine-Seed"] {
@@ -107,7 +108,7 @@ fn without_ptrace_it_runs_after_a_warning() {
 
 #[test]
 fn without_seccomp_notification_the_warning_names_gvisor_and_lasts_until_the_next_start() {
-    let replica = Replica::new(served(Behavior::V2));
+    let replica = Replica::new(Behavior::LATEST);
     let (code, stderr) = outcome(&mut confined(&replica, "no-seccomp", &APP));
     assert!(code == Some(0) && stderr.contains("gVisor"), "{stderr}");
     assert_eq!(
@@ -120,12 +121,13 @@ fn without_seccomp_notification_the_warning_names_gvisor_and_lasts_until_the_nex
 
 #[test]
 fn a_second_process_in_the_container_keeps_the_real_clock() {
-    let replica = Replica::new(served(Behavior::V2));
+    let replica = Replica::new(Behavior::LATEST);
     let _app = Process::start(&mut launched(&replica, &*APP));
     let second = Process::start(&mut launched(&replica, &*APP));
     assert!(numbers(&second.greeting)[0] > START + 1_000_000_000);
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 fn behavior_1_sees_no_launcher() {
     let replica = Replica::new(Behavior::V1);
@@ -138,7 +140,7 @@ fn behavior_1_sees_no_launcher() {
 
 #[test]
 fn programs_are_classified_without_running() {
-    let behavior = served(Behavior::V2);
+    let behavior = Behavior::LATEST;
     let support = |program: &Path| launcher_support_with(launcher(), program, behavior).unwrap();
     assert_eq!(support(&APP), LauncherSupport::Supported);
     for other in ["/bin/sh", LOADER, "/", "/absent"] {

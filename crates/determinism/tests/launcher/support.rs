@@ -14,6 +14,7 @@ use crate::replica::Replica;
 pub(crate) const IS_ARM64: bool = cfg!(target_arch = "aarch64");
 
 /// That behavior version, or on arm64 the first in which the launcher serves programs.
+/// Old data: services of earlier versions exist on both architectures.
 pub(crate) fn served(behavior: Behavior) -> Behavior {
     if IS_ARM64 {
         behavior.max(Behavior::V7)

@@ -7,9 +7,10 @@ use crate::replica::{Process, Replica};
 
 crate::on_each_libc!(every_descriptor_of_a_random_file_is_agreed);
 
+/// Old data: a replay needs what the earlier library did.
 fn every_descriptor_of_a_random_file_is_agreed(libc: Libc) {
     let ways = ["dup", "high", "relative", "fdopen", "fileno"];
-    for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+    for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
         let [one, other] = [(); 2].map(|()| {
             let mut replica = Replica::new(behavior);
             let mut app = replica.start(libc.app());
@@ -21,9 +22,10 @@ fn every_descriptor_of_a_random_file_is_agreed(libc: Libc) {
     }
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 fn a_shell_can_redirect_the_device() {
-    for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+    for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
         let [one, other] = [(); 2].map(|()| {
             let replica = Replica::new(behavior);
             let mut shell = replica.command("sh");

@@ -37,7 +37,7 @@ fn assert_times(app: &mut Process, name: &str, expected: u64) {
 }
 
 fn new_files_and_their_directories_get_the_agreed_time(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V2);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     fs::create_dir(replica.path("in")).expect("a directory");
     let ways = "empty write pwritev copy raw-close dup map stdio append rename mkdtemp mkdir \
         symlink shell";
@@ -57,7 +57,7 @@ fn new_files_and_their_directories_get_the_agreed_time(libc: Libc) {
 }
 
 fn changes_get_the_time_of_their_request(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V2);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     app.ask("write mkdir in");
     app.ask("write write in/file");
     for how in ["append", "write", "truncate", "touch"] {
@@ -70,7 +70,7 @@ fn changes_get_the_time_of_their_request(libc: Libc) {
 }
 
 fn a_file_that_stays_open_gets_the_time_of_the_write(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V2);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     for (open, write) in [("keep", "kept"), ("keep-stream", "kept-stream")] {
         replica.request(&mut app, &format!("write {open} {open}"));
         replica.request(&mut app, &format!("write {write}"));
@@ -83,7 +83,7 @@ fn a_file_that_stays_open_gets_the_time_of_the_write(libc: Libc) {
 }
 
 fn output_that_is_flushed_at_exit_gets_the_agreed_time(libc: Libc) {
-    let replica = Replica::new(Behavior::V2);
+    let replica = Replica::new(Behavior::LATEST);
     for (how, name) in [("unclosed", "file"), ("print", "output")] {
         let output = File::create(replica.path("output")).expect("a file");
         // The write must get a later time from the kernel than the creation did.
@@ -97,7 +97,7 @@ fn output_that_is_flushed_at_exit_gets_the_agreed_time(libc: Libc) {
 }
 
 fn other_times_are_kept(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V2);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     fs::write(replica.path("source"), "").expect("a file");
     let real = on_disk(&replica, "source");
     replica.request(&mut app, "write nothing source");
@@ -107,6 +107,7 @@ fn other_times_are_kept(libc: Libc) {
     assert_times(&mut app, "copy", 1_000_000_000_123);
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn v1_keeps_the_real_time(libc: Libc) {
     let (mut replica, mut app) = started(libc, Behavior::V1);
     let created = on_disk(&replica, "library.so");

@@ -25,9 +25,10 @@ fn orders<const N: usize>(behavior: Behavior, lines: [&str; N]) -> [String; N] {
     lines.map(|line| replica.request(&mut app, line))
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 fn any_thread_of_a_pool_lists_a_map_in_the_same_order() {
-    for (behavior, agree) in [(Behavior::V7, false), (Behavior::V8, true)] {
+    for (behavior, agree) in [(Behavior::V7, false), (Behavior::LATEST, true)] {
         let [one, other] = [["0"; 5], ["2", "1", "2", "0", "0"]].map(|it| orders(behavior, it));
         assert_eq!(one == other, agree, "{behavior:?}: {one:?} {other:?}");
         assert_eq!(BTreeSet::from(one).len(), 5, "each request has its keys");
@@ -37,7 +38,7 @@ fn any_thread_of_a_pool_lists_a_map_in_the_same_order() {
 /// A replay is faster, so a job runs during a later request.
 #[test]
 fn a_worker_that_reads_no_request_keeps_its_keys() {
-    let [_, _, early, _] = orders(Behavior::V8, ["1", "job", "job", "1"]);
-    let [_, _, _, late] = orders(Behavior::V8, ["1", "job", "1", "job"]);
+    let [_, _, early, _] = orders(Behavior::LATEST, ["1", "job", "job", "1"]);
+    let [_, _, _, late] = orders(Behavior::LATEST, ["1", "job", "1", "job"]);
     assert_eq!(early, late);
 }

@@ -37,7 +37,7 @@ fn replicas_see_the_same_distinct_numbers(libc: Libc) {
     let given = ["project", "project/source", "project/empty"];
     let names: Vec<_> = ways.split(' ').chain(given).collect();
     let [one, other] = [false, true].map(|has_cache| {
-        let (mut replica, mut app) = started(libc, Behavior::V2);
+        let (mut replica, mut app) = started(libc, Behavior::LATEST);
         for how in ways.split(' ') {
             replica.request(&mut app, "moment");
             // Only one of the replicas that share a directory writes Python's caches there.
@@ -60,7 +60,7 @@ fn replicas_see_the_same_distinct_numbers(libc: Libc) {
 }
 
 fn a_file_keeps_its_number(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V2);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     replica.request(&mut app, "write write new");
     let before = identity(&mut app, "new");
     for how in ["append", "truncate", "touch", "preserve"] {
@@ -74,10 +74,11 @@ fn a_file_keeps_its_number(libc: Libc) {
 }
 
 fn free_space_is_constant(libc: Libc) {
-    let (_replica, mut app) = started(libc, Behavior::V2);
+    let (_replica, mut app) = started(libc, Behavior::LATEST);
     assert_eq!(numbers(&app.ask("space")), [1 << 40, 1 << 39].repeat(5));
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn v1_sees_the_kernels_numbers(libc: Libc) {
     let (mut replica, mut app) = started(libc, Behavior::V1);
     replica.request(&mut app, "write rename new");

@@ -18,10 +18,11 @@ fn jailed(behavior: Behavior) -> (Replica, Process) {
     (replica, app)
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs root or user namespaces; `cargo xtask ci` runs it"]
 fn a_process_and_its_child_see_the_same_in_a_chroot_as_outside() {
-    for behavior in [Behavior::V3, Behavior::V6] {
+    for behavior in [Behavior::V3, Behavior::LATEST] {
         let mut free = Replica::new(behavior);
         let mut outside = free.start(Libc::Host.app());
         let (mut replica, mut inside) = jailed(behavior);
@@ -29,7 +30,7 @@ fn a_process_and_its_child_see_the_same_in_a_chroot_as_outside() {
         for command in commands.iter().chain(&["fork"]).chain(&commands) {
             let one = free.request(&mut outside, command);
             let other = replica.request(&mut inside, command);
-            let agree = behavior == Behavior::V6 || !command.starts_with("device");
+            let agree = behavior == Behavior::LATEST || !command.starts_with("device");
             assert_eq!(one == other, agree, "{behavior:?}: {one} {other}");
             assert_eq!(replica.drift(), "");
         }
@@ -39,7 +40,7 @@ fn a_process_and_its_child_see_the_same_in_a_chroot_as_outside() {
 #[test]
 #[ignore = "needs root or user namespaces; `cargo xtask ci` runs it"]
 fn what_a_chroot_takes_away_is_named() {
-    let (mut replica, mut app) = jailed(Behavior::V6);
+    let (mut replica, mut app) = jailed(Behavior::LATEST);
     replica.request(&mut app, "shell execv");
     assert!(replica.drift().contains("started a program"));
     app.ask("close");
@@ -48,7 +49,7 @@ fn what_a_chroot_takes_away_is_named() {
 }
 
 fn a_program_without_the_library_is_named(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V6);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = replica.start(libc.app());
     for how in ["execve-cleared", "execle-cleared", "spawn-cleared"] {
         assert_eq!(replica.request(&mut app, &format!("shell {how}")), "8");

@@ -13,7 +13,7 @@ crate::on_each_libc!(
 
 /// Minimal images have no `libdl.so.2`, which is where glibc before 2.34 has `dlsym`.
 fn needs_no_other_library(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = replica.start(libc.app());
     let loaded = replica.request(&mut app, "libraries");
     assert!(loaded.contains("library.so"), "{loaded}");
@@ -26,8 +26,9 @@ fn needs_no_other_library(libc: Libc) {
 }
 
 /// glibc has two versions of `pthread_cond_timedwait`, and the older one misses the signal.
+/// Old data: a replay needs what the earlier library did.
 fn a_signal_ends_a_timed_wait(libc: Libc) {
-    for behavior in [Behavior::V1, Behavior::V2] {
+    for behavior in [Behavior::V1, Behavior::LATEST] {
         let mut replica = Replica::new(behavior);
         let mut app = replica.start(libc.app());
         assert_eq!(replica.request(&mut app, "wake"), "woken");
@@ -35,6 +36,7 @@ fn a_signal_ends_a_timed_wait(libc: Libc) {
 }
 
 /// A running app has the file mapped, and a sidecar without versions replaces any other length.
+/// Old data: a replay needs what the earlier library did.
 fn the_page_survives_an_upgrade_and_a_rollback(libc: Libc) {
     let mut replica = Replica::new(Behavior::V1);
     let mut app = replica.start(libc.app());

@@ -13,21 +13,22 @@ crate::on_each_libc!(
     the_host_name_is_agreed
 );
 
+/// Old data: a replay needs what the earlier library did.
 fn the_shared_port_stands_for_the_real_one(libc: Libc) {
     // It stays taken, so an app that really binds it fails.
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let seen = taken.local_addr().expect("it is bound").port();
     for (host, behavior) in [
-        ("127.0.0.1", Behavior::V3),
-        ("0.0.0.0", Behavior::V3),
-        ("::ffff:127.0.0.1", Behavior::V3),
+        ("127.0.0.1", Behavior::LATEST),
+        ("0.0.0.0", Behavior::LATEST),
+        ("::ffff:127.0.0.1", Behavior::LATEST),
         ("127.0.0.1", Behavior::V1),
         ("127.0.0.1", Behavior::V2),
     ] {
         let real = free_address().port();
         let replica = Replica::new(behavior);
         let mut command = replica.command(libc.app());
-        if behavior != Behavior::V3 {
+        if behavior != Behavior::LATEST {
             command.env("BYZANTINE_READER", "1");
         }
         let mut app = Process::start(command.env("BYZANTINE_PORT", format!("{seen}:{real}")));
@@ -37,14 +38,15 @@ fn the_shared_port_stands_for_the_real_one(libc: Libc) {
     }
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn the_host_name_is_agreed(libc: Libc) {
     let real = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux has it");
     let real = real.trim();
     for (behavior, variable, expected) in [
         (Behavior::V2, real, [real; 3]),
-        (Behavior::V3, real, ["localhost"; 3]),
+        (Behavior::LATEST, real, ["localhost"; 3]),
         (
-            Behavior::V3,
+            Behavior::LATEST,
             "0.0.0.0",
             ["localhost", "localhost", "0.0.0.0"],
         ),

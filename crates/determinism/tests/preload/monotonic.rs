@@ -24,8 +24,9 @@ fn start(behavior: Behavior, libc: Libc) -> (Replica, Process) {
     (replica, app)
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn every_clock_has_an_agreed_value(libc: Libc) {
-    for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+    for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
         let [fast, slow] = ["clocks 0", "clocks 100"].map(|command| {
             let (mut replica, mut app) = start(behavior, libc);
             let at_start = app.ask(command);
@@ -53,20 +54,20 @@ fn a_wait_takes_exactly_its_timeout(libc: Libc) {
         "events",
     ];
     in_parallel(&ways, |how| {
-        let (mut replica, mut app) = start(Behavior::V6, libc);
+        let (mut replica, mut app) = start(Behavior::LATEST, libc);
         let took = numbers(&replica.request(&mut app, &format!("measure {how} 200")));
         assert_eq!(took[0], 200, "{how}");
         assert!(took[1] >= 100, "{how} ended after {} ms", took[1]);
     });
-    let (mut replica, mut app) = start(Behavior::V6, libc);
+    let (mut replica, mut app) = start(Behavior::LATEST, libc);
     let took = numbers(&replica.request(&mut app, "measure lock 200"));
     assert!(took[1] >= 199, "{took:?}");
 }
 
 #[test]
 fn a_wait_that_the_library_does_not_see_ends_and_is_named() {
-    let mut replica = Replica::new(Behavior::V6);
-    replica.set_timeout(Behavior::V6, Duration::from_secs(1));
+    let mut replica = Replica::new(Behavior::LATEST);
+    replica.set_timeout(Behavior::LATEST, Duration::from_secs(1));
     let mut app = timed(replica.command(Libc::Host.app()));
     let took = numbers(&replica.request(&mut app, "measure unseen 200"));
     assert!(took[0] >= 200, "{took:?}");
@@ -77,7 +78,7 @@ fn a_wait_that_the_library_does_not_see_ends_and_is_named() {
 
 #[test]
 fn the_clock_runs_after_a_response_and_is_set_for_the_next_request() {
-    let (mut replica, mut app) = start(Behavior::V6, Libc::Host);
+    let (mut replica, mut app) = start(Behavior::LATEST, Libc::Host);
     let first = numbers(&replica.request(&mut app, "clocks 0"))[0];
     replica.page().finish().unwrap();
     eventually("a running clock", || {
@@ -90,7 +91,7 @@ fn the_clock_runs_after_a_response_and_is_set_for_the_next_request() {
 
 #[test]
 fn a_supervisor_sleeps_through_the_step_to_a_request() {
-    let (mut replica, mut app) = start(Behavior::V6, Libc::Host);
+    let (mut replica, mut app) = start(Behavior::LATEST, Libc::Host);
     assert_eq!(app.ask("doze 1000"), "asleep");
     replica.announce();
     assert_eq!(app.line(), "1000");
@@ -100,10 +101,11 @@ fn a_supervisor_sleeps_through_the_step_to_a_request() {
 mod runtimes {
     use super::*;
 
+    /// Old data: a replay needs what the earlier library did.
     #[test]
     #[ignore = "needs Python; `cargo xtask ci` runs it"]
     fn python_does_not_count_waits_for_its_lock() {
-        for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+        for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
             let [one, other] = [(); 2].map(|()| {
                 let mut replica = Replica::new(behavior);
                 let mut python = replica.command("python3");
@@ -122,7 +124,7 @@ mod runtimes {
     #[test]
     #[ignore = "needs Python; `cargo xtask ci` runs it"]
     fn a_divided_wait_takes_as_long_as_a_whole_one() {
-        let mut replica = Replica::new(Behavior::V6);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut python = replica.command("python3");
         python.arg(source("app.py"));
         let took = numbers(&replica.request(&mut timed(python), "sleeps"));
@@ -133,7 +135,7 @@ mod runtimes {
     #[test]
     #[ignore = "needs Node.js; `cargo xtask ci` runs it"]
     fn node_survives_a_request_that_is_older_than_a_worker() {
-        let mut replica = Replica::new(Behavior::V6);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut node = replica.command("node");
         node.arg(source("worker.mjs"));
         let mut app = timed(node);
@@ -155,7 +157,7 @@ mod runtimes {
             "measure condition 50",
         ];
         let [native, slowed] = [false, true].map(|is_slowed| {
-            let mut replica = Replica::new(Behavior::V6);
+            let mut replica = Replica::new(Behavior::LATEST);
             let mut command = replica.command(if is_slowed { "valgrind" } else { "env" });
             command
                 .args(is_slowed.then_some("-q"))

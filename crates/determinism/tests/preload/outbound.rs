@@ -26,7 +26,7 @@ pub(crate) fn server() -> (TcpListener, u16) {
 }
 
 fn blocking(libc: Libc, change: impl FnOnce(&mut OutboundPolicy)) -> (Replica, Outbound, Process) {
-    let (replica, mut policy) = (Replica::new(Behavior::V3), OutboundPolicy::default());
+    let (replica, mut policy) = (Replica::new(Behavior::LATEST), OutboundPolicy::default());
     policy.blocks_replays = true;
     change(&mut policy);
     let table = Outbound::open(&replica.path("page"), &policy).expect("a table");
@@ -41,9 +41,10 @@ fn seen(replica: &Replica) -> Vec<(String, u64, u64)> {
     all.map(|it| (it.address, it.allowed, it.blocked)).collect()
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn every_behavior_counts_connections_by_name(libc: Libc) {
     let (_server, port) = server();
-    for behavior in [Behavior::V1, Behavior::V2, Behavior::V3] {
+    for behavior in [Behavior::V1, Behavior::V2, Behavior::LATEST] {
         let mut replica = Replica::new(behavior);
         let table = Outbound::open(&replica.path("page"), &OutboundPolicy::default());
         let mut table = table.expect("a table");
@@ -146,7 +147,7 @@ fn a_full_table_still_blocks(libc: Libc) {
 #[test]
 #[ignore = "needs user namespaces and `ip`; `cargo xtask ci` runs it"]
 fn in_a_container_the_own_port_is_the_replicas_own_at_every_address() {
-    let (replica, mut policy) = (Replica::new(Behavior::V3), OutboundPolicy::default());
+    let (replica, mut policy) = (Replica::new(Behavior::LATEST), OutboundPolicy::default());
     policy.blocks_replays = true;
     let _table = Outbound::open(&replica.path("page"), &policy).expect("a table");
     let script = "PATH=$PATH:/usr/sbin:/sbin; ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec \"$0\"";

@@ -30,8 +30,9 @@ fn transcript(libc: Libc, behavior: Behavior, disturb: impl Fn(&Replica)) -> Vec
     seen
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn a_second_process_changes_nothing(libc: Libc) {
-    for behavior in [Behavior::V1, Behavior::V2] {
+    for behavior in [Behavior::V1, Behavior::LATEST] {
         let disturbed = transcript(libc, behavior, |replica| {
             let mut second = replica.start(libc.app());
             assert!(is_real(&second.greeting), "{}", second.greeting);
@@ -43,7 +44,7 @@ fn a_second_process_changes_nothing(libc: Libc) {
 }
 
 fn a_restart_begins_anew_beside_leftover_processes(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = replica.start(libc.app());
     replica.request(&mut app, "orphan");
     let mut shell = replica.start(libc.app());
@@ -57,7 +58,7 @@ fn a_restart_begins_anew_beside_leftover_processes(libc: Libc) {
 }
 
 fn an_announced_start_begins_anew_beside_the_previous_app(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut previous = replica.start(libc.app());
     replica.request(&mut previous, "moment");
     byzantine_determinism::expect_start(&replica.path("page")).expect("a writable directory");
@@ -66,7 +67,7 @@ fn an_announced_start_begins_anew_beside_the_previous_app(libc: Libc) {
 
 /// A static entrypoint passes `BYZANTINE_START=1` to each of its children.
 fn the_children_of_a_static_entrypoint_are_the_app(libc: Libc) {
-    let replica = Replica::new(Behavior::V2);
+    let replica = Replica::new(Behavior::LATEST);
     let app = Process::start(replica.command(launcher()).arg("two").arg(libc.app()));
     assert!(
         app.greeting.starts_with(&START.to_string()),
@@ -80,7 +81,7 @@ fn the_children_of_a_static_entrypoint_are_the_app(libc: Libc) {
 #[test]
 #[ignore = "needs user namespaces; `cargo xtask ci` runs it"]
 fn in_a_container_a_hook_that_starts_first_is_not_the_app() {
-    let replica = Replica::new(Behavior::V2);
+    let replica = Replica::new(Behavior::LATEST);
     let mut runtime = replica.command(launcher());
     let mut container = Process::start(runtime.arg("container").arg(Libc::Host.app()));
     assert!(is_real(&container.greeting), "{}", container.greeting);

@@ -25,15 +25,16 @@ const CALLS: [&str; 10] = [
 ];
 
 /// `ip addr` asks for the size of a datagram with a null buffer.
+/// Old data: a replay needs what the earlier library did.
 fn truncation_and_null_buffers_are_safe(libc: Libc) {
-    for behavior in [Behavior::V1, Behavior::V2] {
+    for behavior in [Behavior::V1, Behavior::LATEST] {
         let replica = Replica::new(behavior);
         assert_eq!(replica.start(libc.app()).ask("oddly"), START.to_string());
     }
 }
 
 fn a_request_is_found_however_it_is_split(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = replica.start(libc.app());
     for seed in 0..50 {
         for call in CALLS {
@@ -46,6 +47,7 @@ fn a_request_is_found_however_it_is_split(libc: Libc) {
 }
 
 /// An app whose requests went unnoticed must replay as it ran.
+/// Old data: a replay needs what the earlier library did.
 fn v1_finds_requests_where_it_did(libc: Libc) {
     for call in CALLS {
         let mut replica = Replica::new(Behavior::V1);

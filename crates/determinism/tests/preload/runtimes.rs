@@ -29,7 +29,7 @@ fn start(replica: &Replica, program: &str, app: &str) -> Process {
 /// Each command must report only times that are this many milliseconds after its request's.
 fn check(program: &str, app: &str, cases: &[(&str, u64)]) {
     in_parallel(cases, |&(command, later)| {
-        let mut replica = Replica::new(Behavior::V2);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut app = start(&replica, program, app);
         let mut times = numbers(&replica.request(&mut app, command));
         times.dedup();
@@ -57,7 +57,7 @@ fn node() {
 fn a_node_worker_does_not_change_what_the_main_thread_draws() {
     for is_request in [false, true] {
         let [alone, after_worker] = ["draw", "worker"].map(|command| {
-            let mut replica = Replica::new(Behavior::V2);
+            let mut replica = Replica::new(Behavior::LATEST);
             let mut app = start(&replica, "node", "app.mjs");
             if is_request {
                 numbers(&replica.request(&mut app, command))
@@ -82,10 +82,11 @@ fn python() {
     check("python3", "app.py", &cases);
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Python; `cargo xtask ci` runs it"]
 fn python_objects_have_the_same_addresses_on_every_replica() {
-    for (behavior, agree) in [(Behavior::V1, false), (Behavior::V2, true)] {
+    for (behavior, agree) in [(Behavior::V1, false), (Behavior::LATEST, true)] {
         // The first run may compile modules, which changes what is allocated.
         let [_, one, other] = [(); 3].map(|()| {
             let mut replica = Replica::new(behavior);
@@ -101,7 +102,7 @@ fn python_objects_have_the_same_addresses_on_every_replica() {
 #[ignore = "needs Python; `cargo xtask ci` runs it"]
 fn python_sees_the_sleeps_between_its_outcalls_but_not_those_during_one() {
     let [(_taken, seen), (sidecar, real)] = [(); 2].map(|()| server());
-    let mut replica = Replica::new(Behavior::V8);
+    let mut replica = Replica::new(Behavior::LATEST);
     let upstreams = UpstreamFile::create(&replica.path("page"), &[(seen, real)]).unwrap();
     let mut command = replica.command("python3");
     command.arg(source("app.py"));
@@ -122,6 +123,7 @@ fn python_sees_the_sleeps_between_its_outcalls_but_not_those_during_one() {
 }
 
 /// Python loads OpenSSL with its module `ssl`. `BN_rand` draws by calls inside OpenSSL, as a signature does.
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Python; `cargo xtask ci` runs it"]
 fn an_openssl_that_is_loaded_later_draws_agreed_bytes_without_shifting_the_app() {
@@ -133,7 +135,7 @@ number = ctypes.c_void_p(crypto.BN_new())
 for _ in range(int(sys.argv[1])):
     assert crypto.BN_rand(number, 256, -1, 0)
 print(crypto.BN_bn2hex(number).decode(), os.urandom(32).hex())";
-    for (behavior, agree) in [(Behavior::V7, false), (Behavior::V8, true)] {
+    for (behavior, agree) in [(Behavior::V7, false), (Behavior::LATEST, true)] {
         let [one, other, after_more] = ["1", "1", "2"].map(|draws| {
             let replica = Replica::new(behavior);
             let app = Process::start(replica.command("python3").args(["-c", PYTHON, draws]));
@@ -156,10 +158,11 @@ fn java() {
     );
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs a JDK; `cargo xtask ci` runs it"]
 fn the_generators_of_java_follow_the_request() {
-    for (behavior, agree) in [(Behavior::V2, false), (Behavior::V3, true)] {
+    for (behavior, agree) in [(Behavior::V2, false), (Behavior::LATEST, true)] {
         // The replicas differ in the thread, and in what they have drawn before.
         let [one, other] = [["main", "main"], ["temporary", "pool"]].map(|[earlier, thread]| {
             let mut replica = Replica::new(behavior);
@@ -182,7 +185,7 @@ fn the_generators_of_java_follow_the_request() {
 #[test]
 #[ignore = "needs a JDK; `cargo xtask ci` runs it"]
 fn java_keeps_its_temporary_files_in_tmpdir() {
-    let replica = Replica::new(Behavior::V3);
+    let replica = Replica::new(Behavior::LATEST);
     let directory = replica.path("").display().to_string();
     let mut java = replica.command("java");
     java.arg("-XX:-UsePerfData").arg(source("Draws.java"));
@@ -194,8 +197,12 @@ fn java_keeps_its_temporary_files_in_tmpdir() {
 #[ignore = "needs a C++ compiler; `cargo xtask ci` runs it"]
 fn the_random_device_of_cpp_is_agreed() {
     let program = compile(Command::new("g++"), &["device.cc"], "device");
-    let [one, other] =
-        [(); 2].map(|()| Replica::new(Behavior::V3).start(&program).greeting.clone());
+    let [one, other] = [(); 2].map(|()| {
+        Replica::new(Behavior::LATEST)
+            .start(&program)
+            .greeting
+            .clone()
+    });
     assert_eq!(one, other);
 }
 
@@ -203,7 +210,7 @@ fn the_random_device_of_cpp_is_agreed() {
 #[test]
 #[ignore = "needs Python; `cargo xtask ci` runs it"]
 fn python_sees_the_real_time_of_an_edited_source() {
-    let mut replica = Replica::new(Behavior::V2);
+    let mut replica = Replica::new(Behavior::LATEST);
     for value in [1, 2] {
         let (path, edited) = (
             replica.path("source.py"),
@@ -223,6 +230,7 @@ fn python_sees_the_real_time_of_an_edited_source() {
 }
 
 /// libuv calls `mkdtemp` directly, and finds `mkostemp` with `dlsym(RTLD_DEFAULT)`, as Python does here.
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Node.js and Python; `cargo xtask ci` runs it"]
 fn runtimes_get_the_agreed_temporary_names() {
@@ -233,7 +241,7 @@ name = ctypes.create_string_buffer(b'upload-XXXXXX')
 ctypes.CDLL('', handle=0).mkostemp(name, 0)
 print(name.value.decode())";
     for (program, arguments) in [("node", ["-e", NODE]), ("python3", ["-c", PYTHON])] {
-        for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+        for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
             let [one, other] = [(); 2].map(|()| {
                 let replica = Replica::new(behavior);
                 let app = Process::start(replica.command(program).args(arguments));

@@ -25,8 +25,9 @@ fn started(libc: Libc, behavior: Behavior) -> (Replica, Process) {
     (replica, app)
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn replicas_choose_the_same_distinct_names(libc: Libc) {
-    for (behavior, agree) in [(Behavior::V3, false), (Behavior::V6, true)] {
+    for (behavior, agree) in [(Behavior::V3, false), (Behavior::LATEST, true)] {
         let [one, other] = [(); 2].map(|()| {
             let (mut replica, mut app) = started(libc, behavior);
             replica.request(&mut app, "moment");
@@ -44,7 +45,7 @@ fn replicas_choose_the_same_distinct_names(libc: Libc) {
 
 /// A name that is free again must not come back: an app may have moved the file elsewhere under it.
 fn a_name_depends_on_the_request(libc: Libc) {
-    let (mut replica, mut app) = started(libc, Behavior::V6);
+    let (mut replica, mut app) = started(libc, Behavior::LATEST);
     let mut names = BTreeSet::new();
     for _ in 0..2 {
         replica.request(&mut app, "moment");
@@ -59,7 +60,7 @@ fn a_name_depends_on_the_request(libc: Libc) {
 
 fn what_one_replica_does_changes_nothing_else(libc: Libc) {
     let run = |taken: Option<&str>| {
-        let (mut replica, mut app) = started(libc, Behavior::V6);
+        let (mut replica, mut app) = started(libc, Behavior::LATEST);
         replica.request(&mut app, "moment");
         if let Some(taken) = taken {
             fs::write(replica.path(taken), "").expect("a file");
@@ -85,8 +86,9 @@ fn what_one_replica_does_changes_nothing_else(libc: Libc) {
     assert!(other_drift.contains("TMPDIR"), "{other_drift}");
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn errors_are_those_of_the_c_library(libc: Libc) {
-    let [earlier, now] = [Behavior::V3, Behavior::V6].map(|behavior| {
+    let [earlier, now] = [Behavior::V3, Behavior::LATEST].map(|behavior| {
         let (_replica, mut app) = started(libc, behavior);
         let mut errors = vec![app.ask("temporary mktemp aXXXXX")];
         for how in CREATING.split(' ') {
@@ -102,7 +104,7 @@ fn errors_are_those_of_the_c_library(libc: Libc) {
 
 fn replicas_get_different_free_names_in_a_shared_directory(libc: Libc) {
     let [one, other] = [(); 2].map(|()| {
-        let mut replica = Replica::new(Behavior::V6);
+        let mut replica = Replica::new(Behavior::LATEST);
         for name in ["own", "shared"] {
             fs::create_dir(replica.path(name)).expect("a directory");
             fs::set_permissions(replica.path(name), Permissions::from_mode(0o1777)).expect("ours");

@@ -12,8 +12,9 @@ crate::on_each_libc!(
     a_worker_that_sleeps_is_no_timer,
 );
 
+/// Old data: a replay needs what the earlier library did.
 fn a_starting_app_has_a_stream_for_its_main_thread(libc: Libc) {
-    for (behavior, agree) in [(Behavior::V1, false), (Behavior::V2, true)] {
+    for (behavior, agree) in [(Behavior::V1, false), (Behavior::LATEST, true)] {
         let [[main, side], [earlier_side, later_main]] =
             [["moment", "thread"], ["thread", "moment"]].map(|order| {
                 let replica = Replica::new(behavior);
@@ -28,7 +29,7 @@ fn a_starting_app_has_a_stream_for_its_main_thread(libc: Libc) {
 
 fn any_thread_may_handle_a_request(libc: Libc) {
     let [main, side] = ["moment", "thread"].map(|command| {
-        let mut replica = Replica::new(Behavior::V2);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut app = replica.start(libc.app());
         replica.request(&mut app, command)
     });
@@ -44,8 +45,9 @@ fn drawn_beside(libc: Libc, behavior: Behavior, what: &str) -> [String; 3] {
     [(); 3].map(|()| draw())
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn timers_and_seeds_do_not_shift_a_request(libc: Libc) {
-    for (behavior, agree) in [(Behavior::V2, false), (Behavior::V3, true)] {
+    for (behavior, agree) in [(Behavior::V2, false), (Behavior::LATEST, true)] {
         let alone = drawn_beside(libc, behavior, "nothing");
         for what in ["timer", "seeder", "identifier"] {
             let drawn = drawn_beside(libc, behavior, what);
@@ -55,6 +57,6 @@ fn timers_and_seeds_do_not_shift_a_request(libc: Libc) {
 }
 
 fn a_worker_that_sleeps_is_no_timer(libc: Libc) {
-    let [main, worker] = ["nothing", "worker"].map(|it| drawn_beside(libc, Behavior::V3, it));
+    let [main, worker] = ["nothing", "worker"].map(|it| drawn_beside(libc, Behavior::LATEST, it));
     assert_eq!(main, worker);
 }

@@ -28,31 +28,40 @@ fn idle_within(replica: &Replica, limit: Duration) -> std::io::Result<()> {
 }
 
 fn only_expired_waits_take_time(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V3);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = start(&replica, libc);
     for how in ["compute", "usleep", "poll", "until", "condition", "futex"] {
         let took = numbers(&replica.request(&mut app, &format!("measure {how} 30")));
         assert_eq!(took[0], if how == "compute" { 0 } else { 30 }, "{how}");
         assert!(took[1] >= 29, "{how} ended after {} ms", took[1]);
     }
-    let mut plain = Replica::new(Behavior::V3);
+    let mut plain = Replica::new(Behavior::LATEST);
     let mut app = plain.start(libc.app());
     assert!(numbers(&plain.request(&mut app, "measure compute 30"))[0] >= 88);
     assert!(!idle_socket(&plain.path("page")).exists());
 }
 
+/// Old data: version 3 also ends a wait that it does not see at once. `monotonic.rs` has the current rule.
 fn loops_on_the_clock_end(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V3);
-    let mut app = start(&replica, libc);
-    for how in ["spin", "unseen", "timerfd"] {
-        let took = numbers(&replica.request(&mut app, &format!("measure {how} 200")));
-        assert!(took[0] >= 200 && took[2] <= 21, "{how}: {took:?}");
+    for (behavior, loops) in [
+        (Behavior::LATEST, &["spin", "timerfd"][..]),
+        (Behavior::V3, &["spin", "unseen", "timerfd"]),
+    ] {
+        let mut replica = Replica::new(behavior);
+        let mut app = start(&replica, libc);
+        for how in loops {
+            let took = numbers(&replica.request(&mut app, &format!("measure {how} 200")));
+            assert!(
+                took[0] >= 200 && took[2] <= 21,
+                "{behavior:?} {how}: {took:?}"
+            );
+        }
     }
 }
 
 fn the_watcher_waits_for_threads_and_processes(libc: Libc) {
     for place in ["thread", "process", "alone"] {
-        let mut replica = Replica::new(Behavior::V3);
+        let mut replica = Replica::new(Behavior::LATEST);
         let mut app = start(&replica, libc);
         // A second program of the app starts no watcher, which would end with it.
         app.ask("child");
@@ -65,7 +74,7 @@ fn the_watcher_waits_for_threads_and_processes(libc: Libc) {
 
 #[test]
 fn the_watcher_outlasts_a_sidecar_that_gives_up_and_ends_with_the_app() {
-    let mut replica = Replica::new(Behavior::V3);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = start(&replica, Libc::Host);
     replica.request(&mut app, "later never");
     let ask = || idle_within(&replica, Duration::from_millis(200)).map_err(|it| it.kind());
@@ -78,7 +87,7 @@ fn the_watcher_outlasts_a_sidecar_that_gives_up_and_ends_with_the_app() {
 
 #[test]
 fn an_unknown_value_is_refused() {
-    let replica = Replica::new(Behavior::V3);
+    let replica = Replica::new(Behavior::LATEST);
     let mut command = replica.command(Libc::Host.app());
     let output = command.env(AGREED_TIMING, "true").output().unwrap();
     assert_eq!(output.status.code(), Some(78));

@@ -27,7 +27,7 @@ fn waiting_file(replica: &Replica) -> UpstreamFile {
 
 fn the_shared_port_leads_to_the_real_one_also_in_a_replay(libc: Libc) {
     let [(taken, seen), (sidecar, real), (_other, other)] = [(); 3].map(|()| server());
-    let (mut replica, mut policy) = (Replica::new(Behavior::V8), OutboundPolicy::default());
+    let (mut replica, mut policy) = (Replica::new(Behavior::LATEST), OutboundPolicy::default());
     policy.blocks_replays = true;
     let page = replica.path("page");
     let mut table = Outbound::open(&page, &policy).expect("a table");
@@ -50,7 +50,7 @@ fn the_shared_port_leads_to_the_real_one_also_in_a_replay(libc: Libc) {
 
 fn a_program_in_place_of_the_app_is_refused(libc: Libc) {
     let [(taken, seen), (sidecar, real)] = [(); 2].map(|()| server());
-    let (replica, mut policy) = (Replica::new(Behavior::V8), OutboundPolicy::default());
+    let (replica, mut policy) = (Replica::new(Behavior::LATEST), OutboundPolicy::default());
     (policy.is_uncounted, policy.owns_loopback) = (true, true);
     Outbound::open(&replica.path("page"), &policy).expect("a table");
     UpstreamFile::create(&replica.path("page"), &[(seen, real)]).expect("a file");
@@ -64,7 +64,7 @@ fn a_program_in_place_of_the_app_is_refused(libc: Libc) {
 fn the_clock_stands_only_while_the_app_waits(libc: Libc) {
     let cases = [("work retry 2500", 2000), ("work often 0", 20)];
     in_parallel(&cases, |&(command, otherwise)| {
-        let mut replica = Replica::new(Behavior::V8);
+        let mut replica = Replica::new(Behavior::LATEST);
         let upstreams = waiting_file(&replica);
         let mut app = replica.start(libc.app());
         upstreams.set_waiting(true);
@@ -78,7 +78,7 @@ fn the_clock_stands_only_while_the_app_waits(libc: Libc) {
 /// As in a replay, where an outcall is over at once.
 #[test]
 fn a_sleep_that_contains_a_whole_outcall_does_not_count() {
-    let mut replica = Replica::new(Behavior::V8);
+    let mut replica = Replica::new(Behavior::LATEST);
     let upstreams = waiting_file(&replica);
     let mut app = replica.start(Libc::Host.app());
     let (running, ended) = mpsc::channel::<()>();

@@ -14,8 +14,9 @@ fn are_several(replica: &Replica) -> bool {
     workers::are_several(&replica.path("page"))
 }
 
+/// Old data: a replay needs what the earlier library did.
 fn two_processes_that_accept_on_one_socket_are_reported(libc: Libc) {
-    for (behavior, has_causes) in [(Behavior::V1, false), (Behavior::V7, true)] {
+    for (behavior, has_causes) in [(Behavior::V1, false), (Behavior::LATEST, true)] {
         let mut replica = Replica::new(behavior);
         let mut app = replica.start(libc.app());
         // A worker and its replacement, a subprocess, and a server with a socket of its own.
@@ -44,7 +45,7 @@ fn two_processes_that_accept_on_one_socket_are_reported(libc: Libc) {
 }
 
 fn processes_that_take_turns_with_requests_are_reported(libc: Libc) {
-    let mut replica = Replica::new(Behavior::V7);
+    let mut replica = Replica::new(Behavior::LATEST);
     let mut app = replica.start(libc.app());
     // A new process for each request.
     for _ in 0..3 {

@@ -10,9 +10,13 @@ use byzantine_proof::MAX_CONFIGURATION_BYTES;
 use crate::service::Service;
 
 /// `BYZANTINE_REWRITE=1` rewrites the vectors, which the tests of `byz evidence` use too.
+/// Old data: the vectors are saved evidence.
 #[test]
 fn the_vectors_are_what_is_written_and_they_verify() {
-    let (service, directory) = (Service::new(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let (mut service, directory) = (Service::new(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let mut http = service.chain.current().http().clone();
+    http.behavior = 2;
+    service.chain = byzantine_proof::Chain::new(service.membership().clone(), http);
     let chain = service.replacing(3, 4).chain;
     let mut files = vec![
         ("membership".to_owned(), service.membership().to_text()),

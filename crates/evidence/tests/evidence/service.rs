@@ -43,7 +43,7 @@ pub(crate) fn membership(name: &str, epoch: u64, keys: [u8; 4]) -> Membership {
 
 pub(crate) fn http(max_body_bytes: u64) -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes,
         key_retention_ms: 3_600_000,
         drop_request_headers: Vec::new(),

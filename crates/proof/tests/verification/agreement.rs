@@ -19,6 +19,7 @@ use crate::mutations::shows;
 use crate::recovery::{acceptance_of, recover};
 use crate::service::{Exchange, transfer};
 use crate::vector::{Vector, latin1};
+use crate::vectors::published_http;
 
 const SEED: u64 = 1;
 
@@ -235,7 +236,7 @@ fn responses(random: &mut Rng, lines: &mut Vec<Value>) {
 
 /// One replica, since the other languages need milliseconds for the keys of each.
 fn epochs(random: &mut Rng, lines: &mut Vec<Value>) {
-    let mut history = History::new(members(0, 1, 0, 1));
+    let mut history = History::with(members(0, 1, 0, 1), published_http());
     let (rotated, record) = (history.resize(1, 0, &[]), recover(&mut history));
     let later = history.resize(1, 0, &[]).to_text();
     let (rotated, accepting) = (rotated.to_text(), acceptance_of(&record));

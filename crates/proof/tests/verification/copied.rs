@@ -8,7 +8,7 @@ use byzantine_proof::{
 fn paused_for(version: &str) -> Configuration {
     let membership = Membership::parse(include_str!("../../vectors/membership.txt")).unwrap();
     let http = HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1000,
         key_retention_ms: 60_000,
         drop_request_headers: vec!["x-trace".to_owned()],
@@ -34,7 +34,7 @@ fn random_settings(random: &mut fastrand::Rng) -> HttpSettings {
         drop_request_headers: some(&["http", "member", "x-a|b"]),
         drop_response_headers: some(&["date", "replica"]),
         hosts: some(&["https://shop.example", "[::1]:80", "a>b", "a=b"]),
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: random.u64(1..=1 << 30),
         key_retention_ms: random.u64(60_000..1 << 30),
         client_signatures: random.bool(),

@@ -8,10 +8,10 @@ use byzantine_proof::{
 use serde_json::{Value, json};
 
 use crate::catalogue::received;
-use crate::history::{History, http, members, resized};
+use crate::history::{History, members, resized};
 use crate::service::transfer;
 use crate::vector::{Vector, directory};
-use crate::vectors::rewrite_if_asked;
+use crate::vectors::{published_http, rewrite_if_asked};
 
 /// A description, a proof of the end of epoch 1, and a part of the error; empty if it is valid.
 type Case = (&'static str, String, &'static str);
@@ -27,7 +27,10 @@ const CHANGES: [(u8, u8, &[usize]); 5] = [
 
 /// The service in each of its six epochs, with a response of that epoch.
 fn lifetime() -> Vec<(History, Vector)> {
-    let (mut history, mut epochs) = (History::new(members(0, 4, 1, 3)), Vec::new());
+    let (mut history, mut epochs) = (
+        History::with(members(0, 4, 1, 3), published_http()),
+        Vec::new(),
+    );
     for change in CHANGES.into_iter().map(Some).chain([None]) {
         let about = format!("A response of epoch {}", epochs.len());
         let proof = history.answer(&transfer());
@@ -147,7 +150,7 @@ fn ordered(history: &History) -> Vec<Case> {
 fn misplaced(history: &History, ends: &[String]) -> Vec<Case> {
     let settings = HttpSettings {
         max_body_bytes: 9,
-        ..http()
+        ..published_http()
     };
     let within = history.clone().change(Change::Http(settings)).to_text();
     let response = history.clone().answer(&transfer()).to_text();
@@ -325,7 +328,7 @@ fn mutated_texts_have_one_form_and_lead_nowhere_else() {
         }
     }
     assert!((100..1000).contains(&parsed), "{parsed}");
-    let mut history = History::new(members(0, 4, 1, 3));
+    let mut history = History::with(members(0, 4, 1, 3), published_http());
     let (first, genuine) = (policy(&history), history.resize(4, 1, &[]).to_text());
     for _ in 0..1000 {
         let text = mutated(&mut random, &genuine);

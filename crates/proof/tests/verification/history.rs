@@ -10,7 +10,7 @@ use crate::service::{Exchange, Log, TIME_MS, membership, secret_in};
 
 pub(crate) fn http() -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1 << 20,
         key_retention_ms: 86_400_000,
         drop_request_headers: Vec::new(),
@@ -54,9 +54,13 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn new(first: Membership) -> Self {
+        Self::with(first, http())
+    }
+
+    pub(crate) fn with(first: Membership, http: HttpSettings) -> Self {
         Self {
             log: Log::new(first.clone(), 5),
-            configuration: Configuration::initial(first, http()),
+            configuration: Configuration::initial(first, http),
             ends: Vec::new(),
         }
     }

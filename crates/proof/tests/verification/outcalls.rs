@@ -1,5 +1,6 @@
 //! Outcalls: which requests may make them, and their lines in a configuration.
 
+use byzantine_behavior::LATEST;
 use byzantine_proof::{
     Change, Configuration, HttpSettings, MAX_CALLING_PATHS, MAX_UPSTREAMS, Outcalls, OutcallsError,
     SecretKey, SuccessionError,
@@ -18,7 +19,7 @@ fn change(outcalls: Outcalls) -> Change {
     Change::Outcalls(Some(outcalls.into()))
 }
 
-fn initial(behavior: u32) -> Configuration {
+fn of_version(behavior: u32) -> Configuration {
     Configuration::initial(members(0, 4, 1, 3), HttpSettings { behavior, ..http() })
 }
 
@@ -65,16 +66,17 @@ fn invalid_lists_are_refused() {
     ));
 }
 
+/// Before adoption: outcalls are refused.
 #[test]
 fn a_successor_adds_and_removes_the_lines() {
-    let on = initial(8).successor(change(shop())).unwrap();
+    let on = of_version(LATEST).successor(change(shop())).unwrap();
     let lines = format!(
         "\nrelay {}\ncalling /api/topups\ncalling /webhooks/payments\nupstream mail\n\
          upstream payments\nmember 0 ",
         shop().relay().to_base64()
     );
     assert!(on.to_text().contains(&lines), "{}", on.to_text());
-    assert_eq!(initial(8).change_to(&on), Ok(change(shop())));
+    assert_eq!(of_version(LATEST).change_to(&on), Ok(change(shop())));
     assert_eq!(
         on.successor(change(shop())),
         Err(SuccessionError::Unchanged)
@@ -84,7 +86,7 @@ fn a_successor_adds_and_removes_the_lines() {
         None
     );
     let refused = SuccessionError::OutcallsUnsupported { needed: 8 };
-    assert_eq!(initial(7).successor(change(shop())), Err(refused));
+    assert_eq!(of_version(7).successor(change(shop())), Err(refused));
 }
 
 #[test]
@@ -94,12 +96,15 @@ fn the_longest_lists_fit_into_a_configuration() {
         .collect();
     let names = (0..MAX_UPSTREAMS).map(|it| format!("a{it:062}")).collect();
     let longest = Outcalls::new(*shop().relay(), paths, names).unwrap();
-    assert!(initial(8).successor(change(longest)).is_ok());
+    assert!(of_version(LATEST).successor(change(longest)).is_ok());
 }
 
 #[test]
 fn only_the_exact_text_is_read() {
-    let text = initial(8).successor(change(shop())).unwrap().to_text();
+    let text = of_version(LATEST)
+        .successor(change(shop()))
+        .unwrap()
+        .to_text();
     let first = text
         .lines()
         .position(|it| it.starts_with("relay "))

@@ -8,9 +8,10 @@ use byzantine_proof::{
 use serde_json::{Value, json};
 
 use crate::catalogue::received;
-use crate::history::{History, http, members};
+use crate::history::{History, members};
 use crate::service::transfer;
 use crate::vector::Vector;
+use crate::vectors::published_http;
 
 /// The successor of a history's configuration that continues its log, with new keys.
 fn successor(history: &History, carried: usize) -> Configuration {
@@ -48,7 +49,7 @@ pub(crate) fn recover(history: &mut History) -> Reconfiguration {
 }
 
 fn first() -> History {
-    History::new(members(0, 4, 1, 3))
+    History::with(members(0, 4, 1, 3), published_http())
 }
 
 fn policy(epoch: u64) -> String {
@@ -310,7 +311,7 @@ pub(crate) fn files() -> Vec<(&'static str, String)> {
 }
 
 fn chain(accepted: &Reconfiguration) -> Chain {
-    Chain::new(members(0, 4, 1, 3), http()).accepting([digest(accepted)])
+    Chain::new(members(0, 4, 1, 3), published_http()).accepting([digest(accepted)])
 }
 
 #[test]
@@ -318,7 +319,7 @@ fn a_replica_follows_only_a_record_that_is_accepted_and_certified() {
     let mut history = first();
     let certificate = history.order("any batch\n");
     let record = recover_at(&mut history.clone(), &certificate);
-    let refusal = Chain::new(members(0, 4, 1, 3), http()).extend(record.clone());
+    let refusal = Chain::new(members(0, 4, 1, 3), published_http()).extend(record.clone());
     assert_eq!(refusal, Err(ChainError::Unaccepted(digest(&record))));
 
     let mut few = TlogProof::parse(&record.to_text()).unwrap();

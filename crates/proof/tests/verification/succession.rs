@@ -123,6 +123,7 @@ fn a_proof_must_have_room_for_the_quorum() {
     assert_eq!(grown, Err(Error::TooLarge { needed: 16 }));
 }
 
+/// Adoption: the version never falls.
 #[test]
 fn addresses_and_settings_change_within_an_epoch() {
     let current = initial(4, 1);
@@ -183,7 +184,7 @@ fn a_successor_names_its_predecessor_and_changes_one_thing() {
     for (old, new, expected) in [
         ("number 1", "number 2", stale.clone()),
         (previous.as_str(), other.as_str(), stale.clone()),
-        ("initial-http behavior=2", "initial-http behavior=1", stale),
+        ("wallet.bank\nmember", "other.bank\nmember", stale),
         ("app initial", "app v2", Error::Mixed),
         ("max-body=1048576", "max-body=9", Error::Mixed),
         ("switch -", "switch v2 replay 1000", Error::Mixed),

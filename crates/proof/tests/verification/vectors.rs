@@ -86,6 +86,13 @@ fn contents() -> Vec<(String, String)> {
     vectors.chain(texts).collect()
 }
 
+/// Old data: the vectors are saved proofs, which other verifiers have copied.
+pub(crate) fn published_http() -> byzantine_proof::HttpSettings {
+    let mut http = crate::history::http();
+    http.behavior = 2;
+    http
+}
+
 /// Writes the files, and the example that shows them, if that was asked for; before any is read.
 pub(crate) fn rewrite_if_asked() {
     static DONE: Once = Once::new();

@@ -29,7 +29,7 @@ fn membership(f: u8) -> Membership {
 /// Settings that differ for each `number`, with a retention in minutes.
 fn http(number: u64, retention: u64) -> HttpSettings {
     HttpSettings {
-        behavior: 2,
+        behavior: HttpSettings::LATEST_BEHAVIOR,
         max_body_bytes: 1 + number,
         key_retention_ms: retention * MINUTE,
         drop_request_headers: Vec::new(),

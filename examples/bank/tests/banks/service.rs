@@ -37,7 +37,7 @@ impl Service {
         let name = ServiceName::new("bank", name, "example").unwrap();
         let membership = membership(name, seed, 0, faults);
         let http = HttpSettings {
-            behavior: 2,
+            behavior: HttpSettings::LATEST_BEHAVIOR,
             max_body_bytes: 1 << 23,
             key_retention_ms: 3_600_000,
             drop_request_headers: Vec::new(),

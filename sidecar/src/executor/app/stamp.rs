@@ -186,7 +186,7 @@ mod tests {
             (sent.method().as_str(), sent.uri().to_string().as_str()),
             ("POST", "/a?b")
         );
-        assert!(headers["host"] == "wallet.bank" && headers["x-a"] == "1");
+        assert!(headers["host"] == "localhost" && headers["x-a"] == "1");
         assert_eq!(headers["idempotency-key"], "\"a\\\"b\"");
         assert!(headers["byzantine-time"] == "1234" && headers["byzantine-ordinal"] == "9");
         let public = stamp.public_seed;

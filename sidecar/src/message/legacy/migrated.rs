@@ -90,9 +90,10 @@ mod tests {
     use crate::message::request::RequestRules;
     use crate::message::response::Responder;
 
+    /// Old data: a migrated service has version 1.
     #[test]
     fn a_newly_ordered_request_with_a_chosen_seed_is_neither_executed_nor_replayed() {
-        let rules = RequestRules::new(FieldNames::default(), 1000);
+        let rules = RequestRules::new(FieldNames::default(), 1000).of_version(crate::Behavior::V1);
         let responder = Responder::new(ServiceName::parse("a.b.c").unwrap(), rules, []);
         let place = Place {
             sequence: Sequence(1),

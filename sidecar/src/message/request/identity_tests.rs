@@ -30,10 +30,6 @@ fn rules() -> RequestRules {
     RequestRules::new(FieldNames::new(["x-debug"]).unwrap(), 100)
 }
 
-fn hosts() -> Hosts {
-    Hosts::local(&[]).unwrap()
-}
-
 fn some<T: Copy>(random: &mut Rng, parts: &[T], most: usize) -> Vec<T> {
     let count = random.usize(..=most);
     let pick = |_| parts[random.usize(..parts.len())];
@@ -74,11 +70,12 @@ fn twins(rules: &RequestRules) -> Vec<[Request; 2]> {
     twins
 }
 
+/// Old data: logs of version 3 can hold such twins.
 #[test]
 fn equal_digests_mean_equal_identities_from_version_4() {
-    assert_eq!(twins(&rules().version_4(hosts())).first(), None);
+    assert_eq!(twins(&rules()).first(), None);
 
-    let earlier = twins(&rules().version_3(hosts()));
+    let earlier = twins(&rules().of_version(Behavior::V3));
     assert!(!earlier.is_empty());
     for pair in earlier {
         assert!(
@@ -97,11 +94,12 @@ fn a_gateway_removes_an_empty_query_from_version_4() {
         ("/a?b?", "/a?b?"),
     ] {
         let (head, ()) = http::Request::get(sent).body(()).unwrap().into_parts();
-        let request = rules().version_4(hosts()).canonicalise(&head, Bytes::new());
+        let request = rules().canonicalise(&head, Bytes::new());
         assert_eq!(request.unwrap().target, ordered);
     }
 }
 
+/// Old data: logs of version 3 can hold such fields.
 #[test]
 fn replicas_refuse_lookalikes_of_removed_fields_from_version_4() {
     let removed = [
@@ -118,8 +116,11 @@ fn replicas_refuse_lookalikes_of_removed_fields_from_version_4() {
             body: Body::of(Bytes::new()),
             key: "k".to_owned(),
         };
-        assert!(rules().version_3(hosts()).check(&request).is_ok(), "{name}");
-        let checked = rules().version_4(hosts()).check(&request);
+        assert!(
+            rules().of_version(Behavior::V3).check(&request).is_ok(),
+            "{name}"
+        );
+        let checked = rules().check(&request);
         assert_eq!(checked.is_err(), removed.contains(&name), "{name}");
     }
 }

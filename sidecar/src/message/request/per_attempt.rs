@@ -135,7 +135,7 @@ mod tests {
     use byzantine_consensus::Request;
     use byzantine_proof::FieldNames;
 
-    use super::super::{Context, Hosts, RequestRules};
+    use super::super::{Context, RequestRules};
     use super::*;
 
     /// What version 3 adds, in the order of the stored bits.
@@ -144,10 +144,10 @@ mod tests {
         x-envoy-upstream-rq-per-try-timeout-ms x-envoy-upstream-rq-timeout-ms \
         x-envoy-upstream-stream-duration-ms x-request-deadline x-request-timeout x-server-timeout";
 
-    fn versions_2_and_3() -> [RequestRules; 2] {
+    /// Old data: requests that version 2 ordered keep their identities.
+    fn version_2_and_current() -> [RequestRules; 2] {
         let rules = || RequestRules::new(FieldNames::default(), 100);
-        let hosts = || Hosts::local(&[]).unwrap();
-        [rules().version_2(hosts()), rules().version_3(hosts())]
+        [rules().of_version(Behavior::V2), rules()]
     }
 
     fn attempt(rules: &RequestRules, name: &str, value: &str) -> Request {
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_retry_may_change_a_deadline_only_from_version_3() {
-        let [old, new] = versions_2_and_3();
+        let [old, new] = version_2_and_current();
         for (name, bit) in ADDED.split(' ').zip(40..) {
             let [first, retry] = ["1", "2"].map(|value| attempt(&new, name, value));
             assert_eq!(first.identity(), retry.identity(), "{name}");
@@ -181,12 +181,13 @@ mod tests {
 
     #[test]
     fn every_proof_lists_the_counters_that_only_a_retry_has() {
-        let [old, new] = versions_2_and_3().map(|it| dropped(&it, &attempt(&it, "x-a", "1")));
+        let [old, new] = version_2_and_current().map(|it| dropped(&it, &attempt(&it, "x-a", "1")));
         assert_eq!(old, ["retry-attempt", "x-retry-count", NAMES[2]]);
         assert_eq!(new[0], "grpc-previous-rpc-attempts");
         assert_eq!(new[1..], old);
     }
 
+    /// Old data: what version 2 certified.
     #[test]
     fn version_2_certifies_no_later_name_whatever_a_gateway_orders() {
         let listed: Vec<_> = PerAttempt(u64::MAX).listed(Behavior::V2).collect();

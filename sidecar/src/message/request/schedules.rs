@@ -71,11 +71,15 @@ mod tests {
         assert_eq!(detail("/other", "byzantine.schedule"), field);
     }
 
+    /// Old data: a log of version 3 can have that field.
     #[test]
-    fn a_service_without_schedules_refuses_neither() {
+    fn a_service_without_schedules_refuses_the_field_only_as_a_lookalike() {
         let mut request = sent(&unscheduled(), "/jobs/a", "x").unwrap();
-        request.headers[0].0 = "byzantine.schedule".to_owned();
         assert!(unscheduled().check(&request).is_ok());
+        request.headers[0].0 = "byzantine.schedule".to_owned();
+        assert!(unscheduled().check(&request).is_err());
+        let earlier = unscheduled().of_version(crate::config::Behavior::V3);
+        assert!(earlier.check(&request).is_ok());
     }
 
     #[test]

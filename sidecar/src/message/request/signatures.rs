@@ -112,7 +112,7 @@ mod tests {
     use byzantine_consensus::Body;
     use byzantine_proof::SecretKey;
 
-    use super::super::{Hosts, RequestRules};
+    use super::super::RequestRules;
     use super::*;
 
     const KEY: &str = "until-1800000000000-a";
@@ -127,7 +127,6 @@ mod tests {
 
     fn rules(enabled: bool) -> RequestRules {
         let rules = RequestRules::new(FieldNames::new(["x-dropped"]).unwrap(), 100);
-        let rules = rules.version_2(Hosts::local(&[]).unwrap());
         rules.signing(ClientSignatures::new(enabled, [&origin()]))
     }
 
@@ -175,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_signed_deadline_is_verified_and_hidden_and_an_unsigned_one_may_change() {
-        let rules = rules(true).version_3(Hosts::local(&[]).unwrap());
+        let rules = rules(true);
         let own = signed(&["grpc-timeout"], &origin());
         let ordered = sent(&rules, &own, &["x-request-timeout"]).unwrap();
         assert_eq!(ordered.identity(), own.identity());

@@ -37,7 +37,7 @@ mod tests {
 
     use super::super::{AppBody, AppResponse, Place, Responder};
     use super::*;
-    use crate::message::request::Hosts;
+    use crate::config::Behavior;
 
     /// The field block of a response with an `ETag` of this length.
     fn block(rules: &RequestRules, method: &str, length: usize) -> String {
@@ -63,19 +63,26 @@ mod tests {
         String::from_utf8(responder.answer(place, &request, response).fields.into()).unwrap()
     }
 
+    /// Old data: the blocks that versions 1 and 2 certified.
     #[test]
-    fn a_block_that_fits_in_version_1_fits_in_version_2() {
-        let old = RequestRules::new(FieldNames::new(["x-dropped"]).unwrap(), 1000);
-        let new = old.clone().version_2(Hosts::local(&[]).unwrap());
+    fn a_block_that_fits_in_version_1_fits_in_later_ones() {
+        let rules = RequestRules::new(FieldNames::new(["x-dropped"]).unwrap(), 1000);
+        let old = rules.clone().of_version(Behavior::V1);
+        check_blocks(&old, &rules.clone().of_version(Behavior::V2), 52);
+        check_blocks(&old, &rules, 79);
+    }
+
+    /// `counters` is the length of the names of retry counters that each block of `new` lists.
+    fn check_blocks(old: &RequestRules, new: &RequestRules, counters: usize) {
         for (method, length_line) in [("GET", 0), ("HEAD", "content-length: 0\n".len())] {
-            let longest = 4097 - block(&old, method, 1).len();
-            for length in longest - 80..=longest + 1 {
-                let (block, room) = (block(&new, method, length), longest.checked_sub(length));
+            let longest = 4097 - block(old, method, 1).len();
+            for length in longest - 110..=longest + 1 {
+                let (block, room) = (block(new, method, length), longest.checked_sub(length));
                 assert_eq!(block.len() <= 4096, room.is_some(), "{method} {length}");
                 assert!(block.contains(" x-dropped") && block.contains(" x-scheme"));
                 assert_eq!(
                     block.contains(" x-retry-count"),
-                    room.is_none_or(|room| room >= 52 + length_line)
+                    room.is_none_or(|room| room >= counters + length_line)
                 );
                 assert_eq!(
                     block.contains("content-length"),

@@ -1,5 +1,7 @@
 //! Pins what behavior version 2 adds to the ordered and certified bytes. Once a release has
 //! written them, a change needs a new version.
+//!
+//! Old data: replays and audits compare with these bytes.
 
 use std::path::Path;
 
@@ -10,7 +12,8 @@ use byzantine_consensus::{
 use byzantine_proof::{FieldNames, ServiceName};
 
 use super::{AppBody, AppResponse, Place, Responder};
-use crate::message::request::{Hosts, RequestRules};
+use crate::config::Behavior;
+use crate::message::request::RequestRules;
 
 const PLACE: Place = Place {
     sequence: Sequence(7),
@@ -20,7 +23,7 @@ const PLACE: Place = Place {
 };
 
 fn rules() -> RequestRules {
-    RequestRules::new(FieldNames::default(), 1000).version_2(Hosts::local(&[]).unwrap())
+    RequestRules::new(FieldNames::default(), 1000).of_version(Behavior::V2)
 }
 
 fn request() -> Request {

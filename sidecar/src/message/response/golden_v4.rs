@@ -1,10 +1,12 @@
 //! Pins what behavior version 4 changes in the certified bytes. A change needs a new version.
+//!
+//! Old data: replays and audits compare with these bytes.
 
 use byzantine_consensus::UnixMillis;
 use byzantine_proof::FieldNames;
 
 use super::*;
-use crate::message::request::Hosts;
+use crate::config::Behavior;
 
 const PLACE: Place = Place {
     sequence: Sequence(7),
@@ -15,10 +17,10 @@ const PLACE: Place = Place {
 
 /// The responders of behavior versions 3 and 4.
 fn responders() -> [Responder; 2] {
-    [RequestRules::version_3, RequestRules::version_4].map(|version| {
+    [Behavior::V3, Behavior::V4].map(|version| {
         let rules = RequestRules::new(FieldNames::default(), 1000);
         let service = ServiceName::parse("shop.default.cluster.local").unwrap();
-        Responder::new(service, version(rules, Hosts::local(&[]).unwrap()), [])
+        Responder::new(service, rules.of_version(version), [])
     })
 }
 

@@ -1,11 +1,12 @@
 //! Pins which contents behavior version 8 rewrites, and which of their fields it certifies.
+//!
+//! Old data: replays and audits compare with these bytes.
 
 use byzantine_consensus::UnixMillis;
 use byzantine_proof::FieldNames;
 
 use super::*;
 use crate::config::Behavior;
-use crate::message::request::Hosts;
 
 const SENT: &str = "0008NAK\n0009\u{2}abcd0009\u{1}PACK0006\u{1}x0000";
 const CUT: &str = "0008NAK\n000a\u{1}PACKx0000";
@@ -25,7 +26,7 @@ const DIGESTS: [&str; 6] = [
 /// The content that is certified for the packets of a fetch, the number of its digests, and its `ETag`.
 fn certified(behavior: Behavior, method: &str, media_type: &str, sent: &str) -> [String; 3] {
     let rules = RequestRules::new(FieldNames::default(), 1000);
-    let rules = rules.version(behavior, Hosts::local(&[]).unwrap());
+    let rules = rules.of_version(behavior);
     let responder = Responder::new(ServiceName::parse("a.b.c").unwrap(), rules, []);
     let request = Request {
         method: method.to_owned(),

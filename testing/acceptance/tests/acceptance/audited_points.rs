@@ -52,6 +52,7 @@ async fn restart(service: &mut Service, key: &str) -> (Option<u64>, usize) {
     (directory.snapshot_ordinal, starts)
 }
 
+/// Adoption: an audit replays the log on both sides of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_takes_a_point_once_version_5_is_adopted_and_an_audit_repeats_it() {
     let manifest = tempfile::NamedTempFile::with_suffix(".json").unwrap();

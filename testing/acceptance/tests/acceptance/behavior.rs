@@ -63,22 +63,28 @@ async fn a_new_service_gives_a_retry_with_another_deadline_its_first_response() 
     service.stop().await;
 }
 
+/// Adoption: several versions at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_of_version_3_adopts_version_5_in_one_step() {
     adopts(3, 5, "byzantine-data/10 behavior=3\n").await;
 }
 
+/// Adoption: a version that changes no HTTP rule.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_of_version_6_adopts_version_7() {
     adopts(6, 7, "byzantine-data/12 behavior=6\n").await;
 }
 
+/// Adoption: the current version.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_version_7_adopts_version_8() {
-    adopts(7, 8, "byzantine-data/13 behavior=7\n").await;
+async fn a_service_of_version_7_adopts_the_current_one() {
+    let latest = byzantine_behavior::Version::of(Behavior::LATEST.number());
+    let format = format!("byzantine-data/{} behavior=7\n", latest.data_format);
+    adopts(7, latest.number, &format).await;
 }
 
 /// The data format rises, and still names the version that decides the app's time and randomness.
+/// Adoption: a retry and a replay find the earlier responses.
 async fn adopts(created: u32, adopted: u32, raised_format: &str) {
     let (launch, _manifest) = of_version(journal(), created);
     let mut service = launch.start().await;
@@ -100,6 +106,7 @@ async fn adopts(created: u32, adopted: u32, raised_format: &str) {
     service.stop().await;
 }
 
+/// Adoption: a replay follows the rules of each version.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_keeps_version_2_until_it_adopts_version_3_and_replays_both() {
     let (launch, _manifest) = of_version(journal(), 2);

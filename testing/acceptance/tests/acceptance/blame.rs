@@ -76,8 +76,9 @@ async fn a_liar_is_named_beside_a_page_that_differs() {
     service.stop().await;
 }
 
+/// Adoption: the advised command works.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_version_7_is_advised_a_command_that_adopts_version_8() {
+async fn a_service_of_version_7_is_advised_a_command_that_adopts_the_current_one() {
     let (launch, _manifest) = of_version(app(), 7);
     let mut service = launch.start().await;
     let text = status_with(&service, ": serving\n").await;

@@ -167,6 +167,7 @@ async fn an_app_at_another_loopback_address_is_named() {
 }
 
 /// A service of the last behavior version that reuses connections.
+/// Before adoption: connections are reused.
 fn reusing(variables: &[&str]) -> (Launch, tempfile::TempDir) {
     let app = repository().join("testing/acceptance/apps/careless.py");
     let app = app.display().to_string();

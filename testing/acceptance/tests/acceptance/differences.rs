@@ -159,8 +159,9 @@ async fn a_write_that_fails_once_on_two_memory_apps_heals() {
     heals_after_a_write_fails_on_two(Notes::start(memory()).await).await;
 }
 
+/// Adoption: pages that differ, on both sides of it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_version_7_adopts_version_8_and_then_keeps_serving() {
+async fn a_service_of_version_7_adopts_the_current_one_and_then_keeps_serving() {
     let mut spec = directory();
     spec["http"] = json!({"behavior": 7});
     let mut notes = Notes::start(spec).await;
@@ -170,12 +171,13 @@ async fn a_service_of_version_7_adopts_version_8_and_then_keeps_serving() {
     assert_eq!(notes.show("POST", "abcd").await, None);
     notes.are_whole().await;
 
-    apply(&notes.service, &["--behavior", "8"]).await;
+    let latest = byzantine_sidecar::Behavior::LATEST.number();
+    apply(&notes.service, &["--behavior", &latest.to_string()]).await;
     all_in(&mut notes.service, 1, 0).await;
     survives(&notes, "POST", &SPLITS).await;
     // The stop takes a snapshot, so no start replays a write on which it was outvoted.
     notes.service.stop().await;
     notes.service.start().await;
-    assert_eq!(notes.status(0).await["behavior"], 8);
+    assert_eq!(notes.status(0).await["behavior"], latest);
     survives(&notes, "POST", &SPLITS[..2]).await;
 }

@@ -21,6 +21,7 @@ fn launch(faults: &Path, options: &[&str]) -> Launch {
 }
 
 /// A service of behavior version 2.
+/// Old data: a service that was created with version 2 uses the files of an unclean stop.
 fn existing(faults: &Path, options: &[&str]) -> Launch {
     let state = json!({"type": "Directory", "path": "/data", "restartEvery": 10});
     let manifest = json!({

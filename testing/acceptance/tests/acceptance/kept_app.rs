@@ -59,6 +59,7 @@ fn launch(interpreter: &str, source: &str, directory: &Path) -> Launch {
     Launch::command(&[interpreter, &script.to_string_lossy()])
 }
 
+/// Before adoption: connections are reused.
 async fn sees(launch: Launch, version: u32, connection: &str) {
     let (launch, _manifest) = crate::behavior::of_version(launch, version);
     let mut service = launch.with_options(&["--no-project"]).start().await;
@@ -76,7 +77,12 @@ async fn only_a_known_library_keeps_its_connection_after_a_body() {
     let directory = directory.path();
     sees(launch("node", NODE, directory), 3, "kept").await;
     sees(launch("python3", PYTHON, directory), 3, "close").await;
-    sees(launch("python3", PYTHON, directory), 4, "close").await;
+    sees(
+        launch("python3", PYTHON, directory),
+        byzantine_behavior::LATEST,
+        "close",
+    )
+    .await;
     std::fs::write(directory.join("main.go"), GO).unwrap();
     let mut go = Command::new("go");
     go.args(["build", "main.go"]).env("CGO_ENABLED", "0");

@@ -20,6 +20,7 @@ const NODE_APP: &str = "
 
 const HIT: &[u8] = b"POST /hit HTTP/1.1\r\nhost: x\r\ncontent-length: 1\r\n\r\nx";
 
+/// Before adoption: connections are reused.
 async fn skips_up_to(limit: usize, command: &[&str]) {
     let launch = Launch::command(command).with_options(&["--no-project"]);
     let (launch, _manifest) = crate::behavior::of_version(launch, 3);

@@ -19,6 +19,7 @@ const INTERVAL: u64 = 128;
 /// Longer than bodies are kept, in seconds.
 const EXPIRY: i64 = 61;
 
+/// Old data: a snapshot of version 4 lacks the state of the app's generators.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_earlier_service_replays_its_whole_log_if_the_replay_from_a_snapshot_differs() {
     let mut draws = Draws::start(&json!({"behavior": 4})).await;

@@ -45,6 +45,7 @@ async fn fastapi_loses_no_write_even_if_a_background_task_raises() {
     }
 }
 
+/// Before adoption: connections are reused.
 #[tokio::test(flavor = "multi_thread")]
 async fn fastapi_loses_no_write_on_reused_connections() {
     if let Some(launch) = fastapi() {
@@ -79,6 +80,7 @@ async fn http_server_loses_no_write() {
     loses_no_write(http_server(), &UNANSWERED).await;
 }
 
+/// Before adoption: connections are reused.
 #[tokio::test(flavor = "multi_thread")]
 async fn http_server_loses_no_write_on_reused_connections() {
     let (launch, _manifest) = of_version(http_server(), REUSING);

@@ -84,7 +84,13 @@ fn computed(secret: &Secret, public: &[u8; 32]) -> String {
     let directory = TempDir::new().unwrap();
     let path = |name: &str| directory.path().join(name);
     let (page, library) = (path("page"), path("library.so"));
-    let mut inputs = Page::open(&page, &Start::Fresh, Duration::from_secs(30)).unwrap();
+    let mut inputs = Page::open_with(
+        &page,
+        &Start::Fresh,
+        Duration::from_secs(30),
+        byzantine_determinism::Behavior::LATEST,
+    )
+    .unwrap();
     byzantine_determinism::install(&library).unwrap();
     inputs.begin(1, &secret.key(public)).unwrap();
     hex::encode(public) + &hex::encode(secret.seed(public)) + &drawn(&library, &page)

@@ -231,6 +231,7 @@ async fn outvote(service: &Service) -> Acknowledged {
     tokio::join!(client.call(&call, 0), resume).0
 }
 
+/// Before adoption: an outvoted app stops voting.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_an_app_of_version_7()
 {

@@ -11,7 +11,7 @@ use byzantine_harness::{Launch, Service};
 use crate::behavior::of_version;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retry_gets_its_first_response_under_version_4() {
+async fn a_retry_gets_its_first_response() {
     let mut service = journal().start().await;
     let expired = retries_get_the_first_response(&mut service).await;
     assert_eq!(outcome(&service, "/echo", &expired), (410, false));
@@ -20,6 +20,7 @@ async fn a_retry_gets_its_first_response_under_version_4() {
     service.stop().await;
 }
 
+/// Adoption: a replay follows the rules of each version.
 #[tokio::test(flavor = "multi_thread")]
 async fn gateways_protect_version_3_which_then_adopts_version_4_and_replays_both() {
     let (launch, _manifest) = of_version(journal(), 3);

@@ -239,6 +239,7 @@ fn manifest_of_version(behavior: u32) -> tempfile::NamedTempFile {
     manifest
 }
 
+/// Before adoption: two of four apps can acknowledge a write.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of_them() {
     let manifest = manifest_of_version(7);
@@ -262,6 +263,7 @@ async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of
     notes.has(count.unwrap()).await;
 }
 
+/// Adoption: the advised command works.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots() {
     let manifest = manifest_of_version(4);

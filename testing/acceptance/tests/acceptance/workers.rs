@@ -16,6 +16,7 @@ const ADVISED: &str = "run one worker";
 /// The last behavior version whose library reports no likely causes.
 const WITHOUT_CAUSES: u32 = 5;
 
+/// Old data: an earlier service keeps its library, which reports no causes.
 #[tokio::test(flavor = "multi_thread")]
 async fn forked_workers_are_named_also_in_an_earlier_service() {
     let launch = launch(&["python3", "-S", &app(), "3"]);

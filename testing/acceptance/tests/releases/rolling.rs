@@ -1,5 +1,7 @@
 //! A service of the release gets today's sidecar, one replica at a time, under verified load, and
 //! is then reconfigured.
+//!
+//! Adoption: a service of a release is upgraded, and then adopts.
 
 use std::path::Path;
 use std::process::Command;

@@ -2,20 +2,25 @@
 
 use byzantine_consensus::Request;
 use byzantine_proof::FieldNames;
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::message::request::{Hosts, RequestRules};
 
+/// Old data: a replay judges a request under the version that ordered it.
 pub(super) fn check(bytes: &[u8]) {
     let Some(request) = Request::decode(bytes) else {
         return;
     };
     assert_eq!(&request.encode()[..], bytes);
     let rules = RequestRules::new(FieldNames::default(), 1 << 20);
-    // Canonical or not: either way without a panic, and the same twice.
-    assert_eq!(rules.check(&request).is_ok(), rules.check(&request).is_ok());
+    // Canonical or not, in each version that a log can have: without a panic, and the same twice.
+    for behavior in (1..).map_while(Behavior::from_number) {
+        let rules = rules.clone().of_version(behavior);
+        assert_eq!(rules.check(&request).is_ok(), rules.check(&request).is_ok());
+    }
 
     // Whatever the context claims, the app sees a listed host, and the identity stays the same.
     let listed = ["https://shop.example".to_owned()];
-    let rules = rules.version_2(Hosts::local(&listed).expect("it is a host"));
+    let rules = rules.hosting(Hosts::local(&listed).expect("it is a host"));
     let bare = request.clone().with_context(Vec::new());
     assert_eq!(rules.check(&request).is_ok(), rules.check(&bare).is_ok());
     assert_eq!(request.identity(), bare.identity());

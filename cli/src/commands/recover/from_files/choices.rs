@@ -293,6 +293,7 @@ mod tests {
                 quorum: letters.len() - letters.len() / 4,
                 ready: letter != '!',
                 directory: serde_json::from_value(directory).unwrap(),
+                behavior: byzantine_behavior::LATEST,
                 ..Status::default()
             })
         };

@@ -39,10 +39,11 @@ fn compare_after_login(program: &Path, behavior: Behavior) -> String {
 }
 
 fn check_comparisons(program: &Path) {
-    let compared = compare_after_login(program, Behavior::V6);
+    let compared = compare_after_login(program, Behavior::LATEST);
     assert_eq!(compared, "true 1m40.001s -40.001s 1m40.001s");
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn a_login_expires_by_the_agreed_clock_from_behavior_6_on() {
@@ -57,7 +58,7 @@ fn a_login_expires_by_the_agreed_clock_from_behavior_6_on() {
 
 /// The agreed time is years ago, as in a replay.
 fn check_timeouts(program: &Path) {
-    let (mut replica, mut app) = start(program, Behavior::V6);
+    let (mut replica, mut app) = start(program, Behavior::LATEST);
     let began = Instant::now();
     let error = replica.request(&mut app, "expire");
     assert_eq!(error, "context deadline exceeded");
@@ -72,14 +73,14 @@ fn check_timeouts(program: &Path) {
 fn timers_deadlines_and_contexts_expire_while_the_clock_stands() {
     for program in APPS.iter() {
         check_timeouts(program);
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         assert_eq!(replica.request(&mut app, "stress"), "done");
     }
 }
 
 /// The server computes its read deadline before the head, at which the clock jumps past it.
 fn check_server(program: &Path) {
-    let (mut replica, mut app) = start(program, Behavior::V6);
+    let (mut replica, mut app) = start(program, Behavior::LATEST);
     let mut client = TcpStream::connect(app.ask("serve")).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     assert_eq!(app.line(), "reading");
@@ -112,9 +113,10 @@ fn draws_as_the_reader(program: &Path, behavior: Behavior) -> bool {
 }
 
 fn check_handler(program: &Path) {
-    assert!(draws_as_the_reader(program, Behavior::V6));
+    assert!(draws_as_the_reader(program, Behavior::LATEST));
 }
 
+/// Old data: a replay needs what the earlier library did.
 #[test]
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_goroutine_that_parses_the_head_is_the_handler_from_behavior_6_on() {
@@ -138,7 +140,7 @@ fn check_loops(program: &Path) {
         ("with nothing", 50),
     ];
     in_parallel(&loops, |(how, passed)| {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         let said = replica.request(&mut app, &format!("poll {how}"));
         assert_eq!(numbers(&said), [*passed], "{how}");
         assert!(replica.page().drift().unwrap().is_some(), "{how}");
@@ -157,7 +159,7 @@ fn a_loop_that_waits_for_the_clock_ends_at_an_agreed_time() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_waits_of_a_rate_limiter_stop_growing() {
     for program in APPS.iter() {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         let waited = numbers(&replica.request(&mut app, "pace"));
         assert!((99..300).contains(&waited[0]), "{waited:?}");
         assert!(replica.page().drift().unwrap().is_some());
@@ -166,7 +168,7 @@ fn the_waits_of_a_rate_limiter_stop_growing() {
 
 fn check_callbacks(program: &Path) {
     in_parallel(&["new timers", "one timer"], |how| {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         let passed = replica.request(&mut app, &format!("rearm with {how}"));
         assert_eq!(passed, "2000 0", "{how}");
     });
@@ -182,7 +184,7 @@ fn a_callback_that_sets_its_timer_again_reaches_its_deadline() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn ticks_carry_the_time_of_their_receiver() {
     in_parallel(&APPS, |program| {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         assert_eq!(replica.request(&mut app, "poll the ticks"), "2000");
     });
 }
@@ -191,7 +193,7 @@ fn ticks_carry_the_time_of_their_receiver() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn a_background_loop_does_not_move_the_clock_of_the_handler() {
     in_parallel(&APPS, |program| {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         let passed = replica.request(&mut app, "poll in the background");
         assert_eq!(passed, "2000 0");
         assert_eq!(replica.page().drift().unwrap(), None);
@@ -202,8 +204,8 @@ fn a_background_loop_does_not_move_the_clock_of_the_handler() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn a_loop_that_computes_until_a_time_ends_and_is_named() {
     for program in APPS.iter() {
-        let mut replica = Replica::new(served(Behavior::V6));
-        replica.set_timeout(served(Behavior::V6), Duration::from_secs(4));
+        let mut replica = Replica::new(Behavior::LATEST);
+        replica.set_timeout(Behavior::LATEST, Duration::from_secs(4));
         let mut app = Process::start(&mut launched(&replica, program));
         let passed = numbers(&replica.request(&mut app, "poll with work"));
         assert!(passed[0] >= 1000, "{passed:?}");
@@ -216,7 +218,7 @@ fn a_loop_that_computes_until_a_time_ends_and_is_named() {
 #[ignore = "needs Go; `cargo xtask ci` runs it"]
 fn the_clock_of_background_work_runs_while_the_app_is_idle() {
     in_parallel(&APPS, |program| {
-        let (mut replica, mut app) = start(program, Behavior::V6);
+        let (mut replica, mut app) = start(program, Behavior::LATEST);
         assert_eq!(replica.request(&mut app, "watch"), "watching");
         replica.page().finish().unwrap();
         assert!(numbers(&app.line())[0] >= 2);

@@ -15,7 +15,7 @@ fn only_the_app_reaches_the_real_port_and_also_in_a_replay() {
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let [seen, real] = listeners.each_ref().map(|it| it.local_addr().unwrap());
         let [taken, sidecar] = listeners;
-        let (mut replica, mut policy) = (Replica::new(Behavior::V8), OutboundPolicy::default());
+        let (mut replica, mut policy) = (Replica::new(Behavior::LATEST), OutboundPolicy::default());
         policy.blocks_replays = true;
         let page = replica.path("page");
         let mut table = Outbound::open(&page, &policy).unwrap();
@@ -40,7 +40,7 @@ fn only_the_app_reaches_the_real_port_and_also_in_a_replay() {
 fn the_clock_stands_only_while_the_app_waits() {
     for program in APPS.iter() {
         in_parallel(&["retry with sleeps", "retry with a ticker"], |command| {
-            let mut replica = Replica::new(Behavior::V8);
+            let mut replica = Replica::new(Behavior::LATEST);
             let upstreams = UpstreamFile::create(&replica.path("page"), &[]).unwrap();
             let mut app = Process::start(&mut launched(&replica, program));
             upstreams.set_waiting(true);

@@ -148,7 +148,7 @@ impl Case {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
         }
-        let mut sender = handshake(connection.hand_over(), Behavior::V3).await?;
+        let mut sender = handshake(connection.hand_over(), Behavior::LATEST).await?;
         let (head, body) = sender.send_request(request).await?.into_parts();
         Ok(Ok((
             head.status,

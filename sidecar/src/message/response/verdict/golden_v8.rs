@@ -1,5 +1,7 @@
 //! Pins the certified 502s of behavior version 8. Once a release has written them, a change needs a
 //! new version.
+//!
+//! Old data: replays and audits compare with these bytes.
 
 use std::path::Path;
 
@@ -8,7 +10,7 @@ use byzantine_proof::{FieldNames, ServiceName};
 
 use super::*;
 use crate::config::Behavior;
-use crate::message::request::{Hosts, RequestRules};
+use crate::message::request::RequestRules;
 use crate::message::response::{AppBody, AppResponse};
 
 const PLACE: Place = Place {
@@ -22,7 +24,7 @@ const PLACE: Place = Place {
 /// A 502 among them stands for a dropped connection.
 fn verdict(answers: usize, lost: usize, shown: &[(u16, &'static str)], differs: bool) -> String {
     let rules = RequestRules::new(FieldNames::default(), 1000);
-    let rules = rules.version(Behavior::V8, Hosts::local(&[]).unwrap());
+    let rules = rules.of_version(Behavior::V8);
     let service = ServiceName::parse("shop.default.cluster.local").unwrap();
     let responder = Responder::new(service, rules, []);
     let request = Request {

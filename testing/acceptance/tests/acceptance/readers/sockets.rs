@@ -54,10 +54,11 @@ async fn a_reader_reaches_its_own_sockets_and_none_of_the_main_process() {
     service.stop().await;
 }
 
+/// Adoption: readers lose the socket of the main process.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_of_version_7_keeps_serving_with_a_warning_until_it_adopts_the_next() {
     let files = tempfile::tempdir().unwrap();
-    let version = |behavior: u32| {
+    let of_version = |behavior: u32| {
         let state = json!({"type": "Directory", "crashSafe": true});
         let app = json!({"image": "unused", "state": state, "readers": 2});
         manifest(
@@ -65,14 +66,18 @@ async fn a_service_of_version_7_keeps_serving_with_a_warning_until_it_adopts_the
             &json!({"app": app, "http": {"behavior": behavior}}),
         )
     };
-    let mut service = command(&["-f", &version(7)]).start().await;
+    let mut service = command(&["-f", &of_version(7)]).start().await;
     // Outside a pod, a reader's connection to another process's port counts as a call to another service.
     let allowed: Vec<_> = WAYS.into_iter().filter(|it| *it != "tcp").collect();
     assert_ways(&service, &allowed, "main", "sent").await;
     warns(&service, "has used stream").await;
     service.stop().await;
 
-    service.reconfigure(command(&["-f", &version(8), "--reconfigure"]));
+    service.reconfigure(command(&[
+        "-f",
+        &of_version(byzantine_sidecar::Behavior::LATEST.number()),
+        "--reconfigure",
+    ]));
     service.spawn();
     all_in(&mut service, 1, 0).await;
     assert_all_ways(&service, "main", "refused").await;

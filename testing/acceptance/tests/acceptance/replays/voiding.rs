@@ -205,6 +205,7 @@ async fn the_only_app_that_executed_a_void_write_is_rebuilt_before_it_responds()
     tokio::join!(check("Memory"), check("Durable"));
 }
 
+/// Before adoption: two of four apps can acknowledge a write.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_executed_a_write_which_two_others_skipped_is_rebuilt_without_it() {
     let check = async |kind| {
@@ -292,6 +293,7 @@ async fn a_replica_that_a_write_has_stopped_is_rebuilt_once_that_write_is_void()
 }
 
 /// With the write that the others skipped, the app of replica 2 refuses the next and stores nothing.
+/// Before adoption: two of four apps can acknowledge a write.
 async fn stopped_after_the_write() -> Counter {
     let counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;
     counter.split_by_a_write().await;
@@ -317,6 +319,7 @@ async fn a_write_that_crashes_the_app_only_after_an_omission_is_not_offered_for_
     fail_with_and_without_the_write(&["skewed-2", "fragile-2"]).await;
 }
 
+/// Before adoption: two of four apps can acknowledge a write.
 async fn fail_with_and_without_the_write(faults: &[&str]) {
     let mut counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;
     counter.split_by_a_write().await;
@@ -358,6 +361,7 @@ async fn fail_with_and_without_the_write(faults: &[&str]) {
     counter.refuses_its_data_until_that_is_removed().await;
 }
 
+/// Before adoption: two of four apps can acknowledge a write.
 #[tokio::test(flavor = "multi_thread")]
 async fn data_that_a_replay_spoiled_stays_refused_if_its_next_mark_cannot_be_written() {
     let mut counter = Counter::of_version("Durable", TWO_ACKNOWLEDGE).await;

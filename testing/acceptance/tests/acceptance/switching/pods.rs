@@ -75,7 +75,7 @@ impl Pods {
         let service = ServiceName::new("app", "local", "test.example").unwrap();
         let membership = Membership::new(service, 0, 1, 3, ALL.map(member).into()).unwrap();
         fs::write(path.join("membership"), membership.to_text()).unwrap();
-        fs::write(path.join("behavior"), "2\n").unwrap();
+        byzantine_sidecar::Behavior::LATEST.write(path).unwrap();
         let first_port = free_block(16);
         let gateways = ALL.map(|it| format!("http://127.0.0.1:{}", first_port + u16::from(it)));
         let mut pods = Self {

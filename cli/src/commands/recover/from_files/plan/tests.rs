@@ -32,6 +32,7 @@ fn statuses(points: &[Value]) -> Vec<Option<Status>> {
             fault_tolerance: 1,
             quorum: 3,
             directory: serde_json::from_value(json!({"points": points})).unwrap(),
+            behavior: byzantine_behavior::LATEST,
             ..Status::default()
         })
     };
@@ -301,6 +302,7 @@ fn a_chosen_replica_is_trusted_unless_equal_copies_rule_out_a_loss() {
     assert!(missing.contains("replica 2 names no files"), "{missing}");
 }
 
+/// Before adoption: an outvoted app may lack an acknowledged write.
 #[test]
 fn outvoted_apps_with_equal_files_lose_nothing_where_a_quorum_gives_each_response() {
     let latest = byzantine_behavior::LATEST;
