@@ -3,7 +3,6 @@
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
 mod arm64;
-mod behavior;
 mod bench;
 mod bugs;
 mod checksum;
@@ -98,8 +97,9 @@ Usage: cargo xtask TASK
                                  (--output DIR, --profile NAME, --registry HOST/PATH,
                                  --programs DIR, --glibc VERSION)
   kind up|load|down              a kind cluster with four nodes (up --one-node: one), and the images
-  check                          dependency order and features; comparisons of behavior versions;
+  check                          dependency order and features; the use of behavior versions;
                                  paths in documents, rules and bugs
+  earlier-versions               the tests that name an earlier behavior version, and why
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
   bugs [NAME...]                 built-in bugs: each must be found (--compile: must compile)
@@ -134,6 +134,7 @@ fn main() -> ExitCode {
         Some("kind") => kind::run(&rest),
         Some("helm-test") => helm_test::run(&rest),
         Some("check") => check(),
+        Some("earlier-versions") => command::run(versions().arg("--list")),
         Some("rules") => rules::run(),
         Some("models") => command::run(&mut command::command(MODELS)),
         Some("bugs") => bugs::run(&rest),
@@ -155,11 +156,16 @@ fn main() -> ExitCode {
     }
 }
 
+/// The program that checks how behavior versions are used.
+fn versions() -> std::process::Command {
+    command::command(&format!("{IMPORTS} --bin versions --"))
+}
+
 fn check() -> Done {
     directions::check()?;
     includes::check()?;
     features::check()?;
-    behavior::check()?;
+    command::run(&mut versions())?;
     command::run(&mut command::command(IMPORTS))?;
     bugs::check()?;
     documents::check()?;
