@@ -50,8 +50,8 @@ pub fn find(file: &str, text: &str) -> Result<Vec<Use>, String> {
             line += paragraph.lines().count() + 1;
         }
     }
-    let header = text.lines().take_while(|it| it.starts_with("//!"));
-    let of_file = header.filter_map(subject).next();
+    let mut header = text.lines().take_while(|it| it.starts_with("//!"));
+    let of_file = header.find_map(subject);
     let is_named = |it: &Item| names_version(&it.words);
     for item in items.iter_mut().filter(|it| it.is_test || is_named(it)) {
         item.found.subject = item.found.subject.take().or_else(|| of_file.clone());
