@@ -48,25 +48,30 @@ const CASES: [Case; 2] = [
     Case {
         clients: 200,
         rounds: 5,
-        allocations: [160.0, 320.0, 0.0, 3000.0, 0.0],
+        allocations: [160.0 + CONNECTION_ALLOCATIONS, 320.0, 0.0, 3000.0, 0.0],
         syncs: [0.0, 3.0, 0.0, 8.0, 0.0],
         sends: [2.0, 4.0, 3.0, 30.0, 4.0],
         wakes: [0.5, 3.0, 0.0, 45.0, 0.0],
-        receives: [2.0, 12.0, 0.0, 30.0, 4.0],
-        other_calls: [3.5, 4.0, 2.0, 300.0, 0.0],
+        receives: [2.0 + CONNECTION_RECEIVES, 12.0, 0.0, 30.0, 4.0],
+        other_calls: [3.5 + CONNECTION_CALLS, 4.0, 2.0, 300.0, 0.0],
     },
     // Each request is a batch, and the sidecar in this process is its gateway.
     Case {
         clients: 1,
         rounds: 100,
-        allocations: [700.0, 0.0, 0.0, 1000.0, 0.0],
+        allocations: [700.0 + CONNECTION_ALLOCATIONS, 0.0, 0.0, 1000.0, 0.0],
         syncs: [3.1, 0.0, 0.0, 1.0, 0.0],
         sends: [4.0, 0.0, 3.0, 30.0, 4.0],
         wakes: [3.0, 0.0, 0.0, 45.0, 0.0],
-        receives: [13.5, 0.0, 0.0, 30.0, 4.0],
-        other_calls: [12.0, 0.0, 2.0, 220.0, 0.0],
+        receives: [13.5 + CONNECTION_RECEIVES, 0.0, 0.0, 30.0, 4.0],
+        other_calls: [12.0 + CONNECTION_CALLS, 0.0, 2.0, 220.0, 0.0],
     },
 ];
+
+/// What the connection of each call to the app adds to the limits for a request.
+const CONNECTION_ALLOCATIONS: f64 = 50.0;
+const CONNECTION_RECEIVES: f64 = 1.0;
+const CONNECTION_CALLS: f64 = 15.0;
 
 /// Allows for the periodic work and the batches that overlap the ends of a measurement.
 const EXTRA_SECONDS: f64 = 0.5;

@@ -209,14 +209,21 @@ fn app(calls: &'static AtomicU64) -> SocketAddr {
 }
 
 fn answer(mut stream: TcpStream, calls: &AtomicU64) -> io::Result<()> {
+    const CLOSE: &[u8] = b"\r\nconnection: close\r\n";
     loop {
-        let mut is_write = false;
+        let (mut is_write, mut closes) = (false, false);
         read_until(&mut stream, |it| {
             is_write = it.starts_with(b"POST");
+            closes = it
+                .windows(CLOSE.len())
+                .any(|it| it.eq_ignore_ascii_case(CLOSE));
             it.ends_with(b"\r\n\r\n")
         })?;
         calls.fetch_add(u64::from(is_write), Ordering::Relaxed);
         stream.write_all(RESPONSE)?;
+        if closes {
+            return Ok(());
+        }
     }
 }
 
