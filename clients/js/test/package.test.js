@@ -2,16 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
@@ -47,27 +38,6 @@ test('the other modules keep their exports, and take them from byzantine.js', as
     for (const it of exports) {
       assert.equal(typeof module[it], 'function', it)
       assert.equal(module[it], bundle[it] ?? bundle.internal[it], it)
-    }
-  }
-})
-
-test("a gateway's modules use byzantine.js, and load beside one that lacks their code", async (t) => {
-  const bundle = await import('../byzantine.js')
-  const released = 'ByzantineError, createClient, parsePolicy, verify, verifySaved'
-  for (const exported of ['*', `{ ${released} }`]) {
-    const directory = mkdtempSync(`${tmpdir()}/byzantine-`)
-    t.after(() => rmSync(directory, { recursive: true }))
-    cpSync(`${REPOSITORY}/sidecar/assets/legacy`, directory, { recursive: true })
-    writeFileSync(`${directory}/package.json`, '{"type": "module"}')
-    const source = import.meta.resolve('../byzantine.js')
-    writeFileSync(`${directory}/byzantine.js`, `export ${exported} from '${source}'`)
-    for (const name of ['epochs', 'identity', 'reads']) {
-      const served = await import(`${directory}/byzantine-${name}.js`)
-      assert.deepEqual(Object.keys(served), Object.keys(await import(`../byzantine-${name}.js`)))
-      for (const [key, value] of Object.entries(served)) {
-        assert.equal(typeof value, 'function', key)
-        assert.equal(value === (bundle[key] ?? bundle.internal[key]), exported === '*', key)
-      }
     }
   }
 })

@@ -21,9 +21,9 @@ const TEXT: &str = "text/plain; charset=utf-8";
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
 const MODULE: &str = include_str!("../../assets/byzantine.js");
-const EPOCHS_MODULE: &str = include_str!("../../assets/legacy/byzantine-epochs.js");
-const IDENTITY_MODULE: &str = include_str!("../../assets/legacy/byzantine-identity.js");
-const READS_MODULE: &str = include_str!("../../assets/legacy/byzantine-reads.js");
+const EPOCHS_MODULE: &str = include_str!("../../assets/byzantine-epochs.js");
+const IDENTITY_MODULE: &str = include_str!("../../assets/byzantine-identity.js");
+const READS_MODULE: &str = include_str!("../../assets/byzantine-reads.js");
 const PAGE: &str = include_str!("../../assets/index.html");
 const SCRIPT: &str = include_str!("../../assets/page.js");
 const STYLE: &str = include_str!("../../assets/page.css");
