@@ -12,19 +12,20 @@ mod dial;
 mod framing;
 mod identity;
 mod lane;
-mod peer_releases;
 mod pinning;
 mod proofs;
 mod reader;
-mod releases;
+#[cfg(test)]
+mod tests;
 mod writer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use byzantine_behavior::Version;
 use byzantine_consensus::Frame;
-use byzantine_proof::{Chain, Member, Membership, ReplicaId, SecretKey};
+use byzantine_proof::{Chain, Member, ReplicaId, SecretKey};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
@@ -37,11 +38,9 @@ use accept::{Inbound, Inbounds};
 use identity::Identity;
 use lane::Lane;
 use reader::Home;
-use releases::Release;
 
 pub(crate) use bodies::{BodyLinks, BodyStore};
 pub(crate) use credential::Credential;
-pub(crate) use peer_releases::Releases;
 pub(crate) use pinning::{Pins, member_of};
 pub(crate) use proofs::fetch_proofs;
 
@@ -83,8 +82,8 @@ pub type PeerEvents = Vec<(ReplicaId, mpsc::Receiver<PeerEvent>)>;
 
 /// Which replica this is and where the others are.
 pub struct Neighbourhood {
-    /// The members, whose link keys are pinned.
-    pub membership: Arc<Membership>,
+    /// The configurations so far. The links are those of the newest.
+    pub chain: Chain,
     /// This replica.
     pub replica: ReplicaId,
     /// `host:port` of every replica's peer port, by number.
@@ -110,43 +109,24 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Starts dialling and accepting. Each other replica's events come in a queue of their own,
-    /// so that none can crowd out the rest.
+    /// Starts dialling and accepting, in the newest configuration of a chain. Each other replica's
+    /// events come in a queue of their own, so that none can crowd out the rest.
     pub fn start(
         neighbourhood: Neighbourhood,
         link_key: &SecretKey,
         listener: TcpListener,
     ) -> Result<(Self, PeerEvents), SidecarError> {
-        Self::start_in(neighbourhood, link_key, Arc::new(listener), None, None)
+        Self::start_in(neighbourhood, link_key, Arc::new(listener), None)
     }
 
-    /// For tests: like [`Peers::start`], in the newest configuration of a chain.
-    #[doc(hidden)]
-    pub fn start_after(
-        chain: Chain,
-        neighbourhood: Neighbourhood,
-        link_key: &SecretKey,
-        listener: TcpListener,
-    ) -> Result<(Self, PeerEvents), SidecarError> {
-        Self::start_in(
-            neighbourhood,
-            link_key,
-            Arc::new(listener),
-            Some(chain),
-            None,
-        )
-    }
-
-    /// Like `start`, in the newest configuration of a chain; without one, the links are those of a
-    /// release that cannot reconfigure. With a store, large bodies are streamed.
+    /// Like `start`. With a store, large bodies are streamed.
     pub(crate) fn start_in(
         neighbourhood: Neighbourhood,
         link_key: &SecretKey,
         listener: Arc<TcpListener>,
-        chain: Option<Chain>,
         store: Option<BodyStore>,
     ) -> Result<(Self, PeerEvents), SidecarError> {
-        let identity = Arc::new(Identity::new(link_key, neighbourhood.membership, chain)?);
+        let identity = Arc::new(Identity::new(link_key, neighbourhood.chain)?);
         let all = identity.membership().ids().zip(neighbourhood.addresses);
         let others: Vec<_> = all.filter(|(id, _)| *id != neighbourhood.replica).collect();
         let (isolation, mut tasks) = (neighbourhood.isolation, JoinSet::new());
@@ -235,14 +215,11 @@ impl Peers {
             .map(|(id, _)| *id)
     }
 
-    /// Rule 54: whether the link to a replica is up, and it runs a release that cannot reconfigure.
-    pub(crate) fn is_released(&self, replica: ReplicaId) -> bool {
-        self.lane(replica).and_then(Lane::release) == Some(Release::UNNAMED)
-    }
-
-    /// The releases of the other members, and of the guests that are admitted now.
-    pub(crate) fn releases(&self) -> Releases {
-        Releases(self.lanes.clone().into_iter().collect())
+    /// Rule 56: the members and guests whose sidecar lacked a version when it was last reached.
+    pub(crate) fn lacking(&self, version: Version) -> impl Iterator<Item = ReplicaId> {
+        let lacks = move |lane: &Lane| lane.link().is_some_and(|it| it < version.link);
+        let lanes = self.lanes.iter().filter(move |(_, lane)| lacks(lane));
+        lanes.map(|(id, _)| *id)
     }
 
     /// The connections for large bodies, if the service streams any.

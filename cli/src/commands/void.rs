@@ -112,12 +112,6 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
         };
         return Err(refusal(why, next));
     };
-    let mut outdated = reports().flat_map(|it| &it.outdated_members);
-    let is_outdated = |member: &&u8| most(statuses, |it| it.outdated_members.contains(member));
-    if let Some(member) = outdated.find(is_outdated) {
-        let why = format!("replica {member} runs a release without voiding");
-        return Err(refusal(why, "upgrade its sidecar first"));
-    }
     let (count, quorum) = (stopped().count(), status.quorum);
     let of_others = status.members.saturating_sub(statuses.len());
     if count + of_others < quorum {

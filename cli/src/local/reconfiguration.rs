@@ -38,8 +38,7 @@ pub(crate) fn invalid_outcalls(error: &OutcallsError) -> CliError {
     }
 }
 
-/// The newest configuration at these admin addresses. Rule 56: none of them may be of a release
-/// without reconfiguration.
+/// The newest configuration at these admin addresses.
 pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configuration, CliError> {
     let page =
         |admin: &String| parse_url(&format!("{}/configuration", admin.trim_end_matches('/')));
@@ -47,13 +46,7 @@ pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configurati
     let client = HttpClient::of(pages.iter())?;
     let responses = join_all(pages.iter().map(|it| client.get(it, ANSWER_TIMEOUT))).await;
     let mut found = Vec::new();
-    for (admin, response) in admins.iter().zip(responses) {
-        let Ok(response) = response else { continue };
-        if response.status() == StatusCode::NOT_FOUND {
-            let why =
-                format!("the sidecar at {admin} runs an earlier release, which cannot follow");
-            return Err(refusal(why, "upgrade all sidecars first, one at a time"));
-        }
+    for response in responses.into_iter().flatten() {
         found.extend(Configuration::parse(&String::from_utf8_lossy(
             response.body(),
         )));

@@ -75,8 +75,6 @@ features! {
     HiddenDeadlines: 3, Adoptable;
     /// A body above 4 KiB keeps its connection if the server discards that much.
     LongUnreadBodies: 3, Adoptable;
-    /// No member can prevent voiding by posing as an earlier release.
-    AssuredVoiding: 3, Adoptable;
     /// The files of a failed stop are not used.
     CleanStops: 3, Created;
     /// Restart points wait for an idle moment by default.
@@ -104,8 +102,6 @@ features! {
     RefusedLookalikes: 4, Adoptable;
     /// Folded fields and transfer codings are undone, and a 407 is not certified.
     RepairedResponses: 4, Adoptable;
-    /// Adopting a version also waits for an outdated member that is not linked at present.
-    RememberedReleases: 4, Adoptable;
 
     /// Members can request a restart point, and agree to skip one.
     RequestedPoints: 5, Adoptable;

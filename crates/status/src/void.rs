@@ -11,7 +11,7 @@ pub struct VoidStatus {
     pub members: usize,
     /// How many members must vote.
     pub quorum: usize,
-    /// The members that run a release without voiding. This replica does not vote meanwhile.
+    /// Always empty: every sidecar that can be linked has voiding.
     pub outdated_members: Vec<u8>,
     /// The last void requests in the part of the log that this process has read, as `SEQUENCE.INDEX`.
     pub void: Vec<String>,

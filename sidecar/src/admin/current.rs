@@ -13,7 +13,6 @@ use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
 use super::{Admin, HeldDataReporter, LedgerReporter, launcher, outbound, voids};
-use crate::peers::Releases;
 use crate::storage::directory_snapshots::Topic;
 use crate::storage::version_settings::{VersionSettings, how_to_confirm};
 use crate::submission::voids::VoidView;
@@ -43,7 +42,6 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) fingerprint: Fingerprint,
     pub(crate) settings: Arc<VersionSettings>,
     pub(crate) voids: watch::Receiver<VoidView>,
-    pub(crate) releases: Releases,
 }
 
 impl ConfiguredAdmin {
@@ -75,7 +73,6 @@ impl ConfiguredAdmin {
         json(&voids::status(
             &self.voids.borrow(),
             self.chain.current().membership(),
-            &self.releases,
             now,
         ))
     }

@@ -4,16 +4,10 @@ use byzantine_proof::Membership;
 
 use crate::config::limits::LISTED_VOIDS;
 use crate::message::void_vote::Ground;
-use crate::peers::Releases;
 use crate::submission::voids::{Blocker, VoidView};
 use crate::telemetry::status::{BlockingRequest, VoidStatus};
 
-pub(super) fn status(
-    view: &VoidView,
-    members: &Membership,
-    releases: &Releases,
-    now: u64,
-) -> VoidStatus {
+pub(super) fn status(view: &VoidView, members: &Membership, now: u64) -> VoidStatus {
     let last = |ground| {
         let voids = view.log.voids().iter().rev();
         let alike = voids.filter(move |(_, void)| void.ground == ground);
@@ -33,7 +27,6 @@ pub(super) fn status(
     };
     let mut status = VoidStatus::default();
     (status.members, status.quorum) = (members.n(), members.order_quorum());
-    status.outdated_members = releases.outdated().map(|it| it.0).collect();
     status.void = void.iter().map(ToString::to_string).collect();
     status.blocked_by = view.blocker.as_ref().map(blocking);
     status

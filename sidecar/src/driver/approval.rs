@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_behavior::{Feature, adopted};
+use byzantine_behavior::{Version, adopted};
 use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
 use byzantine_proof::{Configuration, Member, ReplicaId};
 
@@ -156,44 +156,23 @@ impl Driver {
 
     /// Rule 56: a replica whose release could not run in the successor.
     fn old_release(&self, successor: &Successor) -> Option<String> {
-        let peers = &self.world.parts.peers;
-        if let Some(old) = successor.staying.iter().find(|id| peers.is_released(**id)) {
-            return Some(format!(
-                "replica {old} runs a release that cannot reconfigure; upgrade its sidecar"
-            ));
+        let (behavior, current) = (
+            successor.configuration.http().behavior,
+            self.world.parts.behavior,
+        );
+        // Once a version is adopted, no member can delay a change by posing as a release without it.
+        if adopted(current.number(), Some(behavior)) == current.number() {
+            return None;
         }
-        let releases = peers.releases();
-        let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
-        let (http, current) = (successor.configuration.http(), self.world.parts.behavior);
-        let behavior = http.behavior;
-        let lacking = if http.has(Feature::RememberedReleases) {
-            // No such release can be linked once it is adopted, so no member can pose as one.
-            let is_new = adopted(current.number(), Some(behavior)) != current.number();
-            let old = releases.without_behavior(behavior).find(remains);
-            old.filter(|_| is_new)
+        let mut lacking = self.world.parts.peers.lacking(Version::of(behavior));
+        let old = lacking.find(|id| is_guest(*id) || successor.staying.contains(id))?;
+        let who = if is_guest(old) {
+            "a new replica".to_owned()
         } else {
-            let old = releases.outdated().find(remains);
-            old.filter(|_| http.has(Feature::AssuredVoiding))
+            format!("replica {old}")
         };
-        if let Some(old) = lacking {
-            let who = if is_guest(old) {
-                "a new replica".to_owned()
-            } else {
-                format!("replica {old}")
-            };
-            return Some(format!(
-                "{who} runs a release without behavior version {behavior}; upgrade its sidecar"
-            ));
-        }
-        // Once there are schedules, no such release can be linked, and no member can pose as one.
-        let is_first =
-            self.replica.schedules().is_empty() && !successor.configuration.schedules().is_empty();
-        let old = releases
-            .without_schedules()
-            .find(remains)
-            .filter(|_| is_first)?;
         Some(format!(
-            "replica {old} runs a release without schedules; upgrade its sidecar"
+            "{who} runs a release without behavior version {behavior}; upgrade its sidecar"
         ))
     }
 

@@ -250,17 +250,6 @@ impl DriverIo {
         }
     }
 
-    /// Rule 54: a release that cannot reconfigure would close the link.
-    fn send_approval(&self, frame: &Frame) {
-        for peer in self
-            .others
-            .iter()
-            .filter(|it| !self.parts.peers.is_released(**it))
-        {
-            self.queue(Recipients::One(*peer), frame);
-        }
-    }
-
     /// Why the last turn stopped.
     pub(super) fn failure(&mut self) -> SidecarError {
         self.failure.take().unwrap_or(SidecarError::DriverLost)
@@ -381,7 +370,6 @@ impl World for DriverIo {
         self.comparison.sent(&frame);
         match (to, &frame) {
             (Recipients::All, Frame::Status(status)) => self.send_status(*status),
-            (_, Frame::Approve(_)) => self.send_approval(&frame),
             (_, Frame::Read(read)) => self.send_read(read, &frame),
             _ => self.queue(to, &frame),
         }

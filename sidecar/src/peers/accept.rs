@@ -84,7 +84,7 @@ pub(super) async fn run(
             Some(done) = handshakes.join_next() => {
                 let Ok(Some(Some((peer, stream)))) = done else { continue };
                 let protocol = stream.get_ref().1.alpn_protocol();
-                let inbound = lock(&inbounds).get(&peer).filter(|_| identity.is_link(protocol)).cloned();
+                let inbound = lock(&inbounds).get(&peer).filter(|_| protocol.is_some()).cloned();
                 if protocol == Some(super::identity::BODY_PROTOCOL) {
                     if let Some(bodies) = bodies.clone() {
                         let served = bodies.serve(peer, stream.into());
@@ -139,7 +139,7 @@ async fn handshake(
         .ok()?
     {
         // Whoever asked tries again.
-        let _ = timeout_at(deadline, proofs::serve(stream, identity.chain()?)).await;
+        let _ = timeout_at(deadline, proofs::serve(stream, identity.chain())).await;
         return None;
     }
     let accepted = timeout_at(deadline, identity.acceptor().ok()?.accept(stream)).await;

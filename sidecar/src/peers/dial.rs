@@ -14,9 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::client::TlsStream;
 
 use super::PeerEvent;
-use super::identity::Identity;
+use super::identity::{Identity, OLDEST_LINK};
 use super::lane::Lane;
-use super::releases::Release;
 use super::writer::Writer;
 use crate::runtime::backoff::Backoff;
 use crate::runtime::interposer::Isolation;
@@ -116,22 +115,27 @@ impl Dialler {
         // The key is the identity; TLS wants a name all the same.
         let name = ServerName::try_from("byzantine").map_err(io::Error::other)?;
         let link = connector.connect(name, stream).await?;
-        if self.identity.is_link(link.get_ref().1.alpn_protocol()) {
+        let number = self.identity.link_of(link.get_ref().1.alpn_protocol());
+        let number = number.ok_or_else(|| io::Error::other("it is in another configuration"))?;
+        let is_news = self.lane.set_link(number);
+        if number >= OLDEST_LINK {
             return Ok(link);
         }
-        Err(io::Error::other("it is in another configuration"))
+        if is_news {
+            tracing::warn!(
+                peer = %self.peer,
+                "cannot link to a peer, because its sidecar is older than 0.4.0; upgrade each such \
+                 sidecar to 0.4.0 first, one at a time"
+            );
+        }
+        Err(io::Error::other("its sidecar is older than 0.4.0"))
     }
 
     /// Writes what waits until the link breaks.
     async fn serve(&self, link: Link) {
         let (peer, mut isolation) = (self.peer, self.isolation.clone());
-        let release = self.identity.release_of(link.get_ref().1.alpn_protocol());
         let (read, write) = tokio::io::split(link);
-        let open = OpenLane::new(
-            &self.lane,
-            release.unwrap_or(Release::UNNAMED),
-            Writer::new(write),
-        );
+        let open = OpenLane::new(&self.lane, Writer::new(write));
         tracing::info!(%peer, "link to a peer is up");
         self.tell(PeerEvent::Connected).await;
         let ended = tokio::select! {
@@ -154,8 +158,8 @@ impl Dialler {
 struct OpenLane<'a>(&'a Lane);
 
 impl<'a> OpenLane<'a> {
-    fn new(lane: &'a Lane, release: Release, writer: Writer) -> Self {
-        lane.open(release, writer);
+    fn new(lane: &'a Lane, writer: Writer) -> Self {
+        lane.open(writer);
         Self(lane)
     }
 }

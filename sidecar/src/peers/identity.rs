@@ -2,45 +2,39 @@
 
 use std::sync::{Arc, Mutex};
 
+use byzantine_behavior::Version;
 use byzantine_proof::{Chain, Member, Membership, ReplicaId, SecretKey};
 use rustls::ServerConfig;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::credential::Credential;
 use super::pinning::Pins;
-use super::releases::Release;
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
 
 /// The ALPN name of the connections that carry large bodies.
 pub(super) const BODY_PROTOCOL: &[u8] = b"byzantine-body/1";
 
+/// Rule 54: the lowest N of a link named `byzantine/N`, which is that of release 0.4.0.
+pub(super) const OLDEST_LINK: u32 = 9;
+
 /// The key pair, its certificate, and whom it may talk to.
 pub(super) struct Identity {
-    membership: Arc<Membership>,
+    chain: Chain,
     guests: Mutex<Vec<Member>>,
-    chain: Option<Chain>,
-    /// The ALPN names of links, the preferred one first. Each contains the configuration's digest.
-    protocols: Vec<(Release, Vec<u8>)>,
+    /// The ALPN name of each version's link with its N, the preferred one first.
+    protocols: Vec<(u32, Vec<u8>)>,
     credential: Credential,
 }
 
 impl Identity {
-    pub(super) fn new(
-        key: &SecretKey,
-        membership: Arc<Membership>,
-        chain: Option<Chain>,
-    ) -> Result<Self, SidecarError> {
-        let names = |chain: &Chain| {
-            let digest = chain.current().digest().to_string();
-            Release::named()
-                .map(move |(release, prefix)| (release, format!("{prefix}/{digest}").into()))
-        };
+    pub(super) fn new(key: &SecretKey, chain: Chain) -> Result<Self, SidecarError> {
+        let digest = chain.current().digest();
+        let name = |it: &Version| (it.link, format!("byzantine/{}/{digest}", it.link).into());
         let identity = Self {
-            membership,
-            guests: Mutex::default(),
-            protocols: chain.iter().flat_map(names).collect(),
             chain,
+            guests: Mutex::default(),
+            protocols: Version::ALL.iter().rev().map(name).collect(),
             credential: Credential::new(key).map_err(tls)?,
         };
         // Both are made again for each connection; what can fail must fail now.
@@ -49,11 +43,11 @@ impl Identity {
     }
 
     pub(super) fn membership(&self) -> &Membership {
-        &self.membership
+        self.chain.current().membership()
     }
 
-    pub(super) const fn chain(&self) -> Option<&Chain> {
-        self.chain.as_ref()
+    pub(super) const fn chain(&self) -> &Chain {
+        &self.chain
     }
 
     pub(super) fn set_guests(&self, guests: Vec<Member>) {
@@ -62,26 +56,22 @@ impl Identity {
 
     /// The members and the guests.
     pub(super) fn known(&self) -> Vec<Member> {
-        [self.membership.members(), &lock(&self.guests)].concat()
+        [self.membership().members(), &lock(&self.guests)].concat()
     }
 
-    /// Rule 54: whether a negotiated protocol makes a link. Only configuration 0 allows none.
-    pub(super) fn is_link(&self, negotiated: Option<&[u8]>) -> bool {
-        match negotiated {
-            Some(_) => self.release_of(negotiated).is_some(),
-            None => self.chain.as_ref().is_none_or(|it| it.steps().is_empty()),
-        }
+    /// Rule 54: the N of a negotiated name, if that is one of this configuration. The first
+    /// releases negotiate none.
+    pub(super) fn link_of(&self, negotiated: Option<&[u8]>) -> Option<u32> {
+        let Some(negotiated) = negotiated else {
+            return Some(0);
+        };
+        let found = self.protocols.iter().find(|(_, name)| name == negotiated);
+        found.map(|(link, _)| *link)
     }
 
-    /// The release that prefers this name, if it is one of this configuration.
-    pub(super) fn release_of(&self, negotiated: Option<&[u8]>) -> Option<Release> {
-        let mut protocols = self.protocols.iter();
-        let (release, _) = protocols.find(|(_, name)| Some(&name[..]) == negotiated)?;
-        Some(*release)
-    }
-
-    fn names(&self) -> impl Iterator<Item = &[u8]> {
-        self.protocols.iter().map(|(_, name)| &name[..])
+    fn names_from(&self, oldest: u32) -> impl Iterator<Item = &[u8]> {
+        let known = self.protocols.iter().filter(move |it| it.0 >= oldest);
+        known.map(|(_, name)| &name[..])
     }
 
     /// Accepts any member or guest.
@@ -89,9 +79,10 @@ impl Identity {
         Ok(TlsAcceptor::from(Arc::new(self.server()?)))
     }
 
-    /// Dials one member and nobody else.
+    /// Dials one member and nobody else. It also offers the names that it refuses, to tell an old
+    /// sidecar from one in another configuration.
     pub(super) fn connector(&self, peer: ReplicaId) -> Result<TlsConnector, rustls::Error> {
-        self.connector_for(peer, &self.names().collect::<Vec<_>>())
+        self.connector_for(peer, &self.names_from(0).collect::<Vec<_>>())
     }
 
     /// Like `connector`, offering these application protocols.
@@ -107,7 +98,8 @@ impl Identity {
 
     fn server(&self) -> Result<ServerConfig, rustls::Error> {
         let keys = self.known().iter().map(|it| it.link).collect();
-        let protocols: Vec<_> = [BODY_PROTOCOL].into_iter().chain(self.names()).collect();
+        let links = self.names_from(OLDEST_LINK);
+        let protocols: Vec<_> = [BODY_PROTOCOL].into_iter().chain(links).collect();
         self.credential.server(Pins::Only(keys), &protocols)
     }
 }

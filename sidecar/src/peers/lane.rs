@@ -12,7 +12,6 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use super::releases::Release;
 use super::writer::{JOINED_BYTES, Writer};
 use crate::config::limits::{LINK_BYTES, OFFERED_BYTES};
 use crate::runtime::tasks::lock;
@@ -26,7 +25,7 @@ pub(super) struct Lane {
     open: Mutex<Option<Open>>,
     /// Locked before `open`. A write that has failed leaves its error here, for the link's task.
     writer: Mutex<Option<io::Result<Writer>>>,
-    last_release: Mutex<Option<Release>>,
+    link: Mutex<Option<u32>>,
     flushed: Notify,
     cuts: AtomicU64,
 }
@@ -36,7 +35,6 @@ struct Open {
     bytes: usize,
     /// No frame here is longer. So many bytes do not count, so that any one frame fits.
     longest: usize,
-    release: Release,
 }
 
 /// A frame that waits.
@@ -48,26 +46,24 @@ struct Queued {
 
 impl Lane {
     /// Opens the lane for a new connection; what waited for an old one is gone.
-    pub(super) fn open(&self, release: Release, writer: Writer) {
+    pub(super) fn open(&self, writer: Writer) {
         let mut place = lock(&self.writer);
         *place = Some(Ok(writer));
-        *lock(&self.last_release) = Some(release);
         *lock(&self.open) = Some(Open {
             frames: VecDeque::new(),
             bytes: 0,
             longest: 0,
-            release,
         });
     }
 
-    /// The peer's release, while the lane is open.
-    pub(super) fn release(&self) -> Option<Release> {
-        lock(&self.open).as_ref().map(|it| it.release)
+    /// The N of `byzantine/N` in the latest handshake with the peer, even if that was refused.
+    pub(super) fn link(&self) -> Option<u32> {
+        *lock(&self.link)
     }
 
-    /// The release on its latest connection, if it had one.
-    pub(super) fn last_release(&self) -> Option<Release> {
-        *lock(&self.last_release)
+    /// Returns whether that has changed.
+    pub(super) fn set_link(&self, link: u32) -> bool {
+        lock(&self.link).replace(link) != Some(link)
     }
 
     pub(super) fn close(&self) {
@@ -196,7 +192,7 @@ mod tests {
 
     fn lane_with(lengths: &[usize]) -> Lane {
         let lane = Lane::default();
-        lane.open(Release::VOIDING, Writer::new(sink()));
+        lane.open(Writer::new(sink()));
         for length in lengths {
             lane.push(vec![0; *length].into(), Duration::ZERO);
         }
@@ -221,7 +217,7 @@ mod tests {
     #[tokio::test]
     async fn a_short_frame_is_written_without_the_task_which_still_gets_an_error() {
         let (lane, (near, mut far)) = (Lane::default(), duplex(100));
-        lane.open(Release::VOIDING, Writer::new(near));
+        lane.open(Writer::new(near));
         lane.push(Bytes::from_static(b"x"), Duration::ZERO);
         lane.flush();
         assert_eq!(far.read_u32().await.unwrap(), 1);
@@ -235,7 +231,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn frames_arrive_whole_and_in_order_whoever_writes_them() {
         let (lane, (near, mut far)) = (std::sync::Arc::new(Lane::default()), duplex(300));
-        lane.open(Release::VOIDING, Writer::new(near));
+        lane.open(Writer::new(near));
         let task = std::sync::Arc::clone(&lane);
         tokio::spawn(async move { task.write_until_closed().await });
         let lengths = [1, 0, 290, 7, 700, JOINED_BYTES + 1, 3];
@@ -258,7 +254,7 @@ mod tests {
     fn nothing_is_kept_for_a_link_that_is_down() {
         let lane = Lane::default();
         lane.push(Bytes::from_static(b"lost"), Duration::ZERO);
-        lane.open(Release::VOIDING, Writer::new(sink()));
+        lane.open(Writer::new(sink()));
         lane.push(Bytes::from_static(b"sent"), Duration::ZERO);
         assert_eq!(lane.pop().unwrap(), &b"sent"[..]);
         assert!(lane.pop().is_none() && lane.cuts() == 0);

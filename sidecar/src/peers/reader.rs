@@ -113,7 +113,7 @@ impl Reader {
 #[cfg(test)]
 mod tests {
     use byzantine_consensus::{Ask, Sequence};
-    use byzantine_proof::{Membership, ReplicaId, ServiceName};
+    use byzantine_proof::{Chain, HttpSettings, Membership, ReplicaId, ServiceName};
     use tokio::net::TcpListener;
     use tokio::runtime::{Builder, Runtime};
     use tokio::time::timeout;
@@ -132,7 +132,7 @@ mod tests {
             ids.map(|id| Keystore::generate(&directory.path().join(id.to_string())).unwrap());
         let members = ids.iter().zip(&keys).map(|(id, keys)| keys.member(*id));
         let service = ServiceName::parse("a.b.c").unwrap();
-        let membership = Arc::new(Membership::new(service, 0, 1, 3, members.collect()).unwrap());
+        let membership = Membership::new(service, 0, 1, 3, members.collect()).unwrap();
         let mut listeners = Vec::new();
         for _ in ids {
             listeners.push(TcpListener::bind("127.0.0.1:0").await.unwrap());
@@ -143,7 +143,7 @@ mod tests {
         let addresses: Vec<_> = addresses.collect();
         let [(sender, mut own), (receiver, mut events)] = [0, 1].map(|at| {
             let neighbourhood = Neighbourhood {
-                membership: Arc::clone(&membership),
+                chain: Chain::new(membership.clone(), HttpSettings::placeholder()),
                 replica: ids[at],
                 addresses: addresses.clone(),
                 isolation: Isolation::default(),

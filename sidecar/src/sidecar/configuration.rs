@@ -26,7 +26,7 @@ use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal,
 use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
 use crate::message::point_request::has_requested_points;
-use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
+use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, guest_id};
 use crate::relay::RelayClient;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
@@ -154,7 +154,6 @@ impl Opened<'_> {
         let (reader, reads) = seat.reads(shared).filter(|_| seat.member).unzip();
         let (peers, peer_events) = seat.peers(shared)?;
         let links: Option<Arc<BodyLinks>> = peers.bodies().cloned();
-        let releases = seat.releases(&peers);
         let (horizon, horizon_commands) = transfer.horizon_commands();
         let purger = seat.foundation.purger(&seat.chain, &shared.health, horizon);
         // In this order, a switch that has begun never looks withdrawn.
@@ -198,8 +197,8 @@ impl Opened<'_> {
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,
             front: seat.front(&gateway, links, reader),
-            admin: Arc::new(seat.admin(shared, releases.clone(), purger.as_ref())),
-            watcher: seat.watcher(shared, &gateway.driver, releases, purger),
+            admin: Arc::new(seat.admin(shared, purger.as_ref())),
+            watcher: seat.watcher(shared, &gateway.driver, purger),
             gateway,
             superseded,
             transfer: JoinSet::new(),
@@ -257,23 +256,8 @@ impl Seat<'_> {
         Members::of(&self.chain, |membership| self.authority(membership))
     }
 
-    /// No outdated release runs a service with assured voiding, so there no member can pose as one.
-    fn releases(&self, peers: &Peers) -> Releases {
-        if self.chain.current().http().has(Feature::AssuredVoiding) {
-            Releases::default()
-        } else {
-            peers.releases()
-        }
-    }
-
     /// Only a member follows its administrator's successor, and votes for voiding calls.
-    fn watcher(
-        &self,
-        shared: &Shared,
-        driver: &Driver,
-        releases: Releases,
-        purger: Option<Purger>,
-    ) -> JoinSet<()> {
+    fn watcher(&self, shared: &Shared, driver: &Driver, purger: Option<Purger>) -> JoinSet<()> {
         let mut watcher: JoinSet<()> = purger.map(Purger::run).into_iter().collect();
         if self.member {
             let (verdict, proposal) = (shared.verdict.subscribe(), shared.proposal.clone());
@@ -287,7 +271,6 @@ impl Seat<'_> {
                 member: self.id,
                 key: self.keys.vote.clone(),
                 driver: driver.clone(),
-                releases,
                 approval: VoidApproval::of(&self.foundation.config.data),
                 view: shared.voids.subscribe(),
                 health: shared.health.clone(),
@@ -399,7 +382,7 @@ impl Seat<'_> {
         let limit = usize::try_from(limit.unwrap_or(0)).unwrap_or(usize::MAX);
         let address = |id| address_of(config, self.configuration(), id).unwrap_or_default();
         let neighbourhood = Neighbourhood {
-            membership: Arc::new(self.membership().clone()),
+            chain: self.chain.clone(),
             replica: self.id,
             addresses: self.membership().ids().map(address).collect(),
             isolation: shared.interposer.isolation(),
@@ -413,7 +396,6 @@ impl Seat<'_> {
             neighbourhood,
             &self.keys.link,
             Arc::clone(&shared.peer_port),
-            Some(self.chain.clone()),
             store,
         )
     }
@@ -476,12 +458,7 @@ impl Seat<'_> {
         Arc::new(front.reading(reader).after(self.foundation.rules.earlier()))
     }
 
-    fn admin(
-        &self,
-        shared: &Shared,
-        releases: Releases,
-        purger: Option<&Purger>,
-    ) -> ConfiguredAdmin {
+    fn admin(&self, shared: &Shared, purger: Option<&Purger>) -> ConfiguredAdmin {
         let Foundation { config, stores, .. } = self.foundation;
         let app_page = config.app.determinism.as_ref().map(|it| it.page.clone());
         if let Some((store, page)) = stores.snapshots.directories().zip(app_page.as_ref()) {
@@ -523,7 +500,6 @@ impl Seat<'_> {
             fingerprint: self.foundation.fingerprint.clone(),
             settings: Arc::clone(&self.foundation.version),
             voids: shared.voids.subscribe(),
-            releases,
         }
     }
 }

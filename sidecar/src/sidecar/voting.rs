@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 use crate::config::limits::VOTE_LIFETIME_MS;
 use crate::message::void_vote::{Ground, VoidVote};
-use crate::peers::Releases;
 use crate::storage::void_approval::VoidApproval;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, Driver};
@@ -26,7 +25,6 @@ pub(super) struct Voting {
     pub(super) member: ReplicaId,
     pub(super) key: SecretKey,
     pub(super) driver: Driver,
-    pub(super) releases: Releases,
     pub(super) approval: VoidApproval,
     pub(super) view: watch::Receiver<VoidView>,
     pub(super) health: watch::Receiver<AppHealth>,
@@ -47,18 +45,8 @@ impl Voting {
                 may_be_approved = self.approval.withdraw().is_err();
             }
             for (ground, voter) in &mut voters {
-                if self.is_supported(*ground) {
-                    self.vote_if_due(*ground, voter).await;
-                }
+                self.vote_if_due(*ground, voter).await;
             }
-        }
-    }
-
-    /// A member of unknown release does not keep the administrators from ending an outage.
-    fn is_supported(&self, ground: Ground) -> bool {
-        match ground {
-            Ground::Approved => self.releases.outdated().next().is_none(),
-            Ground::Dispensable => self.releases.all_have_voiding(),
         }
     }
 

@@ -1,10 +1,9 @@
 //! Links between replicas over real sockets: who may speak to whom.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_consensus::{Ask, Frame, Sequence};
-use byzantine_proof::{ReplicaId, SecretKey};
+use byzantine_proof::{Chain, HttpSettings, ReplicaId, SecretKey};
 use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_sidecar::runtime::interposer::{Isolation, Outgoing};
 use byzantine_test_support::PATIENCE;
@@ -38,7 +37,7 @@ async fn pair_that_may_be_cut(
     ];
     let start = |replica, key: &SecretKey, listener, isolation| {
         let neighbourhood = Neighbourhood {
-            membership: Arc::clone(&members.membership),
+            chain: Chain::new((*members.membership).clone(), HttpSettings::placeholder()),
             replica: ReplicaId(replica),
             addresses: addresses.clone(),
             isolation,

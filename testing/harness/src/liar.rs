@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{Frame, Keys, Members, Signed, Statement};
-use byzantine_proof::{Chain, Cosignature, Digest, HttpSettings, ReplicaId};
+use byzantine_proof::{Cosignature, Digest, ReplicaId};
 use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_sidecar::runtime::interposer::Isolation;
 use byzantine_sidecar::storage::configurations::Configurations;
@@ -33,17 +33,10 @@ impl Liar {
     /// Takes the place of a replica whose sidecar was paused.
     pub async fn in_place_of(service: &Service, replica: u8) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await;
-        Self::start(
-            service,
-            replica,
-            (listener.expect("a port is free"), None),
-            |_| {},
-        )
-        .await
+        Self::start(service, replica, listener.expect("a port is free"), |_| {}).await
     }
 
-    /// Kills a replica's sidecar and takes its port too, so that it hears what the others send. The
-    /// service must have been reconfigured.
+    /// Kills a replica's sidecar and takes its port too, so that it hears what the others send.
     pub async fn replacing(service: &Service, replica: u8) -> (Self, Arc<Mutex<Vec<Frame>>>) {
         let listener = eventually("its port is free", async || {
             if let Some(pid) = service.pid(replica, Part::Sidecar) {
@@ -52,27 +45,30 @@ impl Liar {
             }
             TcpListener::bind(service.peer_address(replica)).await.ok()
         });
-        let stored = Configurations::new(&service.data().join(format!("replica-{replica}/keys")));
-        let chain = stored.load(service.membership(), HttpSettings::placeholder());
-        let place = (listener.await, Some(chain.expect("the proofs are valid")));
+        let listener = listener.await;
         let heard = Arc::new(Mutex::new(Vec::new()));
         let shared = Arc::clone(&heard);
         let hear = move |frame| shared.lock().expect("no holder panics").push(frame);
-        (Self::start(service, replica, place, hear).await, heard)
+        (Self::start(service, replica, listener, hear).await, heard)
     }
 
     async fn start(
         service: &Service,
         replica: u8,
-        (listener, chain): (TcpListener, Option<Chain>),
+        listener: TcpListener,
         hear: impl Fn(Frame) + Clone + Send + 'static,
     ) -> Self {
         let id = ReplicaId(replica);
         let membership = service.membership();
         let keys = service.data().join(format!("replica-{replica}/keys"));
+        let other = service.replicas().find(|it| *it != replica);
+        let other = other.expect("a liar has peers");
+        let current = async || service.configuration(other).await;
+        let http = eventually("a peer responds", current).await.http().clone();
+        let chain = Configurations::new(&keys).load(membership.clone(), http);
         let keys = Keystore::load(&keys).expect("a replica has keys");
         let neighbourhood = Neighbourhood {
-            membership: Arc::new(membership.clone()),
+            chain: chain.expect("the proofs are valid"),
             replica: id,
             addresses: service
                 .replicas()
@@ -81,10 +77,7 @@ impl Liar {
             isolation: Isolation::default(),
             longest_frame: usize::MAX >> 8,
         };
-        let started = match chain {
-            Some(chain) => Peers::start_after(chain, neighbourhood, &keys.link, listener),
-            None => Peers::start(neighbourhood, &keys.link, listener),
-        };
+        let started = Peers::start(neighbourhood, &keys.link, listener);
         let (peers, events) = started.expect("a link key makes an identity");
         let mut heard = JoinSet::new();
         for (_, mut events) in events {

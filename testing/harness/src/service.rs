@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_adversary::Fault;
-use byzantine_proof::{Membership, Policy};
+use byzantine_proof::{Configuration, Membership, Policy};
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status, VoidStatus};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
@@ -464,6 +464,13 @@ impl Service {
         let url = format!("{}/status", self.administration(replica));
         let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Some(serde_json::from_slice(&page.body).expect("/status is what the type says"))
+    }
+
+    /// A replica's configuration; none while it does not answer.
+    pub(crate) async fn configuration(&self, replica: u8) -> Option<Configuration> {
+        let url = format!("{}/configuration", self.administration(replica));
+        let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
+        Configuration::parse(&page.text()).ok()
     }
 
     /// The last sequence whose entry a replica has pruned; none while it does not answer.

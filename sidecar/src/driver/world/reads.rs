@@ -1,7 +1,6 @@
 //! The driver's part in unordered reads: waiting clients, and which peers take a READ.
 //!
-//! A sidecar that does not know the frame would close the link. So sidecars whose apps declare
-//! read-only paths greet each other on every new link, in a `Frame::State`, which older ones ignore.
+//! Sidecars whose apps declare read-only paths greet each other on every new link, in a `Frame::State`.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
@@ -76,7 +75,7 @@ impl Reads {
 }
 
 impl DriverIo {
-    /// Rule 54: a new link may lead to another release.
+    /// A new link may lead to another version of the app.
     pub(in crate::driver) fn greet_reader(&mut self, peer: ReplicaId) {
         self.reads.readers.remove(&peer);
         self.tell_reader(peer, GREETING);
@@ -93,7 +92,7 @@ impl DriverIo {
     }
 
     fn tell_reader(&self, peer: ReplicaId, message: &'static [u8]) {
-        if self.reads.port.is_some() && !self.parts.peers.is_released(peer) {
+        if self.reads.port.is_some() {
             let frame = Frame::State(Bytes::from_static(message));
             self.queue(Recipients::One(peer), &frame);
         }
