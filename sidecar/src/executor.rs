@@ -231,11 +231,6 @@ impl Executor {
         }
     }
 
-    /// The causes behind the health that it announces.
-    pub(crate) fn causes(&self) -> watch::Sender<Vec<Cause>> {
-        self.rebuilder.health().causes()
-    }
-
     /// Executes each batch under the HTTP rules of its configuration.
     #[must_use]
     pub(crate) fn following(self, rules: Arc<RulesHistory>) -> Self {

@@ -231,7 +231,6 @@ struct Shared {
     reads: mpsc::Sender<AppRead>,
     diverged: watch::Sender<Option<Sequence>>,
     health: watch::Receiver<AppHealth>,
-    causes: watch::Sender<Vec<Cause>>,
     snapshot: watch::Sender<Snapshot>,
     /// The configurations so far.
     chain: watch::Sender<Chain>,
@@ -330,7 +329,6 @@ impl Foundation {
             reads,
             diverged: watch::Sender::new(None),
             health: seen_health,
-            causes: watch::Sender::default(),
             snapshot: watch::Sender::new(self.first_status()),
             chain: watch::Sender::new(opened.chain().clone()),
             proposal: watch::Sender::default(),
@@ -357,7 +355,6 @@ impl Foundation {
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&shared)?)
             .with_readers(self.readers(&shared))?;
-        shared.causes = executor.causes();
         let active = opened.start(&shared, Inheritance::first(outcomes, stop))?;
         let fronts = watch::Sender::new(Arc::clone(&active.front));
         let admins = watch::Sender::new(Arc::clone(&active.admin));

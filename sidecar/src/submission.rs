@@ -19,6 +19,7 @@ use byzantine_consensus::{
     Answer, Blob, Body, Execution, KnownRequest, Outcome, Request, RequestId, Sequence, UnixMillis,
 };
 use byzantine_proof::{Digest, Membership, ResponseLeaf};
+use byzantine_status::Cause;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::config::limits::DISPATCH_WAIT;
@@ -455,4 +456,6 @@ pub struct AppHealth {
     pub replay_differences: Option<ReplayDifferences>,
     /// Cause and next step in plain words.
     pub detail: String,
+    /// The facts behind `detail`.
+    pub causes: Vec<Cause>,
 }

@@ -5,7 +5,7 @@ mod plan;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 use byzantine_switch::{Attempt, Stage};
 use clap::Args;
 
@@ -56,7 +56,7 @@ pub(crate) struct PurgeArguments {
 
 pub(crate) async fn execute(arguments: PurgeArguments) -> Result<ExitCode, CliError> {
     let (service, replicas) = (&arguments.service, arguments.service.replicas().await?);
-    let statuses = replicas.ask::<WholeStatus>("/status").await;
+    let statuses = replicas.ask::<Status>("/status").await;
     let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let numbered: Vec<_> = replicas.numbers().zip(statuses).collect();
     let places = match &service.name {
@@ -145,11 +145,11 @@ async fn wait(arguments: &PurgeArguments, label: &str) -> Result<(), CliError> {
 /// What still has earlier copies, and why.
 async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, CliError> {
     let replicas = service.replicas().await?;
-    let statuses = replicas.ask::<WholeStatus>("/status").await;
+    let statuses = replicas.ask::<Status>("/status").await;
     let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let has_copies = |directory: &std::path::Path| !is_purged(directory, label);
     let directory = replicas.directory.as_deref();
-    let why = |number, status: Option<WholeStatus>| {
+    let why = |number, status: Option<Status>| {
         let purge = status.map(|it| {
             it.held
                 .and_then(|it| it.purge)

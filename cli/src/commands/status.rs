@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_status::{EXCERPTS_FILE, WholeStatus};
+use byzantine_status::{EXCERPTS_FILE, Status};
 use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::output::instant::now_ms;
 use crate::output::{self, OutputFormat};
 use crate::service::activity::has_no_sidecar;
-use crate::service::admin::{ask, statuses_of};
+use crate::service::admin::{ask};
 use crate::service::availability::faults_left;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;
@@ -101,18 +101,16 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
         if let Some(directory) = &directory {
             check_against(directory, &mut answers);
         }
-        let statuses = statuses_of(&answers);
-        let convictions = convictions::of(&statuses, directory.as_deref());
+        let convictions = convictions::of(&answers, directory.as_deref());
         let page = Page {
             addresses: &named,
-            statuses: &statuses,
             answers: &answers,
             convictions: &convictions,
             operator: operator::Report::default(),
             service: &service_words(&arguments),
             now_ms: now_ms(),
         };
-        if statuses.iter().all(Option::is_none) && !arguments.watch {
+        if answers.iter().all(Option::is_none) && !arguments.watch {
             let attempts = format!("  {}", named.join("\n  "));
             return Err(NoStatus { attempts }.into());
         }
@@ -134,13 +132,11 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
     signals::exit_with_kubectl()?;
     loop {
         let survey = arguments.target.survey(name).await?;
-        let statuses = &statuses_of(&survey.answers);
         let stale_for = resource::stale_for(survey.resource.checked_at.as_deref());
         let page = Page {
             addresses: &survey.pods,
-            statuses,
             answers: &survey.answers,
-            convictions: &convictions::of(statuses, None),
+            convictions: &convictions::of(&survey.answers, None),
             operator: operator::Report {
                 conditions: &survey.resource.conditions,
                 members: &survey.resource.members,
@@ -163,7 +159,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
                 return Ok(ExitCode::SUCCESS);
             }
             tokio::time::sleep(PERIOD).await;
-        } else if statuses.iter().all(Option::is_none) {
+        } else if survey.answers.iter().all(Option::is_none) {
             return Err(ClusterError::NoStatus {
                 why: "no replica responds".to_owned(),
                 next: "see the operator's report above; if it shows ready pods, check that you \
@@ -186,7 +182,7 @@ fn addresses(arguments: &StatusArguments, directory: Option<&Path>) -> Result<Ve
 }
 
 /// Corrects the answers by what the replicas' own files say.
-fn check_against(directory: &Path, answers: &mut [Option<WholeStatus>]) {
+fn check_against(directory: &Path, answers: &mut [Option<Status>]) {
     let created = ServiceRecord::read(directory).map_or(0, |it| it.created);
     for (replica, answer) in answers.iter_mut().enumerate() {
         let ledger = ReplicaDirectory::of(directory, replica).ledger();
@@ -200,7 +196,7 @@ fn check_against(directory: &Path, answers: &mut [Option<WholeStatus>]) {
         let excerpts = std::fs::read(ledger.join(EXCERPTS_FILE)).ok();
         let excerpts = excerpts.and_then(|text| output::foreign::document(&text).ok());
         if let (Some(answer), Some(excerpts)) = (answer, excerpts) {
-            answer.status.divergences = excerpts;
+            answer.divergences = excerpts;
         }
     }
 }
@@ -226,18 +222,17 @@ fn service_words(arguments: &StatusArguments) -> String {
 }
 
 fn as_json(page: &Page<'_>) -> Value {
-    let statuses = page.statuses;
     let replicas = page.addresses.iter().zip(page.answers);
     let replica = |(address, answer)| json!({"admin": address, "status": answer});
     let replicas: Vec<Value> = replicas.map(replica).collect();
     let mut document = json!({
         "state": Verdict::of(page.answers), "faultsLeft": faults_left(page.answers),
         "replicas": replicas, "convictions": page.convictions,
-        "doNotRestart": last_copies::replicas(statuses),
+        "doNotRestart": last_copies::replicas(page.answers),
         "oldestData": held_data::Oldest::of(page.answers, page.now_ms),
-        "differences": differences::Agreed::of(page.answers, statuses),
+        "differences": differences::Agreed::of(page.answers),
     });
-    let is_calling = |it: &WholeStatus| it.calling.is_some() || !it.outcalls.is_empty();
+    let is_calling = |it: &Status| it.calling.is_some() || !it.outcalls.is_empty();
     if page.answers.iter().flatten().any(is_calling) {
         document["outcalls"] = outcalls::as_json(page.answers);
     }

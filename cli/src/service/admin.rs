@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use byzantine_proof::{Outcalls, PublicKey};
-use byzantine_status::{
-    Cause, PointStatus, Remedy, Status, SuccessorStatus, WholeStatus, without_advice,
-};
+use byzantine_status::{Cause, PointStatus, Remedy, Status, SuccessorStatus, without_advice};
 use futures_util::future::join_all;
 use http::Uri;
 use serde::de::DeserializeOwned;
@@ -22,15 +20,9 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     join_all(addresses.iter().map(ask)).await
 }
 
-/// The part of each answer that every release gives.
-pub(crate) fn statuses_of(answers: &[Option<WholeStatus>]) -> Vec<Option<Status>> {
-    let status = |it: &Option<WholeStatus>| Some(it.as_ref()?.status.clone());
-    answers.iter().map(status).collect()
-}
-
 /// What the causes of most replicas say, and of how many, if those are more than f.
 pub(crate) fn claimed<C: Copy + Eq>(
-    answers: &[Option<WholeStatus>],
+    answers: &[Option<Status>],
     claim: impl Fn(&Cause) -> Option<C>,
 ) -> Option<(C, usize)> {
     let reports = || answers.iter().flatten();
@@ -38,11 +30,11 @@ pub(crate) fn claimed<C: Copy + Eq>(
     let claims: Vec<C> = claims.collect();
     let support = |claim: &C| (*claim, claims.iter().filter(|it| *it == claim).count());
     let most = claims.iter().map(support).max_by_key(|(_, count)| *count)?;
-    (most.1 > reports().map(|it| it.status.fault_tolerance).max()?).then_some(most)
+    (most.1 > reports().map(|it| it.fault_tolerance).max()?).then_some(most)
 }
 
 /// The settings for outcalls that most replicas report, if a faulty one cannot have made them up.
-pub(crate) fn agreed_outcalls(answers: &[Option<WholeStatus>]) -> Option<Outcalls> {
+pub(crate) fn agreed_outcalls(answers: &[Option<Status>]) -> Option<Outcalls> {
     let claims = || {
         answers
             .iter()
@@ -51,7 +43,7 @@ pub(crate) fn agreed_outcalls(answers: &[Option<WholeStatus>]) -> Option<Outcall
     };
     let supported = claims().map(|claim| (claim, claims().filter(|it| *it == claim).count()));
     let (most, support) = supported.max_by_key(|it| it.1)?;
-    let it = (support >= witnesses(&statuses_of(answers))).then(|| most.clone())?;
+    let it = (support >= witnesses(answers)).then(|| most.clone())?;
     Outcalls::new(
         PublicKey::from_base64(&it.relay_key).ok()?,
         it.paths,
@@ -115,7 +107,7 @@ pub(crate) fn serves(status: &Status) -> bool {
 }
 
 /// The next step if more than f replicas wait for the body of a request.
-pub(crate) fn lost_body_advice(answers: &[Option<WholeStatus>]) -> Option<&'static str> {
+pub(crate) fn lost_body_advice(answers: &[Option<Status>]) -> Option<&'static str> {
     let advice = "start any missing replica. If none has the body that the others wait for, restore it\n  \
          from a backup: see docs/operations/backup-and-recovery.md#restore-a-large-body";
     let waits = |it: &Cause| matches!(it, Cause::AwaitsBody { .. }).then_some(advice);

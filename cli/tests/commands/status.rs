@@ -338,7 +338,7 @@ fn the_verdict_and_the_exit_code_do_not_depend_on_words() {
         let code = i32::from(state != "serving");
         // One replica with the cause is tolerated.
         for (affected, state, code) in [(4, state, code), (1, "serving", 0)] {
-            for wording in sample.wordings() {
+            for wording in Wording::ALL {
                 let text = status_with(" --output json", code, |status| {
                     let mut report = json!(status);
                     report["causes"] = json!([]);

@@ -5,7 +5,6 @@
 //! [`ByzantineService::problems`]. Errors name the field, what was given, why it is refused and
 //! what to do next.
 
-pub mod app_detail;
 mod application;
 mod behavior;
 mod check;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Cause, WholeStatus};
+use crate::{Cause, Status};
 
 /// The latest certified calls of the app, the same on all correct replicas.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,16 +27,16 @@ impl RecentCalls {
     }
 }
 
-impl WholeStatus {
+impl Status {
     /// Whether the replica belongs to its configuration.
     pub fn is_member(&self) -> bool {
-        let configuration = self.status.configuration.as_ref();
+        let configuration = self.configuration.as_ref();
         configuration.is_none_or(|it| it.member)
     }
 
     /// Whether requests wait for the end of an app switch.
     pub fn is_paused(&self) -> bool {
-        let configuration = self.status.configuration.as_ref();
+        let configuration = self.configuration.as_ref();
         configuration.is_some_and(|it| it.paused_for.is_some())
     }
 
@@ -47,7 +47,7 @@ impl WholeStatus {
 
     /// Whether its app has failed. One that is being brought up to date has not.
     pub fn app_fails(&self) -> bool {
-        let app = &self.status.app;
+        let app = &self.app;
         app.diverged || app.replay_mismatch || self.has(Cause::is_app_failure)
     }
 
@@ -63,7 +63,7 @@ impl WholeStatus {
 
     /// Whether it can be part of the quorum for a write.
     pub fn serves_writes(&self) -> bool {
-        self.status.ready && !self.is_cut_off() && !self.app_fails()
+        self.ready && !self.is_cut_off() && !self.app_fails()
     }
 
     /// Whether it can be part of the quorum for any request.

@@ -131,7 +131,6 @@ impl Cause {
     }
 }
 
-/// Earlier programs match parts of these texts, which the tests of `legacy` pin.
 impl fmt::Display for Cause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {

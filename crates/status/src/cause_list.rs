@@ -1,37 +1,15 @@
-//! Reads the list of causes of any sidecar: an earlier, a later or a faulty one.
+//! Reads the list of causes of any sidecar: also a later or a faulty one.
 
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer};
 
 use crate::cause::Cause;
-use crate::legacy;
-
-/// The member `causes` of `/status`. The default is that of an earlier sidecar, which lacks it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Causes {
-    #[serde(deserialize_with = "known", skip_serializing_if = "Option::is_none")]
-    causes: Option<Vec<Cause>>,
-}
-
-impl Causes {
-    /// The list, even if it is empty. Only without one are `reasons`, `app.detail` and
-    /// `app.replayMismatch` read.
-    pub fn or_from_text(&self, reasons: &[String], detail: &str, mismatch: bool) -> Vec<Cause> {
-        let listed = self.causes.clone();
-        listed.unwrap_or_else(|| legacy::causes(reasons, detail, mismatch))
-    }
-}
-
-impl From<Vec<Cause>> for Causes {
-    fn from(causes: Vec<Cause>) -> Self {
-        let causes = Some(causes);
-        Self { causes }
-    }
-}
 
 /// Skips what a later or a faulty sidecar has sent, so that the rest of its status stays readable.
-fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Cause>>, D::Error> {
+///
+/// # Errors
+/// Only if the document is malformed.
+pub fn known_causes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Cause>>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Read<T> {
@@ -50,35 +28,54 @@ fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Cause>
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use byzantine_test_support::causes::{Sample, samples};
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::WholeStatus;
+    use crate::Status;
 
     /// The causes of a status whose text says that the disk is full.
     fn read(causes: Option<Value>) -> Vec<Cause> {
-        let mut status = json!(WholeStatus::default());
+        let mut status = json!(Status::default());
         status["reasons"] = json!([Cause::DiskFull.to_string()]);
         if let Some(causes) = causes {
             status["causes"] = causes;
         }
-        let status: WholeStatus = serde_json::from_str(&status.to_string()).unwrap();
-        status.causes()
+        let status: Status = serde_json::from_str(&status.to_string()).unwrap();
+        status.causes().to_vec()
     }
 
     #[test]
-    fn the_text_is_read_only_without_a_list() {
+    fn the_text_is_never_read() {
         assert_eq!(read(Some(json!([]))), []);
         assert_eq!(read(Some(json!([{"kind": "blocked"}]))), [Cause::Blocked]);
         for no_list in [None, Some(json!(null)), Some(json!(7)), Some(json!({}))] {
-            assert_eq!(read(no_list), [Cause::DiskFull]);
+            assert_eq!(read(no_list), []);
         }
     }
 
     #[test]
     fn an_empty_list_is_sent_and_an_absent_one_is_not() {
-        assert_eq!(json!(Causes::from(Vec::new())), json!({"causes": []}));
-        assert_eq!(json!(Causes::default()), json!({}));
+        let mut status = Status::default();
+        assert_eq!(json!(status).get("causes"), None);
+        status.causes = Some(Vec::new());
+        assert_eq!(json!(status)["causes"], json!([]));
+    }
+
+    #[test]
+    fn every_cause_has_a_sample_with_its_text() {
+        for sample in samples() {
+            let cause: Cause = serde_json::from_value(sample.cause.clone()).unwrap();
+            assert_eq!(json!(cause), sample.cause);
+            assert_eq!(cause.to_string(), sample.text);
+        }
+        // The error lists the kinds, each in backticks, after the unknown one.
+        let error = serde_json::from_value::<Cause>(json!({"kind": "?"})).unwrap_err();
+        let error = error.to_string();
+        let kinds: BTreeSet<&str> = error.split('`').skip(3).step_by(2).collect();
+        assert_eq!(kinds, samples().iter().map(Sample::kind).collect());
     }
 
     #[test]

@@ -14,8 +14,6 @@ mod evidence;
 mod file_causes;
 mod held_data;
 mod ledger;
-#[doc(hidden)]
-pub mod legacy;
 mod message;
 mod outbound;
 mod outcalls;
@@ -33,7 +31,7 @@ use serde::{Deserialize, Serialize};
 pub use availability::RecentCalls;
 pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
-pub use cause_list::Causes;
+pub use cause_list::known_causes;
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
@@ -62,59 +60,7 @@ pub const EXCERPTS_FILE: &str = "divergences.json";
 /// Digests of what all replicas must share, by the name of each part.
 pub type Fingerprint = BTreeMap<String, String>;
 
-/// The whole answer of `/status`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct WholeStatus {
-    /// The members that have a place in the released type.
-    #[serde(flatten)]
-    pub status: Status,
-    /// Its ledger; absent while the replica is not a member, and on earlier releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ledger: Option<LedgerStatus>,
-    /// Its app's connections to other services; absent if the app has its own determinism.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outbound: Option<OutboundStatus>,
-    /// The settings for outcalls; absent if its configuration allows none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub calling: Option<CallingStatus>,
-    /// What has become of the app's outcalls.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub outcalls: Vec<OutcallCount>,
-    /// The schedules of its configuration.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub schedules: Vec<ScheduleStatus>,
-    /// Settings with which the service can break later, each with its next step.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
-    /// The pages whose responses differed; absent on earlier releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub differences: Option<Differences>,
-    /// The latest calls of the app; absent on earlier releases.
-    #[serde(
-        default,
-        rename = "recentCalls",
-        skip_serializing_if = "Option::is_none"
-    )]
-    pub recent_calls: Option<RecentCalls>,
-    /// The copies of the app's data that it holds; absent on earlier releases.
-    #[serde(default, rename = "heldData", skip_serializing_if = "Option::is_none")]
-    pub held: Option<HeldData>,
-    /// The facts behind `reasons` and `app.detail`, as sent. [`Self::causes`] reads them.
-    #[serde(flatten)]
-    pub causes: Causes,
-}
-
-impl WholeStatus {
-    /// What keeps the replica from serving, whichever release it runs.
-    pub fn causes(&self) -> Vec<Cause> {
-        let Status { reasons, app, .. } = &self.status;
-        self.causes
-            .or_from_text(reasons, &app.detail, app.replay_mismatch)
-    }
-}
-
-/// The answer of `/status`, without the later members of [`WholeStatus`].
+/// The answer of `/status`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
@@ -170,7 +116,7 @@ pub struct Status {
     /// The snapshots of a `Directory` app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<DirectoryStatus>,
-    /// The configuration; absent on a release that cannot reconfigure.
+    /// The configuration; absent before it has enrolled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration: Option<ConfigurationStatus>,
     /// Digests of the secret and the settings that all replicas must share.
@@ -191,6 +137,46 @@ pub struct Status {
     /// it wants to be.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enrolment: Option<EnrolmentStatus>,
+    /// Its ledger; absent while the replica is not a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<LedgerStatus>,
+    /// Its app's connections to other services; absent if the app has its own determinism.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outbound: Option<OutboundStatus>,
+    /// The settings for outcalls; absent if its configuration allows none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub calling: Option<CallingStatus>,
+    /// What has become of the app's outcalls.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outcalls: Vec<OutcallCount>,
+    /// The schedules of its configuration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<ScheduleStatus>,
+    /// Settings with which the service can break later, each with its next step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// The pages whose responses differed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub differences: Option<Differences>,
+    /// The latest calls of the app.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub recent_calls: Option<RecentCalls>,
+    /// The copies of the app's data that it holds.
+    #[serde(default, rename = "heldData", skip_serializing_if = "Option::is_none")]
+    pub held: Option<HeldData>,
+    /// The facts behind `reasons` and `app.detail`; absent before it has enrolled.
+    #[serde(default, deserialize_with = "known_causes", skip_serializing_if = "Option::is_none")]
+    pub causes: Option<Vec<Cause>>,
+}
+
+impl Status {
+    /// What keeps the replica from serving.
+    pub fn causes(&self) -> &[Cause] {
+        self.causes.as_deref().unwrap_or_default()
+    }
 }
 
 /// How far a replica is on its way to be a member.
@@ -226,7 +212,7 @@ pub enum EnrolmentState {
 #[serde(rename_all = "camelCase")]
 #[allow(
     clippy::struct_excessive_bools,
-    reason = "the fields of a released JSON document"
+    reason = "the fields of a JSON document"
 )]
 pub struct AppStatus {
     /// Whether it answers its health path.

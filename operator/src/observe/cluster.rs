@@ -107,15 +107,13 @@ impl Cluster {
         self.add_references(&mut observed).await?;
         let pods = observed.pods();
         let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
-        let (mut causes, mut held) = (BTreeMap::new(), BTreeMap::new());
+        let mut held = BTreeMap::new();
         for (ordinal, answer) in self.answers(&pods).await {
             observed.reports.insert(ordinal, answer.report);
-            causes.insert(ordinal, answer.causes);
             held.extend(answer.held_data.map(|it| (ordinal, it)));
             ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
             outbound.insert(ordinal, answer.outbound);
         }
-        observed.set_causes(&causes);
         observed.set_held_data(&held);
         self.nodes.describe(&self.client, &mut observed).await;
         Ok(Some(Examined {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
-use byzantine_status::{Cause, Causes, HeldData, Remedy};
+use byzantine_status::{Cause, HeldData, Remedy};
 use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +23,6 @@ pub type Objects = BTreeMap<(Kind, String), Existing>;
 
 /// Holds [`Architectures`] in the service's metadata, in memory only, since [`Observed`] is frozen.
 const ARCHITECTURES: &str = "byzantine.dev/architectures";
-
-/// The in-memory annotation with the [`Causes`] of each report, for which [`Report`] has no field.
-const CAUSES: &str = "byzantine.dev/causes";
 
 /// The in-memory annotation with what each report says about purges.
 const HELD_DATA: &str = "byzantine.dev/held-data";
@@ -71,27 +68,14 @@ impl Observed {
 
     /// What keeps a replica from serving, by its own report.
     pub(crate) fn causes(&self, ordinal: u32) -> Vec<Cause> {
-        let stored = self.service.annotations().get(CAUSES);
-        let all = stored.and_then(|it| serde_json::from_str::<BTreeMap<u32, Causes>>(it).ok());
-        let sent = all
-            .and_then(|mut it| it.remove(&ordinal))
-            .unwrap_or_default();
-        self.reports
-            .get(&ordinal)
-            .map_or_else(Vec::new, |it| it.causes(&sent))
+        let report = self.reports.get(&ordinal);
+        report.and_then(|it| it.causes.clone()).unwrap_or_default()
     }
 
     /// The first replica that reports this cause.
     pub(crate) fn reporter_of(&self, cause: &Cause) -> Option<u32> {
         let mut ordinals = self.reports.keys().copied();
         ordinals.find(|it| self.causes(*it).contains(cause))
-    }
-
-    pub(crate) fn set_causes(&mut self, causes: &BTreeMap<u32, Causes>) {
-        let text = serde_json::json!(causes).to_string();
-        self.service
-            .annotations_mut()
-            .insert(CAUSES.to_owned(), text);
     }
 
     /// What a replica says about purges. The sidecars of earlier releases say nothing.

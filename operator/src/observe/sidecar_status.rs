@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{Cause, Causes, Remedy};
+use byzantine_status::{Cause, Remedy, known_causes};
 use serde::Deserialize;
 
 /// The longest answer that is read, in bytes.
@@ -32,6 +32,9 @@ pub struct Report {
     pub primary: u32,
     /// The replica's problems, as text.
     pub reasons: Vec<String>,
+    /// The facts behind `reasons` and `app.detail`.
+    #[serde(deserialize_with = "known_causes")]
+    pub causes: Option<Vec<Cause>>,
     /// The last sequence that its app executed.
     pub executed_sequence: u64,
     /// The other replicas as it sees them.
@@ -69,26 +72,11 @@ impl Report {
         self.is_guest() || state.is_some_and(|it| it != EnrolmentState::Other)
     }
 
-    /// The replica's causes: those in `sent`, the `causes` field of the same status, or else those
-    /// that its text implies.
-    pub(crate) fn causes(&self, sent: &Causes) -> Vec<Cause> {
-        sent.or_from_text(&self.reasons, &self.app.detail, self.app.replay_mismatch)
-    }
-
-    /// Whether the report's text says that the app is down, as opposed to being rebuilt.
-    pub fn misses_app(&self) -> bool {
-        self.causes(&Causes::default()).contains(&Cause::AppDown)
-    }
-
     /// The replica's remedy, while the replay of its `Directory` app differs.
     pub(crate) fn remedy(&self) -> Option<Remedy> {
         self.directory.as_ref()?.points.remedy
     }
 
-    /// Whether its text says that it rejects new requests for lack of disk space.
-    pub fn lacks_space(&self) -> bool {
-        self.causes(&Causes::default()).contains(&Cause::DiskFull)
-    }
 }
 
 /// What a sidecar reports about its configuration.
@@ -307,16 +295,6 @@ pub enum EnrolmentState {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_app_that_is_rebuilt_is_not_one_that_does_not_answer() {
-        let says = |reason: &str| Report {
-            reasons: vec![reason.to_owned()],
-            ..Report::default()
-        };
-        assert!(says("the app does not answer: GET /healthz failed").misses_app());
-        assert!(!says("the app is being brought up to date").misses_app());
-    }
 
     #[test]
     fn more_and_fewer_fields_are_read() {

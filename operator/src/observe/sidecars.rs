@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::{Causes, HeldData, LedgerStatus, OutboundStatus};
+use byzantine_status::{HeldData, LedgerStatus, OutboundStatus};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -39,7 +39,6 @@ pub struct Sidecars {
 /// A sidecar's report, with the parts of its status that [`Report`] lacks.
 pub(crate) struct Answer {
     pub(crate) report: Report,
-    pub(crate) causes: Causes,
     pub(crate) ledger: Option<LedgerStatus>,
     pub(crate) outbound: Option<OutboundStatus>,
     pub(crate) held_data: Option<HeldData>,
@@ -116,7 +115,6 @@ impl Sidecars {
         let later: Later = serde_json::from_slice(&status).unwrap_or_default();
         Some(Answer {
             report,
-            causes: serde_json::from_slice(&status).unwrap_or_default(),
             ledger: later.ledger,
             outbound: later.outbound,
             held_data: later.held_data,
@@ -181,6 +179,6 @@ mod tests {
         };
         let answer = tokio::time::timeout(PATIENCE, heard).await.unwrap();
         assert_eq!(answer.ledger.unwrap().horizon, 7);
-        assert_eq!(answer.causes, Causes::from(Vec::new()));
+        assert_eq!(answer.report.causes, Some(Vec::new()));
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use byzantine_determinism::workers;
 use byzantine_proof::Chain;
-use byzantine_status::{CallingStatus, Cause, LedgerStatus, WholeStatus};
+use byzantine_status::{CallingStatus, Cause, LedgerStatus};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -29,8 +29,6 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) ledger: LedgerReporter,
     pub(crate) held: HeldDataReporter,
     pub(crate) chain: Chain,
-    /// The causes behind the health of the app.
-    pub(crate) causes: watch::Receiver<Vec<Cause>>,
     pub(crate) member: bool,
     /// Whether the replica runs behind a Kubernetes Service.
     pub(crate) in_pod: bool,
@@ -96,14 +94,11 @@ impl ConfiguredAdmin {
         (ready == 0 && store.has_warning(Topic::ReaderStart)).then_some(Cause::NoReader)
     }
 
-    fn status(&self) -> WholeStatus {
+    fn status(&self) -> Status {
         let (admin, current) = (&self.admin, self.chain.current());
         let snapshot = admin.snapshot.borrow().clone();
-        let (health, of_app) = {
-            let locked = admin.reporter.health.borrow();
-            (locked.clone(), self.causes.borrow().clone())
-        };
-        let (mut status, of_replica) = admin.reporter.status(&snapshot, health, &admin.telemetry);
+        let health = admin.reporter.health.borrow().clone();
+        let mut status = admin.reporter.status(&snapshot, health, &admin.telemetry);
         // For a moment, the snapshot is still that of the configuration before.
         let is_current = |number| number != current.number() || number == 0;
         status.configuration = Some(ConfigurationStatus {
@@ -125,31 +120,29 @@ impl ConfiguredAdmin {
         status
             .reasons
             .extend(self.app_page.as_deref().and_then(launcher::warning));
-        let mut whole = WholeStatus::default();
-        (whole.status, whole.ledger) = (status, Some(self.ledger()));
+        status.ledger = Some(self.ledger());
         let page = self.app_page.as_deref();
-        whole.outbound = page.map(|it| outbound::status(it, self.blocks_replays));
-        if let Some(outbound) = &whole.outbound {
-            outbound::explain_mismatch(&mut whole.status, outbound);
+        if let Some(outbound) = page.map(|it| outbound::status(it, self.blocks_replays)) {
+            outbound::explain_mismatch(&mut status, &outbound);
+            status.outbound = Some(outbound);
         }
-        let of_readers = Vec::from_iter(self.no_reader());
-        whole.causes = [of_replica, of_app, of_readers].concat().into();
-        whole.recent_calls = Some(admin.telemetry.recent_calls());
-        whole.differences = Some(admin.telemetry.differences());
-        whole.calling = current.outcalls().map(|agreed| {
+        status.causes.get_or_insert_default().extend(self.no_reader());
+        status.recent_calls = Some(admin.telemetry.recent_calls());
+        status.differences = Some(admin.telemetry.differences());
+        status.calling = current.outcalls().map(|agreed| {
             let mut it = CallingStatus::default();
             it.relay_key = agreed.relay().to_base64();
             (it.paths, it.upstreams) = (agreed.paths().to_vec(), agreed.upstreams().to_vec());
             it
         });
-        whole.outcalls = admin.telemetry.outcalls();
-        whole.schedules = admin.telemetry.schedules();
-        whole.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
+        status.outcalls = admin.telemetry.outcalls();
+        status.schedules = admin.telemetry.schedules();
+        status.warnings = self.warnings.iter().copied().map(str::to_owned).collect();
         if page.is_some_and(workers::are_several) {
             let text = format!("{}: {}", workers::PROBLEM, workers::ADVICE);
-            whole.warnings.push(text);
+            status.warnings.push(text);
         }
-        whole
+        status
     }
 }
 
@@ -160,7 +153,7 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
             "/status" => {
                 let (mut status, reporter) = (current.status(), &current.admin.reporter);
                 let (ledger, snapshots) = (&reporter.ledger, &reporter.snapshots);
-                status.held = Some(current.held.status(ledger, snapshots, &status.status));
+                status.held = Some(current.held.status(ledger, snapshots, &status));
                 Some(json(&status))
             }
             "/metrics" => {

@@ -114,15 +114,16 @@ impl Reporter {
         (ready, reasons)
     }
 
-    /// The status with this health of the app, and the causes behind its `reasons`.
+    /// The status with this health of the app.
     pub(super) fn status(
         &self,
         snapshot: &Snapshot,
         health: AppHealth,
         telemetry: &Telemetry,
-    ) -> (Status, Vec<Cause>) {
+    ) -> Status {
         let (ready, reasons) = self.readiness(snapshot);
-        let causes = reasons.iter().filter_map(|it| it.cause.clone()).collect();
+        let causes = reasons.iter().filter_map(|it| it.cause.as_ref());
+        let causes = causes.chain(&health.causes).cloned().collect();
         let (tip, membership) = (self.ledger.tip(), &self.membership);
         let mut status = Status {
             service: membership.service().to_string(),
@@ -147,6 +148,7 @@ impl Reporter {
             observations: telemetry.observations(),
             divergences: self.divergences(telemetry),
             evidence: telemetry.evidence_report(),
+            causes: Some(causes),
             ..Status::default()
         };
         if let Some(standing) = &snapshot.standing {
@@ -156,7 +158,7 @@ impl Reporter {
             status.executed_sequence = standing.executed.0;
             status.sits_out = standing.sits_out;
         }
-        (status, causes)
+        status
     }
 
     /// Where answers differed, for everybody; what they said goes to a file.

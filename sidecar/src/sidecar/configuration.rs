@@ -490,7 +490,6 @@ impl Seat<'_> {
             ),
             held: HeldDataReporter::new(config, purger.map(Purger::status)),
             chain: self.chain.clone(),
-            causes: shared.causes.subscribe(),
             member: self.member,
             in_pod: config.enrolment.is_some(),
             app_page,

@@ -4,11 +4,8 @@ use std::time::Duration;
 
 use byzantine_consensus::{Fallback, Reason, Rejection};
 use byzantine_proof::{Configuration, MAX_MEMBERS, Membership, ReplicaId};
-use byzantine_status::{LedgerStatus, OutcallOutcome, PruningObstacle, RecentCalls, WholeStatus};
-use prometheus::{
-    Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
-    IntGaugeVec, Opts, Registry, TextEncoder,
-};
+use byzantine_status::{LedgerStatus, OutcallOutcome, PruningObstacle, RecentCalls, Status};
+use prometheus::{Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder};
 use strum::VariantArray;
 
 use super::status::{DirectoryStatus, EvidenceStatus, ScheduleStatus};
@@ -275,7 +272,7 @@ impl Metrics {
         };
         metrics.begin(membership);
         metrics.set_ledger(&LedgerStatus::default());
-        for (condition, _) in conditions(&WholeStatus::default()) {
+        for (condition, _) in conditions(&Status::default()) {
             metrics.conditions.with_label_values(&[condition]);
         }
         Ok(metrics)
@@ -401,7 +398,7 @@ impl Metrics {
     }
 
     /// Sets what `byz status` reads from the same document.
-    pub(crate) fn set_status(&self, status: &WholeStatus) {
+    pub(crate) fn set_status(&self, status: &Status) {
         for (condition, holds) in conditions(status) {
             let series = self.conditions.with_label_values(&[condition]);
             series.set(holds.into());
@@ -496,7 +493,7 @@ impl Metrics {
 
 /// The series of `byzantine_condition`. Queries subtract the impaired replicas from the connected
 /// ones, so a replica that is cut off or no member is not impaired.
-fn conditions(it: &WholeStatus) -> [(&'static str, bool); 5] {
+fn conditions(it: &Status) -> [(&'static str, bool); 5] {
     let is_connected = it.is_member() && !it.is_cut_off();
     let is_failing = it.recent_calls.is_some_and(RecentCalls::are_failing);
     [

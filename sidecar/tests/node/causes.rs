@@ -2,20 +2,17 @@
 
 use std::fs;
 
-use byzantine_status::{Cause, Causes, WholeStatus};
+use byzantine_status::{Cause, Status};
 use serde_json::{Value, json};
 
 use crate::service::{Replica, serving};
 use crate::support::{Sidecar, eventually, free_address, page};
 
-/// Whether the replica sends these causes, and its text says the same.
+/// Whether the replica sends these causes.
 fn reports(replica: &Replica, expected: &[Cause]) -> bool {
     let answer = page(replica.admin, "/status").ok();
-    let status = answer.and_then(|(_, it)| serde_json::from_str::<WholeStatus>(&it).ok());
-    status.is_some_and(|mut status| {
-        let sent = std::mem::take(&mut status.causes);
-        sent == Causes::from(expected.to_vec()) && status.causes() == expected
-    })
+    let status = answer.and_then(|(_, it)| serde_json::from_str::<Status>(&it).ok());
+    status.is_some_and(|it| it.causes.as_deref() == Some(expected))
 }
 
 #[test]

@@ -1,6 +1,4 @@
 //! A sample of each cause that a sidecar reports, from `causes.json`, and ways to reword a status.
-//!
-//! Released programs match phrases of these texts, so `BYZANTINE_REWRITE` does not affect the file.
 
 #![allow(
     clippy::unwrap_used,
@@ -20,8 +18,6 @@ pub struct Sample {
     pub cause: Value,
     /// Its words.
     pub text: String,
-    /// Whether earlier sidecars told it in words alone. A new cause has no `"legacy": true`.
-    pub is_legacy: bool,
     /// The members of `/status` that go with it, with `{}` for the text.
     template: Value,
 }
@@ -44,13 +40,6 @@ impl Sample {
         causes.push(self.cause.clone());
         status
     }
-
-    /// The wordings from which a program must conclude the same as from the original.
-    pub fn wordings(&self) -> Vec<Wording> {
-        let earlier = self.is_legacy.then_some(Wording::Earlier);
-        let all = [Wording::Original, Wording::Reversed, Wording::Misleading];
-        all.into_iter().chain(earlier).collect()
-    }
 }
 
 /// A form in which a sidecar reports the same facts.
@@ -62,11 +51,12 @@ pub enum Wording {
     Reversed,
     /// With the words of all causes.
     Misleading,
-    /// Without `causes`, as from an earlier sidecar.
-    Earlier,
 }
 
 impl Wording {
+    /// A program must conclude the same from each.
+    pub const ALL: [Self; 3] = [Self::Original, Self::Reversed, Self::Misleading];
+
     /// A status in this form.
     pub fn of(self, mut status: Value) -> Value {
         match self {
@@ -77,7 +67,6 @@ impl Wording {
                 status["app"]["detail"] = json!(format!("So: {}", phrases.join(" ")));
                 status["reasons"] = json!(phrases);
             }
-            Self::Earlier => drop(status.as_object_mut().and_then(|it| it.remove("causes"))),
         }
         status
     }
@@ -92,7 +81,6 @@ pub fn samples() -> Vec<Sample> {
     let sample = |it: Value| Sample {
         cause: it["cause"].clone(),
         text: it["text"].as_str().unwrap().to_owned(),
-        is_legacy: it["legacy"] == true,
         template: it["status"].clone(),
     };
     all.into_iter().map(sample).collect()

@@ -1,6 +1,6 @@
 //! What a purge would do, and what speaks against one.
 
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 use byzantine_switch::Hold;
 
 use crate::error::CliError;
@@ -27,7 +27,7 @@ It cannot reach:
   the disk's own copies, such as freed blocks and volume snapshots
   whatever a faulty replica has kept";
 
-type Statuses = [(usize, Option<WholeStatus>)];
+type Statuses = [(usize, Option<Status>)];
 
 /// Refuses a purge against which a replica has a reason.
 pub(super) fn check(statuses: &Statuses, words: &str) -> Result<(), CliError> {

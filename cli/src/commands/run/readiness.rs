@@ -7,8 +7,7 @@ use std::time::Duration;
 use byzantine_determinism::workers;
 use byzantine_proof::Membership;
 use byzantine_sidecar::executor::RebuildBackoff;
-use byzantine_sidecar::telemetry::status::Status;
-use byzantine_status::{Cause, WholeStatus};
+use byzantine_status::{Cause, Status};
 use http::Uri;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -25,7 +24,7 @@ use crate::files::paths::ReplicaDirectory;
 use crate::host::app::listeners;
 use crate::host::console::Console;
 pub(super) use crate::service::admin::serves;
-use crate::service::admin::{ask, lost_body_advice, statuses_of};
+use crate::service::admin::{ask, lost_body_advice};
 use crate::service::availability::faults_left;
 use crate::service::data::gateway_port;
 use crate::service::target::data_words;
@@ -64,10 +63,10 @@ pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -
         ticks.tick().await;
         // A sidecar that is down wants nothing.
         let answer = client.get(status, STATUS_TIMEOUT).await.ok();
-        let Some(whole) = answer.and_then(|it| document::<WholeStatus>(&it)) else {
+        let Some(status) = answer.and_then(|it| document::<Status>(&it)) else {
             continue;
         };
-        let app = &whole.status.app;
+        let app = &status.app;
         if app.healthy {
             rebuilds.agrees(Instant::now().into_std());
         }
@@ -76,7 +75,7 @@ pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -
             return RestartRequest {
                 why: app.detail.clone(),
                 without_data: app.data_differ,
-                was_outvoted: app.data_differ || whole.causes().contains(&Cause::Outvoted),
+                was_outvoted: app.data_differ || status.causes().contains(&Cause::Outvoted),
             };
         }
     }
@@ -173,14 +172,13 @@ impl Watcher {
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
-            let answers: Vec<Option<WholeStatus>> = statuses(&client, self.port, members.n()).await;
-            for report in answers.iter().flatten().flat_map(|it| &it.outbound) {
+            let statuses: Vec<Option<Status>> = statuses(&client, self.port, members.n()).await;
+            for report in statuses.iter().flatten().flat_map(|it| &it.outbound) {
                 for warning in outbound.about(report) {
                     self.console.warn(warning).await;
                 }
             }
-            has_named_workers = has_named_workers || self.names_workers(&answers).await;
-            let statuses = statuses_of(&answers);
+            has_named_workers = has_named_workers || self.names_workers(&statuses).await;
             replays.report(&statuses, &self.console).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
@@ -196,7 +194,7 @@ impl Watcher {
             } else if replay::explains_wait(&statuses) {
                 slow_after = Instant::now() + SLOW_START;
             } else if !said && Instant::now() > slow_after {
-                self.console.announce(Self::reasons(&answers)).await;
+                self.console.announce(Self::reasons(&statuses)).await;
                 slow_after = Instant::now() + SLOW_START;
             }
             let now = statuses
@@ -206,18 +204,18 @@ impl Watcher {
                 .max()
                 .unwrap_or(0);
             self.console
-                .status(&self.status_line(&answers, now.saturating_sub(executed)));
+                .status(&self.status_line(&statuses, now.saturating_sub(executed)));
             executed = now;
         }
     }
 
     /// Warns if an app has shown several worker processes, and tells whether one has.
-    async fn names_workers(&self, answers: &[Option<WholeStatus>]) -> bool {
+    async fn names_workers(&self, statuses: &[Option<Status>]) -> bool {
         // Unless an app serves with the library, the record may be that of an earlier run.
-        let has_library = |it: &&WholeStatus| serves(&it.status) && it.outbound.is_some();
-        let mut current = answers.iter().flatten().filter(has_library);
+        let has_library = |it: &&Status| serves(it) && it.outbound.is_some();
+        let mut current = statuses.iter().flatten().filter(has_library);
         let page = |replica: u8| ReplicaDirectory::of(&self.directory, replica.into()).page();
-        let are_several = current.any(|it| workers::are_several(&page(it.status.replica)));
+        let are_several = current.any(|it| workers::are_several(&page(it.replica)));
         if are_several {
             let text = format!("{}\n  next: {}", workers::PROBLEM, workers::ADVICE);
             self.console.warn(text).await;
@@ -272,8 +270,7 @@ impl Watcher {
         }
     }
 
-    fn status_line(&self, answers: &[Option<WholeStatus>], per_second: u64) -> String {
-        let statuses = &statuses_of(answers);
+    fn status_line(&self, statuses: &[Option<Status>], per_second: u64) -> String {
         let present = || statuses.iter().flatten();
         let ready = present().filter(|status| serves(status)).count();
         let newest = present().max_by_key(|status| status.view);
@@ -287,17 +284,16 @@ impl Watcher {
              {per_second} requests/s, {} more may fail{}",
             self.name,
             statuses.len(),
-            faults_left(answers),
+            faults_left(statuses),
             replay::progress(statuses).map_or_else(String::new, |text| format!(", {text}")),
         )
     }
 
     /// Why it takes so long, as the replicas tell it.
-    fn reasons(answers: &[Option<WholeStatus>]) -> String {
-        let statuses = statuses_of(answers);
+    fn reasons(statuses: &[Option<Status>]) -> String {
         let mut text = String::from("still waiting for a quorum:");
-        let is_down = |it: &WholeStatus| it.causes().contains(&Cause::AppDown);
-        if answers.iter().flatten().any(is_down) {
+        let is_down = |it: &Status| it.causes().contains(&Cause::AppDown);
+        if statuses.iter().flatten().any(is_down) {
             text.push_str(" the app may still be starting");
         }
         for (replica, status) in statuses.iter().enumerate() {
@@ -309,7 +305,7 @@ impl Watcher {
             // Writing to a String cannot fail.
             let _ = write!(text, "\n  replica {replica}: {reason}");
         }
-        if let Some(advice) = lost_body_advice(answers) {
+        if let Some(advice) = lost_body_advice(statuses) {
             let _ = write!(text, "\n  next: {advice}");
         } else if statuses.iter().flatten().any(|status| !status.app.healthy) {
             text.push_str(
@@ -350,8 +346,11 @@ mod tests {
 
     #[test]
     fn an_app_that_does_not_answer_is_first_taken_to_be_starting() {
-        let mut answer = WholeStatus::default();
-        answer.status.reasons = vec!["the app does not answer: Connection refused".to_owned()];
+        let answer = Status {
+            reasons: vec![Cause::AppDown.to_string()],
+            causes: Some(vec![Cause::AppDown]),
+            ..Status::default()
+        };
         let text = Watcher::reasons(&[Some(answer)]);
         let (first, _) = text.split_once('\n').unwrap();
         assert!(first.ends_with("may still be starting"), "{text}");

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use byzantine_proof::{Change, Configuration, Digest, Member, Membership, Outcalls};
 use byzantine_resource::Http;
 use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
@@ -251,7 +251,7 @@ impl Reconciler {
             return Ok(());
         };
         let is_due = |it: &std::path::Path| !is_purged(it, &label);
-        let (mut is_complete, statuses) = (true, self.statuses::<WholeStatus>().await);
+        let (mut is_complete, statuses) = (true, self.statuses::<Status>().await);
         for (number, status) in statuses.into_iter().enumerate() {
             let (replica, purge) = (
                 self.serving.run.replica(number),

@@ -2,36 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_status::{Cause, Remedy, Status, WholeStatus};
+use byzantine_status::{Cause, Remedy, Status};
 
 use super::findings::{Advice, Section, named};
 use super::verdict::Verdict;
 use super::{operator, replicas};
-use crate::service::admin::{
-    claimed, lost_body_advice, median, points, remedy, remedy_advice, statuses_of,
-};
+use crate::service::admin::{claimed, lost_body_advice, median, points, remedy, remedy_advice};
 use crate::service::{availability, last_copies};
 
 /// `service` has the arguments with which an advised command finds the same service.
 pub(super) fn next_step(
-    answers: &[Option<WholeStatus>],
+    statuses: &[Option<Status>],
     operator: operator::Report<'_>,
     sections: &[Section],
     service: &str,
 ) -> Option<String> {
-    let statuses = &statuses_of(answers);
     // Every other remedy restarts something.
     if !last_copies::replicas(statuses).is_empty() {
         return Some(last_copies::NEXT_STEP.to_owned());
     }
-    let verdict = Verdict::of(answers);
+    let verdict = Verdict::of(statuses);
     let own = || verdict.advice().map(str::to_owned);
-    let lost_body = || lost_body_advice(answers).map(str::to_owned);
+    let lost_body = || lost_body_advice(statuses).map(str::to_owned);
     let remedied = || remedy_advice(statuses, service);
     let operated = || operator.step_to_serving().map(str::to_owned);
     let against = |is_it: fn(&Cause) -> bool| {
         let step = |it: &Cause| replicas::restated(it).filter(|_| is_it(it))?.1;
-        Some(claimed(answers, step)?.0.to_owned())
+        Some(claimed(statuses, step)?.0.to_owned())
     };
     match verdict {
         Verdict::Serving => remedied().or_else(|| most_urgent(statuses, sections)),
@@ -45,7 +42,7 @@ pub(super) fn next_step(
             .or_else(operated)
             .or_else(|| against(|it| *it == Cause::AwaitsRestartPoint))
             .or_else(own),
-        Verdict::AppsFail => voiding(answers, service)
+        Verdict::AppsFail => voiding(statuses, service)
             .filter(|_| !keeps_writes(statuses))
             .or_else(lost_body)
             .or_else(remedied)
@@ -113,9 +110,9 @@ fn trusted<'a>(statuses: &[Option<Status>], all: &[&'a Advice]) -> Option<&'a Ad
 }
 
 /// The next step if replays have stopped at a write.
-fn voiding(answers: &[Option<WholeStatus>], service: &str) -> Option<String> {
-    let (request, stopped) = claimed(answers, Cause::stopped_write)?;
-    let quorum = availability::newest(answers)?.quorum;
+fn voiding(statuses: &[Option<Status>], service: &str) -> Option<String> {
+    let (request, stopped) = claimed(statuses, Cause::stopped_write)?;
+    let quorum = availability::newest(statuses)?.quorum;
     let condition = if stopped < quorum {
         format!(", once {quorum} replicas have stopped there")
     } else {

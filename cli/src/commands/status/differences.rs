@@ -3,9 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_status::{
-    Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status, WholeStatus,
-};
+use byzantine_status::{Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
@@ -30,9 +28,9 @@ pub(super) struct Agreed {
 }
 
 impl Agreed {
-    pub(super) fn of(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Self {
+    pub(super) fn of(statuses: &[Option<Status>]) -> Self {
         let needed = witnesses(statuses).max(1);
-        let reports = answers.iter().flatten();
+        let reports = statuses.iter().flatten();
         let reports: Vec<&Differences> = reports.filter_map(|it| it.differences.as_ref()).collect();
         let is_said = |says: &dyn Fn(&Differences) -> bool| {
             reports.iter().filter(|it| says(it)).count() >= needed

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use byzantine_status::{HeldCopy, HeldData, HeldKind, WholeStatus};
+use byzantine_status::{HeldCopy, HeldData, HeldKind, Status};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
@@ -21,12 +21,12 @@ pub(super) struct Oldest {
     copy: HeldCopy,
     age_seconds: Option<u64>,
     has_pruned: bool,
-    /// The replicas that may hold older data, because they do not respond or run an earlier release.
+    /// The replicas that may hold older data, because they do not respond or have not enrolled.
     unreported: Vec<usize>,
 }
 
 impl Oldest {
-    pub(super) fn of(answers: &[Option<WholeStatus>], now_ms: u64) -> Option<Self> {
+    pub(super) fn of(answers: &[Option<Status>], now_ms: u64) -> Option<Self> {
         let copy = *copies(answers).first()?;
         let is_silent = |at: &usize| answers[*at].as_ref().is_none_or(|it| it.held.is_none());
         Some(Self {
@@ -50,7 +50,7 @@ impl Oldest {
 }
 
 /// The unfinished purges, and for `--verbose` the oldest copy of each kind.
-pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Finding> {
+pub(super) fn findings(answers: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
     let (mut all, mut seen) = (copies(answers), BTreeSet::new());
     all.retain(|it| seen.insert(it.kind));
     let finding = |copy: HeldCopy| {
@@ -62,7 +62,7 @@ pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Find
     unfinished_purges(answers).chain(copies).collect()
 }
 
-fn unfinished_purges(answers: &[Option<WholeStatus>]) -> impl Iterator<Item = Finding> {
+fn unfinished_purges(answers: &[Option<Status>]) -> impl Iterator<Item = Finding> {
     let mut replicas = BTreeMap::<&str, Vec<usize>>::new();
     for (replica, answer) in answers.iter().enumerate() {
         let purge = answer
@@ -82,8 +82,8 @@ fn unfinished_purges(answers: &[Option<WholeStatus>]) -> impl Iterator<Item = Fi
 }
 
 /// Adds the copies that `byz run` keeps without the sidecar, as old as the service or its last purge.
-pub(super) fn add_local(answer: &mut WholeStatus, service: &Path, replica: usize, created: u64) {
-    let is_stateless = answer.status.app.state == "None";
+pub(super) fn add_local(answer: &mut Status, service: &Path, replica: usize, created: u64) {
+    let is_stateless = answer.app.state == "None";
     let Some(held) = answer.held.as_mut().filter(|_| !is_stateless) else {
         return;
     };
@@ -111,12 +111,12 @@ pub(super) fn add_local(answer: &mut WholeStatus, service: &Path, replica: usize
     }
 }
 
-fn reports(answers: &[Option<WholeStatus>]) -> impl Iterator<Item = &HeldData> {
+fn reports(answers: &[Option<Status>]) -> impl Iterator<Item = &HeldData> {
     answers.iter().flatten().filter_map(|it| it.held.as_ref())
 }
 
 /// The oldest first. One of unknown age counts as older than any other.
-fn copies(answers: &[Option<WholeStatus>]) -> Vec<HeldCopy> {
+fn copies(answers: &[Option<Status>]) -> Vec<HeldCopy> {
     let mut all: Vec<_> = reports(answers).flat_map(|it| it.copies.clone()).collect();
     all.sort_by_key(|it| (it.since_unix_ms, it.kind));
     all

@@ -1,6 +1,6 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 use clap::Args;
 use futures_util::future::join_all;
 
@@ -24,7 +24,7 @@ pub(super) struct Survey {
     pub(super) resource: ResourceStatus,
     /// Each replica's pod, and why it could not be asked.
     pub(super) pods: Vec<String>,
-    pub(super) answers: Vec<Option<WholeStatus>>,
+    pub(super) answers: Vec<Option<Status>>,
 }
 
 impl Target {
@@ -47,7 +47,7 @@ impl Target {
     }
 }
 
-async fn ask(kubectl: &Kubectl, pod: Option<String>) -> (String, Option<WholeStatus>) {
+async fn ask(kubectl: &Kubectl, pod: Option<String>) -> (String, Option<Status>) {
     let Some(pod) = pod else {
         return ("a replica without a pod in this cluster".to_owned(), None);
     };

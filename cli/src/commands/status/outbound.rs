@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 
 use super::findings::{Finding, Section};
 use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
 
-pub(super) fn section(answers: &[Option<WholeStatus>]) -> Section {
+pub(super) fn section(answers: &[Option<Status>]) -> Section {
     let reports: Vec<_> = answers
         .iter()
         .flatten()

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::Outcalls;
-use byzantine_status::{OutcallCount, OutcallOutcome, WholeStatus};
+use byzantine_status::{OutcallCount, OutcallOutcome, Status};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::findings::{Finding, named};
 use crate::output::instant::rfc3339;
 use crate::output::{self, summary};
-use crate::service::admin::{agreed_outcalls, statuses_of, witnesses};
+use crate::service::admin::{agreed_outcalls, witnesses};
 
 /// Only `--verbose` shows a failure that has not recurred for this long.
 const RECENT_MS: u64 = 3_600_000;
@@ -37,20 +37,20 @@ struct Failure<'a> {
 }
 
 /// The line about a service that may make outcalls.
-pub(super) fn headline(answers: &[Option<WholeStatus>]) -> Option<String> {
+pub(super) fn headline(answers: &[Option<Status>]) -> Option<String> {
     let agreed = agreed_outcalls(answers)?;
     let (upstreams, paths) = (summary(agreed.upstreams()), summary(agreed.paths()));
     Some(format!("outcalls to {upstreams}, from writes to {paths}"))
 }
 
-pub(super) fn findings(answers: &[Option<WholeStatus>], now_ms: u64) -> Vec<Finding> {
+pub(super) fn findings(answers: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
     failures(answers)
         .iter()
         .map(|it| it.finding(now_ms))
         .collect()
 }
 
-pub(super) fn as_json(answers: &[Option<WholeStatus>]) -> Value {
+pub(super) fn as_json(answers: &[Option<Status>]) -> Value {
     let agreed = agreed_outcalls(answers);
     json!({
         "paths": agreed.as_ref().map_or(&[][..], Outcalls::paths),
@@ -60,7 +60,7 @@ pub(super) fn as_json(answers: &[Option<WholeStatus>]) -> Value {
 }
 
 /// The latest first.
-fn failures(answers: &[Option<WholeStatus>]) -> Vec<Failure<'_>> {
+fn failures(answers: &[Option<Status>]) -> Vec<Failure<'_>> {
     let mut kinds = BTreeMap::<_, BTreeMap<usize, &OutcallCount>>::new();
     // A report belongs to the replica that was asked, whatever number it claims.
     for (replica, answer) in answers.iter().enumerate() {
@@ -75,7 +75,7 @@ fn failures(answers: &[Option<WholeStatus>]) -> Vec<Failure<'_>> {
                 .insert(replica, it);
         }
     }
-    let needed = witnesses(&statuses_of(answers)).max(1);
+    let needed = witnesses(answers).max(1);
     let failure = |(kind, reports)| Failure::of(kind, &reports, needed);
     let mut all: Vec<_> = kinds.into_iter().map(failure).collect();
     all.sort_by_key(|it| std::cmp::Reverse((it.confirmed, it.last_ms)));
@@ -148,11 +148,11 @@ impl<'a> Failure<'a> {
 mod tests {
     use super::*;
 
-    fn reporting(outcome: &str, count: u64) -> WholeStatus {
-        let (mut whole, mut it) = (WholeStatus::default(), OutcallCount::default());
+    fn reporting(outcome: &str, count: u64) -> Status {
+        let (mut whole, mut it) = (Status::default(), OutcallCount::default());
         (it.upstream, it.outcome) = ("mail".to_owned(), outcome.to_owned());
         (it.count, it.last_ms) = (count, count);
-        (whole.status.fault_tolerance, whole.outcalls) = (1, vec![it]);
+        (whole.fault_tolerance, whole.outcalls) = (1, vec![it]);
         whole
     }
 

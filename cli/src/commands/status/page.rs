@@ -2,25 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_status::{Status, WholeStatus};
+use byzantine_status::{Status};
 
 use super::convictions::{self, Conviction};
 use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
-use super::{
-    advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas,
-    reports, schedules, table, warnings,
-};
+use super::{advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas, reports, schedules, table, warnings};
 use crate::output;
 use crate::service::availability::{faults_left, newest};
 
 /// Everything that is known about a service.
 pub(super) struct Page<'a> {
     pub(super) addresses: &'a [String],
-    pub(super) answers: &'a [Option<WholeStatus>],
-    /// The `status` of each answer.
-    pub(super) statuses: &'a [Option<Status>],
+    pub(super) answers: &'a [Option<Status>],
     pub(super) convictions: &'a [Conviction],
     pub(super) operator: operator::Report<'a>,
     /// The arguments with which an advised command finds the same service.
@@ -30,18 +25,18 @@ pub(super) struct Page<'a> {
 
 impl Page<'_> {
     pub(super) fn text(&self, is_verbose: bool) -> String {
-        if self.statuses.is_empty() && self.operator.conditions.is_empty() {
+        if self.answers.is_empty() && self.operator.conditions.is_empty() {
             return UNREPORTED.to_owned();
         }
-        let (statuses, sections) = (self.statuses, self.sections());
+        let sections = self.sections();
         let verdict = Verdict::of(self.answers);
         let step = advice::next_step(self.answers, self.operator, &sections, self.service);
         let mut lines = vec![headline(self.answers, verdict)];
         lines.extend(step.iter().map(|it| format!("next: {it}")));
-        lines.extend(counts(self.answers, statuses));
-        lines.extend(configuration::headline(statuses, is_verbose));
+        lines.extend(counts(self.answers));
+        lines.extend(configuration::headline(self.answers, is_verbose));
         lines.extend(outcalls::headline(self.answers));
-        lines.push(table::of(statuses, is_verbose));
+        lines.push(table::of(self.answers, is_verbose));
         lines.extend(held_data::Oldest::of(self.answers, self.now_ms).map(|it| it.line()));
         let mut listing = Listing {
             is_verbose,
@@ -57,35 +52,35 @@ impl Page<'_> {
 
     /// In the order of urgency, which also decides whose advice can become the next step.
     fn sections(&self) -> Vec<Section> {
-        let (answers, statuses) = (self.answers, self.statuses);
-        let agreed = &Agreed::of(answers, statuses);
+        let answers = self.answers;
+        let agreed = &Agreed::of(answers);
         vec![
-            Section::new("danger", replicas::last_copies(statuses)),
+            Section::new("danger", replicas::last_copies(answers)),
             Section::new("evidence", convictions::findings(self.convictions)),
             Section::new(
                 "replays that differed",
-                replicas::replays(answers, statuses),
+                replicas::replays(answers),
             ),
             Section::new(
                 "replicas",
                 replicas::details(self.addresses, answers, self.operator),
             ),
-            Section::new("reconfiguration", replicas::reconfiguration(statuses)),
+            Section::new("reconfiguration", replicas::reconfiguration(answers)),
             Section::new(
                 "repair",
-                repairs::findings(answers, statuses, agreed, self.service),
+                repairs::findings(answers, agreed, self.service),
             ),
             Section::new(
                 "observations",
-                reports::observations(statuses, agreed, self.now_ms),
+                reports::observations(answers, agreed, self.now_ms),
             ),
             Section::new("failed outcalls", outcalls::findings(answers, self.now_ms)),
             Section::new("pages that differ", agreed.findings()),
             Section::new(
                 "responses that differed",
-                reports::divergences(statuses, agreed),
+                reports::divergences(answers, agreed),
             ),
-            Section::new("the apps' directories", replicas::directories(statuses)),
+            Section::new("the apps' directories", replicas::directories(answers)),
             Section::new("ledgers", ledgers::findings(answers)),
             Section::new("data held", held_data::findings(answers, self.now_ms)),
             outbound::section(answers),
@@ -137,7 +132,7 @@ impl<'a> Listing<'a> {
     }
 }
 
-fn headline(answers: &[Option<WholeStatus>], verdict: Verdict) -> String {
+fn headline(answers: &[Option<Status>], verdict: Verdict) -> String {
     let Some(any) = newest(answers) else {
         return "no replica responds".to_owned();
     };
@@ -156,9 +151,9 @@ fn headline(answers: &[Option<WholeStatus>], verdict: Verdict) -> String {
     format!("{}: {}{detail}", any.service, verdict.label())
 }
 
-fn counts(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Option<String> {
+fn counts(answers: &[Option<Status>]) -> Option<String> {
     let any = newest(answers)?;
-    let ready = statuses.iter().flatten().filter(|it| it.ready).count();
+    let ready = answers.iter().flatten().filter(|it| it.ready).count();
     if any.members == 1 {
         let single = "a single provider, which tolerates no fault";
         return Some(format!("{ready} of 1 replica ready; {single}"));
@@ -175,10 +170,13 @@ fn counts(answers: &[Option<WholeStatus>], statuses: &[Option<Status>]) -> Optio
 
 #[cfg(test)]
 mod tests {
-    use byzantine_status::{Differs, Divergence, Observation, ObservationKind};
+    use byzantine_status::{Cause, RequestPosition, Differs, Divergence, Observation, ObservationKind};
 
     use super::*;
-    use crate::service::admin::statuses_of;
+
+    fn stopped_at(sequence: u64) -> Cause {
+        Cause::StoppedAtWrite { request: RequestPosition::new(sequence, 0), directory: false }
+    }
 
     fn render(change: impl Fn(&mut Status)) -> String {
         page(false, change)
@@ -186,16 +184,14 @@ mod tests {
 
     fn page(is_verbose: bool, change: impl Fn(&mut Status)) -> String {
         let status = |replica| {
-            let mut answer = WholeStatus::default();
-            (answer.status.replica, answer.status.ready) = (replica, true);
-            change(&mut answer.status);
+            let mut answer = Status { replica, ready: true, ..Status::default() };
+            change(&mut answer);
             Some(answer)
         };
         let answers = [status(0), status(1), status(2), None];
         let page = Page {
             addresses: &vec!["http://127.0.0.1:15082/status".to_owned(); 4],
             answers: &answers,
-            statuses: &statuses_of(&answers),
             convictions: &[],
             operator: operator::Report::default(),
             service: " wallet",
@@ -228,25 +224,24 @@ mod tests {
 
     #[test]
     fn the_next_step_names_the_write_that_more_than_f_replays_have_stopped_at() {
-        let advice = |requests: [&str; 3]| {
+        let advice = |requests: [u64; 3]| {
             let text = render(|status| {
                 (status.members, status.quorum, status.fault_tolerance) = (4, 3, 1);
                 (status.ready, status.app.replay_mismatch) = (false, true);
                 let request = requests[usize::from(status.replica)];
-                status.app.detail =
-                    format!("It hung. If the app cannot be corrected, `byz void {request}` gives");
+                status.causes = Some(vec![stopped_at(request)]);
             });
             let lines = text.lines().skip_while(|it| !it.starts_with("next: "));
             let step = lines.take_while(|it| it.starts_with(['n', ' ']));
             step.collect::<String>()
         };
-        let (all, two) = (advice(["12.0"; 3]), advice(["3.0", "12.0", "12.0"]));
+        let (all, two) = (advice([12; 3]), advice([3, 12, 12]));
         for advice in [&all, &two] {
             assert!(advice.contains("`byz void 12.0 wallet`"), "{advice}");
         }
         assert!(all.ends_with("have stopped"), "{all}");
         assert!(two.contains("once 3 replicas have stopped"), "{two}");
-        let none = advice(["3.0", "4.0", "12.0"]);
+        let none = advice([3, 4, 12]);
         assert!(none.starts_with("next: repair the apps:"), "{none}");
     }
 
@@ -264,6 +259,7 @@ mod tests {
                 (status.quorum, status.ready, status.app.replay_mismatch) = (3, false, true);
                 "It hung. If the app cannot be corrected, `byz void 12.0` gives up. Next: --fresh"
                     .clone_into(&mut status.app.detail);
+                status.causes = Some(vec![stopped_at(12)]);
                 let points = serde_json::json!({"remedy": remedy, "copies": [{"lacks": lacks}]});
                 let directory = serde_json::json!({"points": points});
                 status.directory = serde_json::from_value(directory).unwrap();
@@ -309,7 +305,7 @@ mod tests {
             let text = render(|status| {
                 (status.members, status.quorum) = (4, 3);
                 if status.replica < waiting {
-                    "Requests wait at a restart point".clone_into(&mut status.app.detail);
+                    status.causes = Some(vec![Cause::AwaitsRestartPoint]);
                 }
             });
             assert_eq!(text.starts_with(": serving, but requests wait"), expected);

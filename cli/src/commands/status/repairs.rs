@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use byzantine_behavior::{Feature, LATEST};
-use byzantine_status::{Cause, DirectoryDifference, Status, WholeStatus};
+use byzantine_status::{Cause, DirectoryDifference, Status};
 
 use super::differences::Agreed;
 use super::findings::{Finding, named};
@@ -15,7 +15,6 @@ const NAMED_FILES: usize = 8;
 
 /// `service` has the arguments with which an advised command finds the same service.
 pub(super) fn findings(
-    answers: &[Option<WholeStatus>],
     statuses: &[Option<Status>],
     agreed: &Agreed,
     service: &str,
@@ -27,10 +26,10 @@ pub(super) fn findings(
     let found = if enough(&|it| Feature::QuorumResponses.is_in(it.behavior)) {
         let has_split = agreed.has_pages() && enough(&|it| unresolved(it).is_some());
         let choice = has_split.then(|| choice(statuses, service));
-        choice.or_else(|| snapshot(answers, service))
+        choice.or_else(|| snapshot(statuses, service))
     } else {
         let have_differed = agreed.has_pages() || enough(&|it| !it.divergences.is_empty());
-        have_differed.then(|| adoption(answers, service))
+        have_differed.then(|| adoption(statuses, service))
     };
     found.into_iter().collect()
 }
@@ -59,15 +58,15 @@ fn choice(statuses: &[Option<Status>], service: &str) -> Finding {
 }
 
 /// An app that is not crash-safe gets no restart point for its repair unless somebody asks.
-fn snapshot(answers: &[Option<WholeStatus>], service: &str) -> Option<Finding> {
-    let waiting = answers.iter().flatten().filter(|it| {
-        it.causes().contains(&Cause::Opposed) && points(&it.status).is_some_and(|it| !it.crash_safe)
+fn snapshot(statuses: &[Option<Status>], service: &str) -> Option<Finding> {
+    let waiting = statuses.iter().flatten().filter(|it| {
+        it.causes().contains(&Cause::Opposed) && points(it).is_some_and(|it| !it.crash_safe)
     });
-    let waiting: BTreeSet<u8> = waiting.map(|it| it.status.replica).collect();
+    let waiting: BTreeSet<u8> = waiting.map(|it| it.replica).collect();
     let who = named(&waiting);
     let text = format!("{who}: the app is not crash-safe, so it waits for the next restart point");
     // If the stops fail, the apps are rebuilt by a replay, which may differ too.
-    let mut directories = answers.iter().flatten().flat_map(|it| &it.status.directory);
+    let mut directories = statuses.iter().flatten().flat_map(|it| &it.directory);
     let condition = if directories.any(|it| it.snapshot_ordinal.is_some()) {
         ""
     } else {
@@ -79,7 +78,7 @@ fn snapshot(answers: &[Option<WholeStatus>], service: &str) -> Option<Finding> {
     (!waiting.is_empty()).then(|| Finding::new(text).advising("", step))
 }
 
-fn adoption(answers: &[Option<WholeStatus>], service: &str) -> Finding {
+fn adoption(statuses: &[Option<Status>], service: &str) -> Finding {
     let text = format!(
         "under this service's behavior version, a page that differs can stop the service; from \
          version {} on, it costs only that request",
@@ -98,13 +97,6 @@ fn adoption(answers: &[Option<WholeStatus>], service: &str) -> Finding {
              '{{\"spec\":{{\"http\":{{\"behavior\":{LATEST}}}}}}}'`"
         )
     };
-    // Earlier releases list no pages.
-    let is_earlier = answers.iter().flatten().any(|it| it.differences.is_none());
-    let first = if is_earlier {
-        "upgrade every sidecar to this release, then "
-    } else {
-        ""
-    };
-    let step = format!("{first}adopt behavior version {LATEST}: {how}");
+    let step = format!("adopt behavior version {LATEST}: {how}");
     Finding::new(text).advising("", step)
 }

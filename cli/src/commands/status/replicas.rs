@@ -1,6 +1,6 @@
 //! What each replica reports about itself and its app.
 
-use byzantine_status::{Cause, Status, WholeStatus, without_advice};
+use byzantine_status::{Cause, Status, without_advice};
 
 use super::findings::{Finding, merged};
 use super::verdict::{FREE_SPACE, Verdict};
@@ -24,12 +24,12 @@ pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
 /// Why replicas do not serve, and the addresses that gave no response.
 pub(super) fn details(
     addresses: &[String],
-    answers: &[Option<WholeStatus>],
+    statuses: &[Option<Status>],
     operator: operator::Report<'_>,
 ) -> Vec<Finding> {
-    let mut findings = own_reports(answers);
+    let mut findings = own_reports(statuses);
     let mut causes = Vec::new();
-    let silent = (0..=u8::MAX).zip(addresses.iter().zip(answers));
+    let silent = (0..=u8::MAX).zip(addresses.iter().zip(statuses));
     for (index, (address, _)) in silent.filter(|(_, (_, status))| status.is_none()) {
         let cause = operator.about_replica(usize::from(index));
         let finding = Finding::new(format!("replica {index}: no response from {address}"));
@@ -83,11 +83,11 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
 }
 
 /// The replicas' reasons, with each cause restated so that it is listed once.
-fn own_reports(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+fn own_reports(statuses: &[Option<Status>]) -> Vec<Finding> {
     let (mut plain, mut advised, mut values) = (Vec::new(), Vec::new(), Vec::new());
-    for answer in answers.iter().flatten() {
-        let (replica, causes) = (answer.status.replica, answer.causes());
-        for mut text in reasons(&answer.status) {
+    for answer in statuses.iter().flatten() {
+        let (replica, causes) = (answer.replica, answer.causes());
+        for mut text in reasons(answer) {
             let mut advice = None;
             for cause in &causes {
                 let words = cause.to_string();
@@ -162,12 +162,11 @@ pub(super) fn directories(statuses: &[Option<Status>]) -> Vec<Finding> {
 
 /// The replays that stopped, and the differences that were only reported.
 pub(super) fn replays(
-    answers: &[Option<WholeStatus>],
     statuses: &[Option<Status>],
 ) -> Vec<Finding> {
     // The next step then covers what these replicas advise.
-    let is_voidable = claimed(answers, Cause::stopped_write).is_some()
-        && Verdict::of(answers) == Verdict::AppsFail
+    let is_voidable = claimed(statuses, Cause::stopped_write).is_some()
+        && Verdict::of(statuses) == Verdict::AppsFail
         && last_copies::replicas(statuses).is_empty();
     of_each(statuses, |status @ Status { app, .. }| {
         let why = if is_voidable {

@@ -1,14 +1,14 @@
 //! The last, next and missed ticks of each schedule, as the replicas report them.
 
-use byzantine_status::{ScheduleStatus, WholeStatus};
+use byzantine_status::{ScheduleStatus, Status};
 
 use super::findings::{Finding, merged};
 use crate::output::instant::rfc3339;
 
-pub(super) fn findings(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+pub(super) fn findings(answers: &[Option<Status>]) -> Vec<Finding> {
     merged(answers.iter().flatten().flat_map(|answer| {
         let jobs = answer.schedules.iter();
-        jobs.map(|it| (answer.status.replica, text(it)))
+        jobs.map(|it| (answer.replica, text(it)))
     }))
 }
 

@@ -2,10 +2,10 @@
 
 use std::process::ExitCode;
 
-use byzantine_status::{Cause, RecentCalls, WholeStatus};
+use byzantine_status::{Cause, RecentCalls, Status};
 use serde::Serialize;
 
-use crate::service::admin::{statuses_of, witnesses};
+use crate::service::admin::{witnesses};
 use crate::service::availability::{members, newest, unheard};
 
 /// The next step for a full disk.
@@ -37,24 +37,24 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
-    pub(super) fn of(answers: &[Option<WholeStatus>]) -> Self {
+    pub(super) fn of(answers: &[Option<Status>]) -> Self {
         let Some(newest) = newest(answers).filter(|it| it.quorum > 0) else {
             return Self::NoQuorum;
         };
         let members = members(answers);
         let count =
-            |test: &dyn Fn(&WholeStatus) -> bool| members.iter().filter(|it| test(it)).count();
+            |test: &dyn Fn(&Status) -> bool| members.iter().filter(|it| test(it)).count();
         let spare = newest.members.saturating_sub(newest.quorum);
-        let settled = members.iter().map(|it| it.status.settled_sequence).max();
-        let (serving, unheard) = (count(&WholeStatus::serves), unheard(&members));
+        let settled = members.iter().map(|it| it.settled_sequence).max();
+        let (serving, unheard) = (count(&Status::serves), unheard(&members));
         let configuration = newest.configuration.as_ref();
         if count(&|it| needs_quorum_to_vote(it, settled.unwrap_or(0))) > spare {
             Self::VotesLost
         } else if configuration.is_some_and(|it| it.paused_for.is_some()) {
             Self::Paused
-        } else if count(&WholeStatus::app_fails) > spare {
+        } else if count(&Status::app_fails) > spare {
             Self::AppsFail
-        } else if count(&WholeStatus::serves_writes) + unheard < newest.quorum {
+        } else if count(&Status::serves_writes) + unheard < newest.quorum {
             Self::NoQuorum
         } else if unheard == 0 && count(&|it| it.serves_writes() && !it.is_full()) == 0 {
             Self::DisksFull
@@ -122,23 +122,23 @@ impl Verdict {
 }
 
 /// Whether so many apps have failed to stop at a restart point that the others are no quorum.
-pub(super) fn requests_wait(answers: &[Option<WholeStatus>]) -> bool {
+pub(super) fn requests_wait(answers: &[Option<Status>]) -> bool {
     let reports = answers.iter().flatten();
     let waiting = reports.filter(|it| it.causes().contains(&Cause::AwaitsRestartPoint));
     newest(answers).is_some_and(|it| waiting.count() > it.members.saturating_sub(it.quorum))
 }
 
 /// The recent calls, with failures that are as bad or worse on f+1 members.
-pub(super) fn recent_calls(answers: &[Option<WholeStatus>]) -> RecentCalls {
+pub(super) fn recent_calls(answers: &[Option<Status>]) -> RecentCalls {
     let members = members(answers);
     let mut reports: Vec<RecentCalls> = members.iter().filter_map(|it| it.recent_calls).collect();
     reports.sort_unstable_by_key(|it| (it.are_failing(), it.failed));
-    let needed = witnesses(&statuses_of(answers)).min(members.len()).max(1);
+    let needed = witnesses(answers).min(members.len()).max(1);
     reports.into_iter().nth_back(needed - 1).unwrap_or_default()
 }
 
 /// Whether it abstains until a sequence that nobody has certified yet.
-fn needs_quorum_to_vote(answer: &WholeStatus, settled: u64) -> bool {
+fn needs_quorum_to_vote(answer: &Status, settled: u64) -> bool {
     answer.causes().iter().any(|cause| match cause {
         Cause::VotesLost { until } => until.is_none_or(|sequence| sequence > settled),
         _ => false,
@@ -153,7 +153,7 @@ mod tests {
     use crate::service::availability::faults_left;
 
     /// One letter for each replica: `r` ready, `-` down, `?` connected but not asked, or a fault.
-    fn answers(letters: &str) -> Vec<Option<WholeStatus>> {
+    fn answers(letters: &str) -> Vec<Option<Status>> {
         let replicas = || (0..).zip(letters.chars());
         let status = |(replica, letter): (u8, char)| {
             let cause = match letter {
@@ -180,11 +180,11 @@ mod tests {
                 connected: letter != '-',
                 ..PeerStatus::default()
             });
-            let mut answer = WholeStatus::default();
-            answer.causes = Vec::from_iter(cause).into();
-            let recent = answer.recent_calls.insert(RecentCalls::default());
+            let mut recent = RecentCalls::default();
             recent.failed = if letter == 'x' { RecentCalls::MAX } else { 0 };
-            answer.status = Status {
+            Some(Status {
+                causes: Some(Vec::from_iter(cause)),
+                recent_calls: Some(recent),
                 replica,
                 members: 4,
                 quorum: 3,
@@ -193,8 +193,7 @@ mod tests {
                 ready: "rdfpnhx".contains(letter),
                 peers: peers.collect(),
                 ..Status::default()
-            };
-            Some(answer)
+            })
         };
         replicas().map(status).collect()
     }
@@ -223,7 +222,7 @@ mod tests {
     #[test]
     fn only_the_recent_calls_of_members_count() {
         let mut answers = answers("rrrxx");
-        let guest = &mut answers[4].as_mut().unwrap().status;
+        let guest = answers[4].as_mut().unwrap();
         guest.configuration.get_or_insert_default().member = false;
         assert_eq!(recent_calls(&answers).failed, 0);
     }
@@ -243,7 +242,7 @@ mod tests {
 
     #[test]
     fn replicas_that_have_not_enrolled_serve_nobody() {
-        let statuses = vec![Some(WholeStatus::default()); 4];
+        let statuses = vec![Some(Status::default()); 4];
         assert_eq!(Verdict::of(&statuses), Verdict::NoQuorum);
     }
 }

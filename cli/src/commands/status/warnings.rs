@@ -1,6 +1,6 @@
 //! The settings with which the service can break later.
 
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 
 use super::findings::{Finding, merged};
 use crate::output;
@@ -8,9 +8,9 @@ use crate::output;
 /// The most warnings of one replica that are printed.
 const MAX_WARNINGS: usize = 4;
 
-pub(super) fn findings(answers: &[Option<WholeStatus>]) -> Vec<Finding> {
+pub(super) fn findings(answers: &[Option<Status>]) -> Vec<Finding> {
     merged(answers.iter().flatten().flat_map(|answer| {
         let shown = answer.warnings.iter().take(MAX_WARNINGS);
-        shown.map(|it| (answer.status.replica, output::quoted(it)))
+        shown.map(|it| (answer.replica, output::quoted(it)))
     }))
 }

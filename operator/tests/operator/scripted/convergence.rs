@@ -8,6 +8,7 @@ use byzantine_operator::object::Kind;
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_resource::{AppRollout, Quantity};
+use byzantine_status::Cause;
 use byzantine_test_support::causes::{Sample, Wording, merge, samples};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -478,6 +479,8 @@ impl Scene {
         self.report(&ALL, &json!({"detail": REFUSED, "listening": listening}));
         for report in self.observed.reports.values_mut() {
             report.reasons = vec![format!("the app does not answer: {REFUSED}")];
+            let address = "127.0.0.1:8080".to_owned();
+            report.causes = Some(vec![Cause::AppDown, Cause::NotListening { address }]);
         }
     }
 
@@ -516,7 +519,7 @@ impl Scene {
 /// A service in which these sidecars report a sample's cause in one wording.
 fn scene_with(serving: &Observed, sample: &Sample, affected: &[u32], wording: Wording) -> Scene {
     let (observed, notes) = (serving.clone(), Vec::new());
-    let (mut scene, mut causes) = (Scene { observed, notes }, json!({}));
+    let mut scene = Scene { observed, notes };
     if sample.status()["ready"] == false {
         scene.restart(affected, &scene.running());
     }
@@ -527,17 +530,10 @@ fn scene_with(serving: &Observed, sample: &Sample, affected: &[u32], wording: Wo
         }
         let sent = wording.of(sent);
         scene.report(&[ordinal], &sent["app"]);
-        let reasons = serde_json::from_value(sent["reasons"].clone()).unwrap();
-        scene.observed.reports.get_mut(&ordinal).unwrap().reasons = reasons;
-        causes[ordinal.to_string()] = sent;
+        let report = scene.observed.reports.get_mut(&ordinal).unwrap();
+        report.reasons = serde_json::from_value(sent["reasons"].clone()).unwrap();
+        report.causes = serde_json::from_value(sent["causes"].clone()).unwrap();
     }
-    let annotations = scene
-        .observed
-        .service
-        .metadata
-        .annotations
-        .get_or_insert_default();
-    annotations.insert("byzantine.dev/causes".to_owned(), causes.to_string());
     scene
 }
 
@@ -584,7 +580,7 @@ fn the_conditions_do_not_depend_on_the_words_of_sidecars() {
     for sample in samples() {
         for affected in [&ALL[..], &[2]] {
             let original = conditions_with(&serving, &sample, affected, Wording::Original);
-            for wording in sample.wordings() {
+            for wording in Wording::ALL {
                 let reworded = conditions_with(&serving, &sample, affected, wording);
                 assert_eq!(
                     reworded,

@@ -4,6 +4,7 @@ use byzantine_operator::assess::notes;
 use byzantine_operator::crd::status::MemberState;
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
+use byzantine_status::Cause;
 use serde_json::json;
 
 use super::consortium::Consortium;
@@ -52,8 +53,7 @@ fn one_verified_file_convicts_with_one_event() {
 #[test]
 fn another_condition_does_not_hide_the_event() {
     let observed = &mut World::new(|_| {}).observed;
-    let reasons = &mut observed.reports.get_mut(&2).unwrap().reasons;
-    reasons.push("the disk is nearly full".to_owned());
+    observed.reports.get_mut(&2).unwrap().causes = Some(vec![Cause::DiskFull]);
     reconcile(observed);
     show(observed, 1, AGAINST_2);
     let (convicted, events) = reconcile(observed);

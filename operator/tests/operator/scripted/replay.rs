@@ -9,6 +9,7 @@ use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_operator::render::{Subject, secret};
 use byzantine_proof::HttpSettings;
+use byzantine_status::{Cause, RequestPosition};
 use serde_json::{Value, json};
 
 use super::cluster::Inner;
@@ -49,19 +50,26 @@ fn a_mismatch_names_the_request_and_no_pod_is_deleted() {
     assert!(actions.iter().all(|action| action.kind() != Kind::Pod));
 }
 
-/// What a sidecar reports after its replay has stopped at a write.
-fn stopped_at(request: &str) -> Value {
+/// The replays of these replicas have stopped at a write.
+fn stopped(mut observed: Observed, ordinals: &[u32], sequence: u64) -> Observed {
+    let request = RequestPosition::new(sequence, 0);
     let detail = format!(
         "The replay of POST /explode (request {request}) got no response. If the app cannot be \
          corrected, `byz void {request}` gives up this write. Next: correct the app."
     );
-    json!({"replayMismatch": true, "detail": detail})
+    for ordinal in ordinals {
+        let pod = observed.objects.get_mut(&(Kind::Pod, names::pod(NAME, *ordinal)));
+        pod.unwrap().body["status"]["conditions"][0]["status"] = json!("False");
+        let report = observed.reports.get_mut(ordinal).unwrap();
+        report.app = serde_json::from_value(json!({"replayMismatch": true, "detail": detail})).unwrap();
+        report.causes = Some(vec![Cause::StoppedAtWrite { request, directory: false }]);
+    }
+    observed
 }
 
 #[test]
 fn a_write_that_stops_the_replays_is_named_with_the_command_that_voids_it() {
-    let mut observed = unready(&[0, 1, 2, 3], &stopped_at("12.0"));
-    observed.reports.get_mut(&0).unwrap().app = serde_json::from_value(stopped_at("3.0")).unwrap();
+    let observed = stopped(stopped(serving(), &[1, 2, 3], 12), &[0], 3);
     let namespace = observed.service.metadata.namespace.clone().unwrap();
     let status = status(&observed);
     for kind in ["Ready", "Stalled", "RepliesAgree"] {
@@ -77,18 +85,19 @@ fn a_write_that_stops_the_replays_is_named_with_the_command_that_voids_it() {
 
 #[test]
 fn voiding_is_advised_only_as_far_as_it_can_work() {
-    let one = status(&unready(&[2], &stopped_at("12.0")));
+    let one = status(&stopped(serving(), &[2], 12));
     assert_eq!(condition(&one, "Ready").0, "Serving");
     assert!(condition(&one, "Degraded").1.contains("request 12.0"));
     assert!(!json!(one).to_string().contains("byz void"), "{one:#?}");
 
-    let two = status(&unready(&[1, 2], &stopped_at("12.0")));
+    let two = status(&stopped(serving(), &[1, 2], 12));
     let (_, message) = condition(&two, "Ready");
     assert!(message.contains("once 3 replicas have"), "{message}");
 }
 
 /// These replicas have stopped at a write, and report this remedy.
-fn with_remedy(mut observed: Observed, ordinals: &[u32], remedy: &str) -> Observed {
+fn with_remedy(observed: Observed, ordinals: &[u32], remedy: &str) -> Observed {
+    let mut observed = stopped(observed, ordinals, 12);
     for ordinal in ordinals {
         let pod = (Kind::Pod, names::pod(NAME, *ordinal));
         let condition =
@@ -98,7 +107,6 @@ fn with_remedy(mut observed: Observed, ordinals: &[u32], remedy: &str) -> Observ
             .to_string();
         *condition = json!({"type": "Ready", "status": "False", "lastTransitionTime": since});
         let report = observed.reports.get_mut(ordinal).unwrap();
-        report.app = serde_json::from_value(stopped_at("12.0")).unwrap();
         report.directory = serde_json::from_value(json!({"points": {"remedy": remedy}})).unwrap();
     }
     observed
@@ -187,13 +195,13 @@ fn a_rollout_waits_a_limited_time_for_a_repair_and_then_goes_on() {
 
 #[test]
 fn ready_pods_whose_apps_execute_nothing_do_not_serve() {
-    for (detail, cause) in [
-        ("The app is blocked by a call that has", "spec.app.timeout"),
-        ("The app speaks only HTTP/2, as gRPC", "enable HTTP/1.1"),
+    for (sent, cause) in [
+        (Cause::Blocked, "spec.app.timeout"),
+        (Cause::OnlyHttp2, "enable HTTP/1.1"),
     ] {
         let reported_by = |mut observed: Observed, ordinals: &[u32]| {
             for ordinal in ordinals {
-                observed.reports.get_mut(ordinal).unwrap().app.detail = detail.to_owned();
+                observed.reports.get_mut(ordinal).unwrap().causes = Some(vec![sent.clone()]);
             }
             status(&observed)
         };
@@ -286,8 +294,7 @@ fn differing_files_of_a_directory_app_are_named() {
 #[test]
 fn a_nearly_full_disk_is_reported() {
     let mut observed = serving();
-    let reason = "the disk is nearly full, so new requests are rejected; free disk space";
-    observed.reports.get_mut(&2).unwrap().reasons = vec![reason.to_owned()];
+    observed.reports.get_mut(&2).unwrap().causes = Some(vec![Cause::DiskFull]);
     let status = status(&observed);
     let (reason, message) = condition(&status, "Degraded");
     assert_eq!(reason, "LedgerFull");
@@ -297,8 +304,7 @@ fn a_nearly_full_disk_is_reported() {
 #[test]
 fn a_nearly_full_app_volume_is_reported() {
     let mut observed = serving();
-    let reason = "the app's volume is nearly full, so most writes are rejected";
-    observed.reports.get_mut(&2).unwrap().reasons = vec![reason.to_owned()];
+    observed.reports.get_mut(&2).unwrap().causes = Some(vec![Cause::AppVolumeFull]);
     let status = status(&observed);
     let (reason, message) = condition(&status, "Degraded");
     assert_eq!(reason, "AppUnhealthy");
@@ -309,10 +315,9 @@ fn a_nearly_full_app_volume_is_reported() {
 fn a_nearly_full_app_volume_hides_nothing_worse() {
     let mut blocked = serving();
     for ordinal in [1, 3] {
-        let detail = &mut blocked.reports.get_mut(&ordinal).unwrap().app.detail;
-        "The app is blocked by a call that has".clone_into(detail);
+        blocked.reports.get_mut(&ordinal).unwrap().causes = Some(vec![Cause::Blocked]);
     }
-    let mismatch = unready(&[1], &stopped_at("12.0"));
+    let mismatch = stopped(serving(), &[1], 12);
     let mut crashing = unready(&[1], &json!({}));
     let pod = crashing.objects.get_mut(&(Kind::Pod, names::pod(NAME, 1)));
     pod.unwrap().body["status"]["containerStatuses"] =
@@ -324,8 +329,7 @@ fn a_nearly_full_app_volume_hides_nothing_worse() {
     ] {
         let without = status(&observed);
         let (_, cause) = condition(&without, "Degraded");
-        let full = "the app's volume is nearly full, so most writes are rejected";
-        observed.reports.get_mut(&2).unwrap().reasons = vec![full.to_owned()];
+        observed.reports.get_mut(&2).unwrap().causes = Some(vec![Cause::AppVolumeFull]);
         let with = status(&observed);
         let (reason, message) = condition(&with, "Degraded");
         assert_eq!(reason, worse);

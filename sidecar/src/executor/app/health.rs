@@ -13,9 +13,6 @@ use crate::telemetry::status::ReplayDifferences;
 /// The sender of [`AppHealth`].
 pub(in crate::executor) struct Health {
     sender: watch::Sender<AppHealth>,
-    /// The causes behind its `detail`, for which the released type has no field. They change only
-    /// while `sender` is locked, so whoever borrows that reads the matching ones.
-    causes: watch::Sender<Vec<Cause>>,
     /// Part of every update, until the next replay from the beginning.
     differences: Option<ReplayDifferences>,
     protocol: Protocol,
@@ -26,7 +23,6 @@ impl Health {
     pub(in crate::executor) fn new(sender: watch::Sender<AppHealth>) -> Self {
         Self {
             sender,
-            causes: watch::Sender::default(),
             differences: None,
             protocol: Protocol::default(),
             reuse: Reuse::default(),
@@ -40,10 +36,6 @@ impl Health {
             reuse: client.reuse().clone(),
             ..self
         }
-    }
-
-    pub(in crate::executor) fn causes(&self) -> watch::Sender<Vec<Cause>> {
-        self.causes.clone()
     }
 
     pub(in crate::executor) fn set_differences(&mut self, differences: Option<ReplayDifferences>) {
@@ -62,7 +54,7 @@ impl Health {
     /// Says whether a late call holds up a healthy app. The replica stays ready: the other apps
     /// have the same call, so no other gateway would respond sooner.
     pub(in crate::executor) fn set_blocked(&self, is_blocked: bool) {
-        let was_blocked = self.causes.borrow().contains(&Cause::Blocked);
+        let was_blocked = self.sender.borrow().causes.contains(&Cause::Blocked);
         if self.sender.borrow().healthy && was_blocked != is_blocked {
             let detail = is_blocked.then(|| Detail::from(Cause::Blocked));
             self.publish(detail.unwrap_or_default(), |it| it.healthy = true);
@@ -91,13 +83,12 @@ impl Health {
         }
         let mut health = AppHealth {
             detail: text,
+            causes: trouble.into_iter().chain(cause).collect(),
             replay_differences: self.differences.clone(),
             ..AppHealth::default()
         };
         mark(&mut health);
         self.sender.send_if_modified(|last| {
-            self.causes
-                .send_replace(trouble.into_iter().chain(cause).collect());
             let changed = *last != health;
             *last = health;
             changed

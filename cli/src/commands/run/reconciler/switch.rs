@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_config::Operation;
 use byzantine_proof::{Configuration, Handover, Switch};
-use byzantine_status::WholeStatus;
+use byzantine_status::Status;
 use byzantine_switch::{Attempt, Hold, Planner, Replica, Stage, Terms};
 
 use super::Reconciler;
@@ -304,13 +304,13 @@ impl Reconciler {
     }
 
     async fn replicas(&self) -> Vec<Replica> {
-        let statuses = self.statuses::<WholeStatus>().await.into_iter().enumerate();
+        let statuses = self.statuses::<Status>().await.into_iter().enumerate();
         statuses
             .map(|(number, status)| self.replica(number, status))
             .collect()
     }
 
-    fn replica(&self, number: usize, status: Option<WholeStatus>) -> Replica {
+    fn replica(&self, number: usize, status: Option<Status>) -> Replica {
         let mut replica = Replica::default();
         if let Some(crash) = self.supervisor.last_crash(number) {
             (replica.trouble, replica.has_crashed) = (Some(crash.text), crash.is_final);
@@ -320,9 +320,8 @@ impl Reconciler {
             replica.trouble.get_or_insert_with(|| silence.to_owned());
             return replica;
         };
-        replica.purge_obstacle = status.held.and_then(|it| it.purge_obstacle);
-        let status = status.status;
         replica.serves = serves(&status);
+        replica.purge_obstacle = status.held.and_then(|it| it.purge_obstacle);
         replica.is_primary = status.primary == status.replica;
         let successor = status.configuration.and_then(|it| it.successor);
         replica.successor = successor.map(|it| it.digest);
