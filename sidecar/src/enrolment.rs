@@ -59,7 +59,7 @@ pub struct Enroller {
 
 impl Enroller {
     /// Prepares it; `progress` hears how it goes.
-    pub fn configured(
+    pub fn new(
         config: &Config,
         settings: &config::Enrolment,
         progress: watch::Sender<EnrolmentStatus>,

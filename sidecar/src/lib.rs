@@ -22,7 +22,6 @@ pub mod enrolment;
 pub mod error;
 pub mod executor;
 pub mod gateway;
-mod legacy;
 pub mod message;
 pub mod peers;
 pub mod recover;
@@ -39,6 +38,3 @@ pub mod transfer;
 pub use config::{Behavior, Config};
 pub use error::SidecarError;
 pub use runtime::interposer::{Honest, Interposer};
-
-#[doc(hidden)]
-pub use legacy::*;

@@ -77,7 +77,7 @@ impl Service {
 
     /// The one of a sidecar's configuration. `first` is the membership of epoch 0.
     pub fn configured(config: &Config, first: Membership) -> Result<Self> {
-        let http = Behavior::configured(config)?.http_settings(&config.http);
+        let http = Behavior::of(config)?.http_settings(&config.http);
         let shared = config.app.secret.parent().unwrap_or(Path::new("."));
         Ok(Self {
             beside_secret: pins::read(shared, &pins::BESIDE_SECRET)?,

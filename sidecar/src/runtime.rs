@@ -1,6 +1,5 @@
 //! Process-level building blocks: tasks, signals, listeners and resource limits.
 
-pub mod atomic_file;
 pub(crate) mod backoff;
 pub(crate) mod connection_limit;
 pub(crate) mod gate;

@@ -4,7 +4,6 @@
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
 mod backups;
-mod compat;
 mod configuration;
 pub mod copy;
 mod fingerprint;
@@ -87,7 +86,6 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
 use configuration::{ActiveConfiguration, Opened};
 
-pub use compat::{fingerprint, run, run_until};
 pub use full_disk::run_as_process;
 
 /// How long the gateway may take to answer what it has accepted.
@@ -111,7 +109,7 @@ pub async fn serve_until(
         () = &mut stop => return Ok(()),
     }
     let config = inputs_record::apply(config)?;
-    let behavior = Behavior::configured(&config)?;
+    let behavior = Behavior::of(&config)?;
     let lock = directory::claim(&config.data, behavior)?;
     let ports = UpstreamPorts::open(&config.outbound.upstreams)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
@@ -158,7 +156,7 @@ async fn enrolled(
     listener: &TcpListener,
 ) -> Result<Credentials, SidecarError> {
     let (progress, seen) = watch::channel(EnrolmentStatus::default());
-    let enroller = Enroller::configured(config, settings, progress.clone())?;
+    let enroller = Enroller::new(config, settings, progress.clone())?;
     let admin = WaitingAdmin {
         service: settings.service.clone(),
         replica: config.replica,
@@ -180,7 +178,7 @@ async fn enrolled(
 fn affirming(config: &Config, credentials: &Credentials) -> Result<JoinSet<()>, SidecarError> {
     let mut affirming = JoinSet::new();
     if let Some(settings) = &config.enrolment {
-        let enroller = || Enroller::configured(config, settings, watch::Sender::default());
+        let enroller = || Enroller::new(config, settings, watch::Sender::default());
         affirming.spawn(enroller()?.follow(credentials.membership.clone()));
         if !credentials.confirmed {
             affirming.spawn(enroller()?.affirm(credentials.clone()));

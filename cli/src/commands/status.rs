@@ -37,7 +37,7 @@ use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::output::instant::now_ms;
 use crate::output::{self, OutputFormat};
 use crate::service::activity::has_no_sidecar;
-use crate::service::admin::{ask};
+use crate::service::admin::ask;
 use crate::service::availability::faults_left;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;

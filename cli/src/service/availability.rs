@@ -1,6 +1,6 @@
 //! How many replicas serve, and how many more may fail.
 
-use byzantine_status::{Status};
+use byzantine_status::Status;
 
 /// The first report of the newest configuration; that of a member, if any has enrolled.
 pub(crate) fn newest(answers: &[Option<Status>]) -> Option<&Status> {

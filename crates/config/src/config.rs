@@ -22,7 +22,6 @@ pub const UNNUMBERED: u8 = u8::MAX;
 /// Everything one replica needs to know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Config {
     /// This replica's number in the membership; may be given with `--replica` instead.
     #[serde(default = "unnumbered")]
@@ -184,4 +183,82 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
 
 fn unnumbered() -> u8 {
     UNNUMBERED
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{ProofTransport, StateKind};
+
+    const LEAST: &str = "
+replica: 1
+membership: m
+keys: k
+data: d
+listen: {http: '127.0.0.1:0', peer: '127.0.0.1:0', admin: '127.0.0.1:0'}
+peers: ['a:1', 'b:1', 'c:1', 'd:1']
+app: {address: '127.0.0.1:8080', secret: s}
+";
+
+    fn load(text: &str) -> Result<Config, ConfigError> {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("sidecar.yaml");
+        std::fs::write(&path, text).unwrap();
+        Config::load_for(&path, None)
+    }
+
+    #[test]
+    fn absent_fields_have_the_defaults_of_the_resource() {
+        let config = load(LEAST).unwrap();
+        assert_eq!(config.app.timeout, Duration::from_secs(30));
+        assert_eq!(config.app.state.kind, StateKind::Memory);
+        assert_eq!(config.consensus.checkpoint_interval, 128);
+        assert_eq!(config.http.key_retention, Duration::from_hours(1));
+        assert_eq!(config.proofs.transport, ProofTransport::Auto);
+    }
+
+    #[test]
+    fn json_and_its_own_output_are_read_back() {
+        let config = load(LEAST).unwrap();
+        let json = serde_json::to_string(&config).unwrap();
+        assert_eq!(load(&json).unwrap(), config);
+    }
+
+    #[test]
+    fn a_shared_file_is_read_for_one_replica() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("sidecar.yaml");
+        std::fs::write(&path, LEAST.replace("replica: 1", "")).unwrap();
+        assert_eq!(Config::load_for(&path, Some(3)).unwrap().replica, 3);
+        let error = Config::load_for(&path, None).unwrap_err().to_string();
+        assert!(error.contains("--replica"), "{error}");
+    }
+
+    #[test]
+    fn wrong_fields_are_named() {
+        let cases = [
+            ("colour: red", "colour"),
+            (
+                "consensus: {requestTimeout: soon}",
+                "`soon` is not a duration",
+            ),
+            ("consensus: {requestTimeout: 1us}", "requestTimeout"),
+            ("consensus: {checkpointInterval: 1}", "checkpointInterval"),
+            ("http: {maxBodyBytes: 0}", "maxBodyBytes"),
+            ("http: {maxBodyByte: 9}", "maxBodyByte"),
+        ];
+        for (line, name) in cases {
+            let error = load(&format!("{LEAST}{line}\n")).unwrap_err().to_string();
+            assert!(error.contains(name), "{error}");
+        }
+        let durable = LEAST.replace("secret: s", "secret: s, state: {type: Durable}");
+        assert!(
+            load(&durable)
+                .unwrap_err()
+                .to_string()
+                .contains("appliedPath")
+        );
+    }
 }

@@ -37,24 +37,6 @@ impl Digest {
         Self(hasher.finalize())
     }
 
-    /// [`Digest::tagged`] of one part that comes in pieces, `length` bytes in all: it need not be in
-    /// memory at once.
-    #[deprecated(note = "use `Digest::tagged`")]
-    pub fn tagged_pieces<T: AsRef<[u8]>>(
-        tag: &str,
-        length: u64,
-        pieces: impl Iterator<Item = T>,
-    ) -> Self {
-        let mut hasher = Sha256::new();
-        hasher.update((tag.len() as u64).to_be_bytes());
-        hasher.update(tag);
-        hasher.update(length.to_be_bytes());
-        for piece in pieces {
-            hasher.update(piece);
-        }
-        Self(hasher.finalize())
-    }
-
     /// The first eight bytes, which tell nearly any two digests apart.
     fn head(&self) -> u64 {
         self.0

@@ -134,7 +134,7 @@ impl Member {
     pub fn report(&self, view: &View) -> Report {
         let app = self.condition(view);
         let is_shown = app != Condition::Serving && self.custody.shows_copy();
-        let vote = || self.vote(view).map(Statement::Wish);
+        let vote = || self.vote(view).map(Statement::Vote);
         Report {
             app,
             newest: view.offered,

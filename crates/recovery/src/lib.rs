@@ -18,7 +18,6 @@ pub mod directory;
 mod disclosure;
 mod downloader;
 mod horizon;
-mod legacy;
 mod offers;
 mod point_votes;
 mod rebuild;
@@ -38,8 +37,6 @@ pub use copies::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_servi
 pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};
-#[doc(hidden)]
-pub use legacy::{SkipStance, Wish, Wisher};
 pub use offers::Offers;
 pub use point_votes::{LastPoint, PointVote, PointVoter, REPAIR_INTERVAL_MS};
 pub use rebuild::{Origin, Progress, Rebuild, Restore};

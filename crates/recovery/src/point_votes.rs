@@ -1,14 +1,12 @@
 //! Rules 81 and 82: when a member votes for a restart point, and when the votes make one.
 
-use std::fmt;
-
 use borsh::{BorshDeserialize, BorshSerialize};
 
 /// The agreed time, in milliseconds, that must lie between a restart point and a later one for a repair.
 pub const REPAIR_INTERVAL_MS: u64 = 120_000;
 
 /// A member's vote for a restart point.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct PointVote {
     covering: u64,
     is_repair: bool,
@@ -62,17 +60,6 @@ impl PointVote {
     /// can cause only one point.
     pub const fn covering(self) -> u64 {
         self.covering
-    }
-}
-
-/// Prints the released name, `Wish`, which is part of the simulator's traces.
-impl fmt::Debug for PointVote {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter
-            .debug_struct("Wish")
-            .field("covering", &self.covering)
-            .field("is_repair", &self.is_repair)
-            .finish()
     }
 }
 

@@ -16,7 +16,7 @@ pub enum PointRequest {
     /// It has the form of a member's request, and asks for no point.
     Nothing,
     /// The votes of distinct members, and f+1 in their configuration.
-    Wishes(Vec<PointVote>, usize),
+    Votes(Vec<PointVote>, usize),
     /// A quorum continues from the kept files with this digest.
     Adoption(Digest),
 }
@@ -28,7 +28,7 @@ pub enum PointCause {
     /// The number of calls.
     Schedule,
     /// The votes of f+1 members.
-    Wishes,
+    Votes,
     /// The kept files with this digest take the place of the app's.
     Adoption(Digest),
 }
@@ -139,7 +139,7 @@ impl PointFinder {
                 }
                 Some(_) if !self.schedule.allows_point_after(ordinal) => continue,
                 Some(PointRequest::Adoption(digest)) => PointCause::Adoption(digest),
-                Some(PointRequest::Wishes(mut votes, weak_quorum))
+                Some(PointRequest::Votes(mut votes, weak_quorum))
                     if self.last_app_call > self.last_point.ordinal() =>
                 {
                     // A vote for a later call stays open after this point, so counting it here
@@ -148,7 +148,7 @@ impl PointFinder {
                     if !self.last_point.yields_to(&votes, weak_quorum, time.0) {
                         continue;
                     }
-                    PointCause::Wishes
+                    PointCause::Votes
                 }
                 Some(_) => continue,
             };

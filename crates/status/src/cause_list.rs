@@ -9,7 +9,9 @@ use crate::cause::Cause;
 ///
 /// # Errors
 /// Only if the document is malformed.
-pub fn known_causes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Cause>>, D::Error> {
+pub fn known_causes<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<Cause>>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Read<T> {

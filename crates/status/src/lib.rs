@@ -159,16 +159,17 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub differences: Option<Differences>,
     /// The latest calls of the app.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recent_calls: Option<RecentCalls>,
     /// The copies of the app's data that it holds.
     #[serde(default, rename = "heldData", skip_serializing_if = "Option::is_none")]
     pub held: Option<HeldData>,
     /// The facts behind `reasons` and `app.detail`; absent before it has enrolled.
-    #[serde(default, deserialize_with = "known_causes", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "known_causes",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub causes: Option<Vec<Cause>>,
 }
 

@@ -76,7 +76,6 @@ impl Report {
     pub(crate) fn remedy(&self) -> Option<Remedy> {
         self.directory.as_ref()?.points.remedy
     }
-
 }
 
 /// What a sidecar reports about its configuration.

@@ -126,7 +126,10 @@ impl ConfiguredAdmin {
             outbound::explain_mismatch(&mut status, &outbound);
             status.outbound = Some(outbound);
         }
-        status.causes.get_or_insert_default().extend(self.no_reader());
+        status
+            .causes
+            .get_or_insert_default()
+            .extend(self.no_reader());
         status.recent_calls = Some(admin.telemetry.recent_calls());
         status.differences = Some(admin.telemetry.differences());
         status.calling = current.outcalls().map(|agreed| {

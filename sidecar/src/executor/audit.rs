@@ -63,19 +63,6 @@ impl Rerun {
 
     /// Prepares the app's start: its time and randomness, and the files of a `Directory` app.
     pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
-        Self::open_with(config, &Outbound::default(), behavior, chain)
-    }
-
-    /// Like `open`, with settings for the app's connections to other services.
-    pub fn open_with(
-        config: &Config,
-        outbound: &Outbound,
-        behavior: Behavior,
-        chain: &Chain,
-    ) -> Result<Self, SidecarError> {
-        let mut config = config.successor();
-        config.outbound.clone_from(outbound);
-        let config = &config;
         config.check()?;
         let rules = Arc::new(RulesHistory::new(HttpRules::of(config, chain.at(0))?));
         rules.follow(config, chain)?;
@@ -114,7 +101,7 @@ impl Rerun {
             instance: None,
             reader: None,
         };
-        let ports = Ports::open(&outbound.upstreams)?;
+        let ports = Ports::open(&config.outbound.upstreams)?;
         *rerun.app.outcalls() = ports.map(|it| Outcalls::new(it, waiting, log, None));
         Ok(rerun)
     }

@@ -250,7 +250,7 @@ impl RestartPoints {
         let began = Instant::now();
         self.note_interval(point.ordinal);
         let occasion = match cause {
-            PointCause::Wishes => Occasion::RequestedPoint,
+            PointCause::Votes => Occasion::RequestedPoint,
             _ if self.placement.are_skips_agreed_at(point) => Occasion::AgreedPoint,
             _ => Occasion::RestartPoint,
         };

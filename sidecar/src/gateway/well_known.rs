@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::RETRY_SECONDS;
 use super::reply::{self, Reply};
-use crate::message::problem::{LaterKind, PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
+use crate::message::problem::{Problem, ProblemKind};
 use crate::storage::ledger::LedgerError;
 use crate::submission::Driver;
 use crate::telemetry::Telemetry;
@@ -154,7 +154,7 @@ fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
     let (first, second) = sizes.ok_or_else(unknown)?;
     let path = match driver.ledger().consistency(first, second) {
         Ok(path) => path.ok_or_else(unknown)?,
-        Err(error) => return expired(&error),
+        Err(error) => return Err(expired(&error)),
     };
     let lines: String = path.iter().map(|hash| hash.to_base64() + "\n").collect();
     Ok(reply::document(lines, TEXT))
@@ -180,7 +180,7 @@ fn tile(driver: &Driver, name: &str) -> Result<Reply, Problem> {
     let tile = Tile::parse(name).ok_or_else(|| missing("This is not a valid tile name."))?;
     let hashes = match driver.ledger().tile(tile) {
         Ok(it) => it.ok_or_else(|| missing("The tree has not grown to this tile yet."))?,
-        Err(error) => return expired(&error),
+        Err(error) => return Err(expired(&error)),
     };
     let mut reply = reply::document(hashes, "application/octet-stream");
     let forever = HeaderValue::from_static("public, max-age=31536000, immutable");
@@ -212,15 +212,12 @@ fn proof(driver: &Driver, name: &str) -> Result<Reply, Problem> {
 }
 
 /// The response if hashes were pruned, and otherwise the problem with the ledger.
-fn expired(error: &LedgerError) -> Result<Reply, Problem> {
+fn expired(error: &LedgerError) -> Problem {
     let LedgerError::Expired { oldest } = error else {
-        return Err(unreadable(error));
+        return unreadable(error);
     };
     let detail = format!("This replica has the hashes for trees of {oldest} leaves or more.");
-    let kind = LaterKind::CHECKPOINT_EXPIRED;
-    let mut reply = reply::document(kind.to_json(&detail), PROBLEM_MEDIA_TYPE);
-    *reply.status_mut() = kind.status;
-    Ok(reply)
+    Problem::new(ProblemKind::CheckpointExpired, detail)
 }
 
 pub(super) fn missing(detail: &str) -> Problem {

@@ -64,7 +64,7 @@ pub fn read_point_request(item: &ExecutionItem, chain: &Chain) -> Option<PointRe
         return Some(PointRequest::Nothing);
     }
     let votes = statements.iter().filter_map(Statement::vote).collect();
-    Some(PointRequest::Wishes(votes, members.weak_quorum()))
+    Some(PointRequest::Votes(votes, members.weak_quorum()))
 }
 
 /// One statement for each member that has signed one. `None` if anything in the request is wrong.
@@ -175,7 +175,7 @@ mod tests {
         ];
         for request in wrong {
             assert_eq!(read_of_version(request.clone(), 3), PointRequest::Nothing);
-            assert_eq!(read(request), PointRequest::Wishes(Vec::new(), 2));
+            assert_eq!(read(request), PointRequest::Votes(Vec::new(), 2));
         }
     }
 
@@ -183,19 +183,19 @@ mod tests {
     #[test]
     fn votes_count_once_for_each_member_and_only_from_behavior_version_5() {
         let votes = [PointVote::demand(4), PointVote::repair(2)];
-        let request = request(&votes.map(Statement::Wish), &[0, 1], 0);
-        let counted = PointRequest::Wishes(votes.to_vec(), 2);
+        let request = request(&votes.map(Statement::Vote), &[0, 1], 0);
+        let counted = PointRequest::Votes(votes.to_vec(), 2);
         assert_eq!(read(request.clone()), counted);
         assert_eq!(read_of_version(request, 4), PointRequest::Nothing);
 
-        let signed = Signed::new(Statement::Wish(votes[0]), &membership(0), &key(0));
+        let signed = Signed::new(Statement::Vote(votes[0]), &membership(0), &key(0));
         let twice = with_body(encode(&vec![(0_u8, signed); 2]));
-        assert_eq!(read(twice), PointRequest::Wishes(Vec::new(), 2));
+        assert_eq!(read(twice), PointRequest::Votes(Vec::new(), 2));
     }
 
     #[test]
     fn the_bytes_in_logs_never_change() {
-        let [demand, repair] = [PointVote::demand(4), PointVote::repair(2)].map(Statement::Wish);
+        let [demand, repair] = [PointVote::demand(4), PointVote::repair(2)].map(Statement::Vote);
         let written = body(request(&[demand, repair, adoption(7)], &[0, 1, 2], 0));
         assert_eq!(
             hex::encode(written),
@@ -214,7 +214,7 @@ mod tests {
                 1 => body.truncate(place),
                 _ => body.insert(place, random.u8(..)),
             }
-            assert_eq!(read(with_body(body)), PointRequest::Wishes(Vec::new(), 2));
+            assert_eq!(read(with_body(body)), PointRequest::Votes(Vec::new(), 2));
         }
     }
 }

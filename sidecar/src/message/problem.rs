@@ -80,6 +80,10 @@ pub enum ProblemKind {
     InvalidSignature,
     /// 400: the request is signed, and the service does not verify client signatures.
     SignaturesDisabled,
+    /// 410: the hashes for a checkpoint were pruned. Not a 404, which clients count towards a fork.
+    CheckpointExpired,
+    /// 502, certified: some replicas gave one response, and too many others gave none.
+    TooFewResponses,
 }
 
 impl ProblemKind {
@@ -101,13 +105,14 @@ impl ProblemKind {
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::ForeignHost => StatusCode::MISDIRECTED_REQUEST,
             Self::KeyReused => StatusCode::UNPROCESSABLE_ENTITY,
-            Self::KeyGone => StatusCode::GONE,
+            Self::KeyGone | Self::CheckpointExpired => StatusCode::GONE,
             Self::HeadersTooLarge => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Self::NotOrderable => StatusCode::NOT_IMPLEMENTED,
             Self::UnusableAnswer
             | Self::ReplicasDiffer
             | Self::NoResponse
             | Self::ApplicationError
+            | Self::TooFewResponses
             | Self::Unverified => StatusCode::BAD_GATEWAY,
             Self::NotAccepted | Self::Unsent | Self::Paused => StatusCode::SERVICE_UNAVAILABLE,
             Self::Undecided => StatusCode::GATEWAY_TIMEOUT,
@@ -145,6 +150,8 @@ impl ProblemKind {
             Self::SignaturesDisabled => "Client signatures are off",
             Self::Unsent => "The gateway has no memory to send the response",
             Self::Undecided => "The response is not certified yet",
+            Self::CheckpointExpired => "The hashes for this checkpoint were pruned",
+            Self::TooFewResponses => "Too few replicas gave a response",
         }
     }
 
@@ -218,6 +225,13 @@ impl ProblemKind {
                 "Read your pending responses, then send this request again with the \
                  same Idempotency-Key: it runs once, and you receive its response."
             }
+            Self::CheckpointExpired => {
+                "Try another gateway. If none has them, discard the saved checkpoint."
+            }
+            Self::TooFewResponses => {
+                "Check whether the request took effect before you repeat it with a new \
+                 Idempotency-Key. `byz status` shows which replicas need attention."
+            }
             Self::Undecided | Self::Unverified => {
                 "It may still be executed. Send it again with the same Idempotency-Key, never a \
                  new one: it runs once, and you receive its response."
@@ -259,50 +273,12 @@ impl Problem {
 
     /// The document in JSON.
     pub fn to_json(&self) -> Bytes {
-        let kind = LaterKind {
-            status: self.kind.status(),
-            name: self.kind.into(),
-            title: self.kind.title(),
-            next_step: self.kind.next_step(),
-        };
-        kind.to_json(&self.detail)
-    }
-}
-
-/// A kind of problem that [`ProblemKind`], a released type, has no variant for.
-pub(crate) struct LaterKind {
-    pub(crate) status: StatusCode,
-    name: &'static str,
-    title: &'static str,
-    next_step: &'static str,
-}
-
-impl LaterKind {
-    /// Not a 404, which clients count towards a fork.
-    pub(crate) const CHECKPOINT_EXPIRED: Self = Self {
-        status: StatusCode::GONE,
-        name: "checkpoint-expired",
-        title: "The hashes for this checkpoint were pruned",
-        next_step: "Try another gateway. If none has them, discard the saved checkpoint.",
-    };
-
-    /// Certified: some replicas gave one response, and too many others gave none.
-    pub(crate) const TOO_FEW_RESPONSES: Self = Self {
-        status: StatusCode::BAD_GATEWAY,
-        name: "too-few-responses",
-        title: "Too few replicas gave a response",
-        next_step: "Check whether the request took effect before you repeat it with a new \
-                    Idempotency-Key. `byz status` shows which replicas need attention.",
-    };
-
-    /// The document in JSON.
-    pub(crate) fn to_json(&self, detail: &str) -> Bytes {
         let document = Document {
-            type_url: format!("https://byzantine.dev/problems/{}", self.name),
-            title: self.title,
-            status: self.status.as_u16(),
-            detail,
-            next_step: self.next_step,
+            type_url: format!("https://byzantine.dev/problems/{}", <&str>::from(self.kind)),
+            title: self.kind.title(),
+            status: self.kind.status().as_u16(),
+            detail: &self.detail,
+            next_step: self.kind.next_step(),
         };
         let json = serde_json::to_vec(&document);
         Bytes::from(json.expect("strings and numbers always serialise"))

@@ -231,18 +231,7 @@ impl Responder {
         kind: LeafKind,
         why: &Problem,
     ) -> Answer {
-        let document = (why.kind.status(), why.to_json());
-        self.problem_document(place, request, base, kind, document)
-    }
-
-    fn problem_document(
-        &self,
-        place: Place,
-        request: &Request,
-        base: &RequestBase,
-        kind: LeafKind,
-        (status, json): (StatusCode, Bytes),
-    ) -> Answer {
+        let (status, json) = (why.kind.status(), why.to_json());
         let fixed = [
             (header::CACHE_CONTROL.as_str(), &b"no-store"[..]),
             (header::CONTENT_TYPE.as_str(), PROBLEM_MEDIA_TYPE.as_bytes()),

@@ -25,7 +25,7 @@ pub(super) fn configured(config: &Config) -> Result<Fingerprint, SidecarError> {
     let seal = seal_of(config, &secret).to_string();
     let mut config = config.clone();
     config.directory = restart_record::settings(&config)?;
-    let mut parts = of(&config, Behavior::configured(&config)?, &secret);
+    let mut parts = of(&config, Behavior::of(&config)?, &secret);
     parts.insert("seal".to_owned(), seal);
     // The operator turns readers on only if all sidecars report this part.
     let readers = config

@@ -8,7 +8,6 @@ use byzantine_config::Config;
 use clap::Parser;
 
 use super::tool::exit_code;
-use crate::config;
 use crate::error::SidecarError;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::shutdown::Signals;
@@ -17,7 +16,7 @@ use crate::storage::inputs_record;
 use crate::telemetry::logging;
 
 pub use super::backups::run_backup_tool;
-pub use super::order_tool::{run_order_tool, run_order_tool as run_void_tool};
+pub use super::order_tool::run_order_tool;
 pub use super::recover_tool::run_recover_tool;
 pub use super::volume_tool::run_volume_tool;
 
@@ -40,18 +39,6 @@ pub fn serve<E: Display + From<SidecarError>>(
     interposer: impl FnOnce(&Config) -> Result<Box<dyn Interposer>, E>,
 ) -> ExitCode {
     exit_code(&format!("{name}: "), try_run(arguments, interposer))
-}
-
-/// [`serve`] for the released configuration, which refuses a file with a later section.
-pub fn run<E: Display + From<SidecarError>>(
-    name: &str,
-    arguments: &Arguments,
-    interposer: impl FnOnce(&config::Config) -> Result<Box<dyn Interposer>, E>,
-) -> ExitCode {
-    serve(name, arguments, |_| {
-        let released = config::Config::load_for(&arguments.config, arguments.replica);
-        interposer(&released.map_err(SidecarError::from)?)
-    })
 }
 
 /// Prints the fingerprint of the configured replica as JSON.

@@ -54,7 +54,7 @@ impl Behavior {
     ///
     /// # Errors
     /// [`SidecarError::BehaviorRecord`].
-    pub fn configured(config: &Config) -> Result<Self, SidecarError> {
+    pub fn of(config: &Config) -> Result<Self, SidecarError> {
         Self::of_replica(shared(config), &config.keys, &config.data)
     }
 

@@ -25,10 +25,6 @@ use nix::sys::statvfs::statvfs;
 
 use crate::runtime::tasks::lock;
 
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{DiskMonitor as RoomWatch, FreeSpace as Room};
-
 /// How much free space a disk has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FreeSpace {

@@ -92,7 +92,6 @@ impl LedgerCopy {
         (first_bodies, last): (Sequence, Sequence),
         mut witnesses: Vec<Checkpoint>,
     ) -> Result<Self, SidecarError> {
-        let config = &config.successor();
         let first = Arc::new(chain.at(0).membership().clone());
         let rules = RulesHistory::new(HttpRules::of(config, chain.at(0))?);
         rules.follow(config, &chain)?;

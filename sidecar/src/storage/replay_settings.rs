@@ -136,7 +136,7 @@ impl LedgerDescription {
 
 impl ReplaySettings {
     /// The settings of the replica with this configuration. Changes nothing on disk.
-    pub fn configured(config: &byzantine_config::Config) -> Result<Self, SidecarError> {
+    pub fn of(config: &Config) -> Result<Self, SidecarError> {
         let config = inputs_record::apply(config.clone())?;
         let directory = restart_record::settings(&config)?;
         let (directory, seal) = (directory.as_ref(), Seal::of_label(config.app.label()));
@@ -146,7 +146,7 @@ impl ReplaySettings {
             reader_paths: config.reader_paths().cloned(),
             other_reader_paths,
             connections: config.connections,
-            behavior: Behavior::configured(&config)?.number(),
+            behavior: Behavior::of(&config)?.number(),
             start: config.app.determinism.as_ref().map(|it| it.start),
             restart_every: directory.map(|it| it.restart_every),
             restart_at_most: directory.and_then(|it| it.restart_at_most),
@@ -167,9 +167,7 @@ impl ReplaySettings {
 
     /// The settings that a gateway publishes. A service with a secret of its own was not created
     /// with a public ledger, and its clients have not agreed to one.
-    pub(crate) fn published(
-        config: &byzantine_config::Config,
-    ) -> Result<Option<Self>, SidecarError> {
+    pub(crate) fn published(config: &Config) -> Result<Option<Self>, SidecarError> {
         if !config.http.public_ledger {
             return Ok(None);
         }
@@ -181,7 +179,7 @@ impl ReplaySettings {
                        or create a new service whose app.secret is 64 zeros",
             }));
         }
-        Self::configured(config).map(Some)
+        Self::of(config).map(Some)
     }
 
     /// The seal of the version with this label, if it has one or would have had a known one.
@@ -224,41 +222,30 @@ impl ReplaySettings {
     /// The configuration of a replay that has its files in `place`, and an app on a local port. A
     /// `Directory` app has no roots yet.
     pub fn config(&self, place: &Path, port: u16, timeout: Duration) -> Config {
-        let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let determinism = |start| Determinism {
             library: place.join("libbyzantine.so"),
             page: place.join("page"),
             start,
+        };
+        let app = App {
+            address: format!("127.0.0.1:{port}"),
+            instance_file: Some(place.join("instance")),
+            health_path: self.health_path.clone(),
+            timeout,
+            concurrent_reads: false,
+            read_only_paths: Vec::new(),
+            tentative_execution: false,
+            secret: place.join("secret"),
+            determinism: self.start.map(determinism),
+            state: self.state.clone(),
+            version: None,
         };
         Config {
             replica: 0,
             membership: place.join("membership"),
             keys: place.join("keys"),
             data: place.join("ledger"),
-            listen: Listen {
-                http: nowhere,
-                peer: nowhere,
-                admin: nowhere,
-            },
-            peers: Vec::new(),
-            app: App {
-                address: format!("127.0.0.1:{port}"),
-                instance_file: Some(place.join("instance")),
-                health_path: self.health_path.clone(),
-                timeout,
-                concurrent_reads: false,
-                read_only_paths: Vec::new(),
-                tentative_execution: false,
-                secret: place.join("secret"),
-                determinism: self.start.map(determinism),
-                state: self.state.clone(),
-                version: None,
-            },
             http: self.http.clone(),
-            consensus: Consensus::default(),
-            proofs: Proofs::default(),
-            storage: Storage::default(),
-            replay: None,
             directory: self.restart_every.map(|restart_every| {
                 let mut directory = StateDirectory::default();
                 directory.control = place.join("control.sock");
@@ -268,9 +255,7 @@ impl ReplaySettings {
                 directory.restart_at_most = self.restart_at_most;
                 directory
             }),
-            launcher: None,
-            log: Log::default(),
-            enrolment: None,
+            ..Config::new(app)
         }
     }
 }

@@ -5,7 +5,10 @@ use std::time::Duration;
 use byzantine_consensus::{Fallback, Reason, Rejection};
 use byzantine_proof::{Configuration, MAX_MEMBERS, Membership, ReplicaId};
 use byzantine_status::{LedgerStatus, OutcallOutcome, PruningObstacle, RecentCalls, Status};
-use prometheus::{Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder};
+use prometheus::{
+    Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry, TextEncoder,
+};
 use strum::VariantArray;
 
 use super::status::{DirectoryStatus, EvidenceStatus, ScheduleStatus};

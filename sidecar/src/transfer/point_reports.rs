@@ -133,6 +133,7 @@ mod tests {
             assert_eq!(encode(&report), bytes);
             // The file has the type names of that release.
             let meaning = meaning.replace("SkipStance", "SkipReport");
+            let meaning = meaning.replace("Wish(Wish", "Vote(PointVote");
             assert_eq!(
                 format!("{report:?}"),
                 meaning.replace("Stance", "PointReport")

@@ -149,7 +149,7 @@ pub fn keep_fewest_hashes(service: &Service) {
     let membership = service.membership();
     for replica in service.replicas() {
         let directory = service.replica_directory(replica);
-        let config = Config::load(&directory.join("sidecar.json")).expect("it is valid");
+        let config = Config::load_for(&directory.join("sidecar.json"), None).expect("it is valid");
         let (file, first) = (directory.join("ledger/ledger.redb"), membership.clone());
         let ledger = Ledger::open(&file, Arc::new(first), ReplicaId(replica));
         let ledger = ledger.expect("a stopped replica's ledger opens");

@@ -177,7 +177,7 @@ impl PointVotes {
         finder.count_from(last);
         let (calls, request) = (
             u64::from(state.calls),
-            PointRequest::Wishes(votes, weak_quorum),
+            PointRequest::Votes(votes, weak_quorum),
         );
         finder.observe((Sequence(1), UnixMillis(time), 1..calls + 1), |call| {
             let is_for_app = call == u64::from(state.last_app_call);

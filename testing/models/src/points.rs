@@ -184,5 +184,5 @@ fn request(log: Log, ordinal: u64) -> Option<PointRequest> {
         Call::Repair => PointVote::repair(ordinal - 1),
         Call::Hoarded => PointVote::demand(1),
     };
-    Some(PointRequest::Wishes(vec![vote; 2], 2))
+    Some(PointRequest::Votes(vec![vote; 2], 2))
 }

@@ -321,7 +321,7 @@ impl Service {
             self.events.push(MISPLACED);
         }
         let votes = statements.iter().filter_map(Statement::vote);
-        PointRequest::Wishes(votes.collect(), self.weak_quorum)
+        PointRequest::Votes(votes.collect(), self.weak_quorum)
     }
 }
 

@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_status::{Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status};
+use byzantine_status::{
+    Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status,
+};
 use serde::Serialize;
 
 use super::findings::{Finding, named};

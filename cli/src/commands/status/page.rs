@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_status::{Status};
+use byzantine_status::Status;
 
 use super::convictions::{self, Conviction};
 use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
-use super::{advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas, reports, schedules, table, warnings};
+use super::{
+    advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas,
+    reports, schedules, table, warnings,
+};
 use crate::output;
 use crate::service::availability::{faults_left, newest};
 
@@ -57,19 +60,13 @@ impl Page<'_> {
         vec![
             Section::new("danger", replicas::last_copies(answers)),
             Section::new("evidence", convictions::findings(self.convictions)),
-            Section::new(
-                "replays that differed",
-                replicas::replays(answers),
-            ),
+            Section::new("replays that differed", replicas::replays(answers)),
             Section::new(
                 "replicas",
                 replicas::details(self.addresses, answers, self.operator),
             ),
             Section::new("reconfiguration", replicas::reconfiguration(answers)),
-            Section::new(
-                "repair",
-                repairs::findings(answers, agreed, self.service),
-            ),
+            Section::new("repair", repairs::findings(answers, agreed, self.service)),
             Section::new(
                 "observations",
                 reports::observations(answers, agreed, self.now_ms),
@@ -170,12 +167,17 @@ fn counts(answers: &[Option<Status>]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_status::{Cause, RequestPosition, Differs, Divergence, Observation, ObservationKind};
+    use byzantine_status::{
+        Cause, Differs, Divergence, Observation, ObservationKind, RequestPosition,
+    };
 
     use super::*;
 
     fn stopped_at(sequence: u64) -> Cause {
-        Cause::StoppedAtWrite { request: RequestPosition::new(sequence, 0), directory: false }
+        Cause::StoppedAtWrite {
+            request: RequestPosition::new(sequence, 0),
+            directory: false,
+        }
     }
 
     fn render(change: impl Fn(&mut Status)) -> String {
@@ -184,7 +186,11 @@ mod tests {
 
     fn page(is_verbose: bool, change: impl Fn(&mut Status)) -> String {
         let status = |replica| {
-            let mut answer = Status { replica, ready: true, ..Status::default() };
+            let mut answer = Status {
+                replica,
+                ready: true,
+                ..Status::default()
+            };
             change(&mut answer);
             Some(answer)
         };

@@ -161,9 +161,7 @@ pub(super) fn directories(statuses: &[Option<Status>]) -> Vec<Finding> {
 }
 
 /// The replays that stopped, and the differences that were only reported.
-pub(super) fn replays(
-    statuses: &[Option<Status>],
-) -> Vec<Finding> {
+pub(super) fn replays(statuses: &[Option<Status>]) -> Vec<Finding> {
     // The next step then covers what these replicas advise.
     let is_voidable = claimed(statuses, Cause::stopped_write).is_some()
         && Verdict::of(statuses) == Verdict::AppsFail

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use byzantine_status::{Cause, RecentCalls, Status};
 use serde::Serialize;
 
-use crate::service::admin::{witnesses};
+use crate::service::admin::witnesses;
 use crate::service::availability::{members, newest, unheard};
 
 /// The next step for a full disk.
@@ -42,8 +42,7 @@ impl Verdict {
             return Self::NoQuorum;
         };
         let members = members(answers);
-        let count =
-            |test: &dyn Fn(&Status) -> bool| members.iter().filter(|it| test(it)).count();
+        let count = |test: &dyn Fn(&Status) -> bool| members.iter().filter(|it| test(it)).count();
         let spare = newest.members.saturating_sub(newest.quorum);
         let settled = members.iter().map(|it| it.settled_sequence).max();
         let (serving, unheard) = (count(&Status::serves), unheard(&members));

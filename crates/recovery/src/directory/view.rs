@@ -48,7 +48,7 @@ pub enum Stop {
 #[non_exhaustive]
 pub enum Statement {
     /// The member votes for a restart point.
-    Wish(PointVote),
+    Vote(PointVote),
     /// The service continues from kept files.
     Adoption {
         /// Names the files.
@@ -171,7 +171,7 @@ impl Statement {
     /// The point vote, if this statement is one.
     pub const fn vote(&self) -> Option<PointVote> {
         match self {
-            Self::Wish(vote) => Some(*vote),
+            Self::Vote(vote) => Some(*vote),
             Self::Adoption { .. } => None,
         }
     }

@@ -74,7 +74,7 @@ fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
     let mut serving = view("+++");
     serving.app = Condition::Serving;
     member.observe(Event::Ordered(LastPoint::new(4, 0), 5));
-    let vote = Statement::Wish(PointVote::repair(5));
+    let vote = Statement::Vote(PointVote::repair(5));
     assert_eq!(member.report(&serving).statement, Some(vote));
     assert!(member.serve(Some(5), Some(5), false));
 }

@@ -17,7 +17,7 @@ type Point = (u64, u64, u64, PointCause);
 /// Three sequences make an interval.
 const STEP: u64 = REPAIR_INTERVAL_MS / 3;
 
-const VOTES: PointCause = PointCause::Wishes;
+const VOTES: PointCause = PointCause::Votes;
 const SCHEDULE: PointCause = PointCause::Schedule;
 
 /// Sequences with `|` between them, and a letter for each call. It is for the app (`.`), a `v`ote,
@@ -52,7 +52,7 @@ impl Log {
             'o' => PointVote::demand(1),
             _ => PointVote::demand(u64::MAX),
         };
-        Some(PointRequest::Wishes(vec![vote; 2], 2))
+        Some(PointRequest::Votes(vec![vote; 2], 2))
     }
 
     fn show(&self, finder: &mut PointFinder, sequence: usize) {

@@ -58,11 +58,17 @@ fn stopped(mut observed: Observed, ordinals: &[u32], sequence: u64) -> Observed 
          corrected, `byz void {request}` gives up this write. Next: correct the app."
     );
     for ordinal in ordinals {
-        let pod = observed.objects.get_mut(&(Kind::Pod, names::pod(NAME, *ordinal)));
+        let pod = observed
+            .objects
+            .get_mut(&(Kind::Pod, names::pod(NAME, *ordinal)));
         pod.unwrap().body["status"]["conditions"][0]["status"] = json!("False");
         let report = observed.reports.get_mut(ordinal).unwrap();
-        report.app = serde_json::from_value(json!({"replayMismatch": true, "detail": detail})).unwrap();
-        report.causes = Some(vec![Cause::StoppedAtWrite { request, directory: false }]);
+        report.app =
+            serde_json::from_value(json!({"replayMismatch": true, "detail": detail})).unwrap();
+        report.causes = Some(vec![Cause::StoppedAtWrite {
+            request,
+            directory: false,
+        }]);
     }
     observed
 }

@@ -111,7 +111,7 @@ mod tests {
             sequence: Sequence(sequence),
             // Three sequences span the time between two repairs.
             time: UnixMillis(sequence * 50_000),
-            request: vote.map(|it| PointRequest::Wishes(vec![it; 2], 2)),
+            request: vote.map(|it| PointRequest::Votes(vec![it; 2], 2)),
         }
     }
 

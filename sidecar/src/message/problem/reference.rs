@@ -6,7 +6,7 @@ use std::path::Path;
 use byzantine_proof::ERROR_CODES;
 use strum::VariantArray as _;
 
-use super::{LaterKind, ProblemKind};
+use super::ProblemKind;
 
 const HEAD: &str = "\
 # Errors
@@ -37,7 +37,7 @@ part of the proof format, and does not change between releases.
 const fn is_certified(kind: ProblemKind) -> bool {
     use ProblemKind::{
         ApplicationError, EventStream, KeyEnded, KeyReused, NoResponse, ReplicasDiffer,
-        UnusableAnswer,
+        TooFewResponses, UnusableAnswer,
     };
     matches!(
         kind,
@@ -47,6 +47,7 @@ const fn is_certified(kind: ProblemKind) -> bool {
             | KeyReused
             | NoResponse
             | ReplicasDiffer
+            | TooFewResponses
             | UnusableAnswer
     )
 }
@@ -62,18 +63,6 @@ fn page() -> String {
         let (status, next) = (kind.status().as_u16(), kind.next_step());
         let (name, title) = (<&str>::from(kind), kind.title());
         let certified = if is_certified(kind) { "yes" } else { "no" };
-        writeln!(
-            page,
-            "| {status} | `{name}` | {certified} | {title} | {next} |"
-        )
-        .unwrap();
-    }
-    for (later, certified) in [
-        (LaterKind::CHECKPOINT_EXPIRED, "no"),
-        (LaterKind::TOO_FEW_RESPONSES, "yes"),
-    ] {
-        let (status, name, title) = (later.status.as_u16(), later.name, later.title);
-        let next = later.next_step;
         writeln!(
             page,
             "| {status} | `{name}` | {certified} | {title} | {next} |"

@@ -10,7 +10,7 @@ use byzantine_consensus::{Answer, Disagreement, Place, PromisedAnswer, Request, 
 use byzantine_proof::{FieldBlock, LeafKind, ResponseLeaf};
 
 use super::Responder;
-use crate::message::problem::{LaterKind, Problem, ProblemKind};
+use crate::message::problem::{Problem, ProblemKind};
 
 /// The most header fields that a certified 502 names.
 const NAMED_FIELDS: usize = 16;
@@ -50,10 +50,7 @@ impl VerdictWriter for Responder {
                 "No responses are known to differ, but too few replicas reported one in time: \
                  {answers} did, and {lost} reported having none. {MAY_HAVE_RUN}"
             );
-            let kind = LaterKind::TOO_FEW_RESPONSES;
-            let document = (kind.status, kind.to_json(&detail));
-            let base = self.base(request);
-            return self.problem_document(place, request, &base, LeafKind::Verdict, document);
+            Problem::new(ProblemKind::TooFewResponses, detail)
         };
         self.problem(place, request, LeafKind::Verdict, &problem)
     }

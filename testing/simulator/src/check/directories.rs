@@ -81,8 +81,8 @@ impl DirectoryChecks {
                 }
                 Some(FILES_ADOPTED)
             }
-            PointCause::Wishes if fulfilled.next().is_some() => Some(DEMANDED_POINT),
-            PointCause::Wishes => {
+            PointCause::Votes if fulfilled.next().is_some() => Some(DEMANDED_POINT),
+            PointCause::Votes => {
                 let is_rare =
                     previous.ordinal() == 0 || self.time(previous) + INTERVAL <= place.time.0;
                 self.require(self.is_crash_safe && is_rare, "restarts", || {

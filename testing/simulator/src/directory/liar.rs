@@ -68,7 +68,7 @@ impl Liar {
             is_saved: random.chance(900),
         };
         let mut said = machine::Report::default();
-        (said.app, said.statement) = (Condition::Serving, Some(Statement::Wish(vote)));
+        (said.app, said.statement) = (Condition::Serving, Some(Statement::Vote(vote)));
         said.newest = self.newest.map(|it| (it.point.ordinal(), forge(it).name()));
         Report {
             said,
@@ -109,7 +109,7 @@ impl Liar {
                 finished: last,
                 after: last,
             },
-            _ => Statement::Wish(PointVote::demand(last)),
+            _ => Statement::Vote(PointVote::demand(last)),
         };
         service.events.push(FALSE_REQUEST);
         Some([vec![own; self.members], chosen].concat())

@@ -76,7 +76,7 @@ impl Liar {
         report.claim.wants_turn = random.chance(self.wants_turn_per_mille);
         let vote = PointVote::repair(service.order.last_app_call());
         report.said.app = Condition::Serving;
-        report.said.statement = self.votes_for_points.then_some(Statement::Wish(vote));
+        report.said.statement = self.votes_for_points.then_some(Statement::Vote(vote));
         report
     }
 }

@@ -39,8 +39,6 @@ pub(super) struct AuditedApp {
     port: u16,
     instance: Option<Instance>,
     pub(super) reader: Option<AuditedReader>,
-    /// Where its outcalls are answered from the ledger.
-    pub(super) outbound: byzantine_config::Outbound,
     _upstream_ports: UpstreamPorts,
     page: Option<PathBuf>,
     contacts: Arc<Contacts>,
@@ -75,6 +73,7 @@ impl AuditedApp {
         let (port, mut upstream_ports) = (free_port()?, UpstreamPorts::default());
         let mut config = settings.config(&home, port, timeout);
         let wiring = upstream_ports.wire(outbound, config.app.determinism.is_some())?;
+        config.outbound = wiring.section;
         let variables = [version.variables.clone(), wiring.variables].concat();
         let (copy, directory) = (
             ProjectCopy::new(&version.base, &home),
@@ -114,7 +113,6 @@ impl AuditedApp {
             port,
             instance: None,
             reader,
-            outbound: wiring.section,
             _upstream_ports: upstream_ports,
             page: config.app.determinism.as_ref().map(|it| it.page.clone()),
             contacts: Arc::clone(&version.contacts),

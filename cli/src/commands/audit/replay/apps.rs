@@ -202,7 +202,7 @@ impl Apps {
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
-        let rerun = Rerun::open_with(&config, &app.outbound, settings.behavior(), chain)?;
+        let rerun = Rerun::open(&config, settings.behavior(), chain)?;
         let rerun = rerun.connecting(settings.connections);
         let mut rerun = rerun.skipping(&settings.skipped_points);
         if let Some((paths, reader)) = settings.reader_paths.clone().zip(app.reader.as_ref()) {

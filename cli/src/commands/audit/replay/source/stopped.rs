@@ -174,7 +174,7 @@ impl Stopped {
     }
 
     pub(super) fn description(&self) -> Result<LedgerDescription, Stop> {
-        let settings = ReplaySettings::configured(&self.config).map_err(|it| unusable(&it))?;
+        let settings = ReplaySettings::of(&self.config).map_err(|it| unusable(&it))?;
         let mut description = LedgerDescription::new(&self.ledger, settings);
         let first = Sequence(description.first_bodies);
         description.first_bodies = self.archive.reaches(first, true).0.max(1);
