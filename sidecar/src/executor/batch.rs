@@ -23,9 +23,6 @@ use crate::config::StateKind;
 use crate::message::request::is_safe;
 use crate::storage::disk_space::when_it_fits;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor";
-
 /// The result of sending a call to an instance.
 type Attempt = (Instance, CallResult);
 
@@ -260,7 +257,7 @@ impl Executor {
                 Some(Some(answer))
             }
             Err(failure) => {
-                tracing::warn!(target: LOG_TARGET, ordinal, %failure, "a call to the app failed");
+                tracing::warn!(ordinal, %failure, "a call to the app failed");
                 if failure.is_lost_answer() || matches!(failure, CallFailure::Unstored(_)) {
                     self.rebuilder.set_applied(instance, ordinal);
                     return Some(None);

@@ -8,9 +8,6 @@ use byzantine_consensus::limits::INLINE_BYTES;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::{DiskMonitor, is_full, when_it_fits};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor";
-
 /// Puts a long content where it takes no memory; the answer names it.
 ///
 /// The response to a write waits for space. That to a read is lost instead, since nothing of a
@@ -36,7 +33,7 @@ pub(super) async fn set_apart(
             Err(io::ErrorKind::StorageFull.into())
         };
         if kept.as_ref().is_err_and(is_full) {
-            tracing::warn!(target: LOG_TARGET, "dropped a large response to a read; free disk space");
+            tracing::warn!("dropped a large response to a read; free disk space");
             return Ok(None);
         }
         kept?;
@@ -53,7 +50,7 @@ pub(super) async fn set_read_apart(
 ) -> Outcome {
     let stored = set_apart(blobs, disk, outcome, true).await;
     stored.unwrap_or_else(|error| {
-        tracing::warn!(target: LOG_TARGET, %error, "cannot store the response to a read; check the disk");
+        tracing::warn!(%error, "cannot store the response to a read; check the disk");
         None
     })
 }

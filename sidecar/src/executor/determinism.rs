@@ -19,9 +19,6 @@ use crate::error::SidecarError;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::ledger::History;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::inputs";
-
 /// Why the app gets a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
@@ -191,7 +188,7 @@ impl Inputs {
 
     fn set_start(&mut self, time: u64, key: Key) {
         if let Some(Err(error)) = self.outbound.as_ref().map(|it| it.set_policy(&self.policy)) {
-            tracing::error!(target: LOG_TARGET, %error, "cannot tell the app which connections are blocked");
+            tracing::error!(%error, "cannot tell the app which connections are blocked");
         }
         let start = Start::Agreed { time, key };
         self.write(|page| page.set_start(&start));
@@ -267,7 +264,7 @@ impl Inputs {
         if let (Some(outbound), Some(page)) = (&mut self.outbound, &self.page)
             && let Err(error) = outbound.begin(page, occasion == Occasion::Replay)
         {
-            tracing::error!(target: LOG_TARGET, %error, "cannot tell the app whether a call is a replay; check the free space \
+            tracing::error!(%error, "cannot tell the app whether a call is a replay; check the free space \
                         at `app.determinism.page`");
         }
     }
@@ -337,7 +334,7 @@ impl Inputs {
 
     fn write(&mut self, change: impl FnOnce(&mut Page) -> io::Result<()>) {
         if let Some(Err(error)) = self.page.as_mut().map(change) {
-            tracing::error!(target: LOG_TARGET, %error, "cannot set the app's time and randomness, so its response may differ \
+            tracing::error!(%error, "cannot set the app's time and randomness, so its response may differ \
                         from the other replicas'; check the free space at \
                         `app.determinism.page`");
         }

@@ -51,9 +51,6 @@ use tracker::{Restarter, Tracker};
 
 pub(super) use unordered_reads::Readiness;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow the files.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery";
-
 /// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -287,7 +284,6 @@ impl Rebuilder {
         match self.unless_unfinished(app, late.result).await {
             Err(failure) if !failure.is_final() => {
                 tracing::warn!(
-                    target: "byzantine_sidecar::executor::late",
                     ordinal,
                     %failure,
                     "the app did not finish a call that exceeded app.timeout"
@@ -490,7 +486,6 @@ impl Rebuilder {
         let skipped = self.tracker.replayer.wrongly_skipped().await;
         if let Some(ordinal) = skipped.filter(|it| it <= applied) {
             tracing::warn!(
-                target: LOG_TARGET,
                 ordinal,
                 "the other replicas have acknowledged a write that was skipped here"
             );

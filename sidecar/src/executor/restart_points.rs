@@ -45,8 +45,6 @@ pub(in crate::executor) use kept_files::Checked;
 pub(in crate::executor) use migration::MAX_STARTS;
 pub(crate) use placement::Placement;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points";
-
 /// How long a replica stays ready while its app starts at a restart point. All replicas pause
 /// together, and a load balancer must keep sending them requests, which wait.
 const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
@@ -280,7 +278,7 @@ impl RestartPoints {
                 conduct.news.send_replace(());
             }
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's files");
+                tracing::warn!(%error, "cannot store a snapshot of the app's files");
                 self.report.note_trouble(&error.to_string());
             }
         }
@@ -294,7 +292,7 @@ impl RestartPoints {
         let (ordinal, metrics) = (point.ordinal, self.telemetry.metrics());
         let awaited = self.placement.has_call_after(ordinal).await;
         metrics.restart_point(stop, snapshot, start, awaited);
-        tracing::info!(target: LOG_TARGET, ordinal, ?pause, ?start, awaited, "passed a restart point");
+        tracing::info!(ordinal, ?pause, ?start, awaited, "passed a restart point");
         Ok(instance)
     }
 
@@ -440,7 +438,7 @@ impl RestartPoints {
                     return point;
                 }
                 Err(error) => {
-                    tracing::error!(target: LOG_TARGET, %error, "cannot restore the app's files; retrying");
+                    tracing::error!(%error, "cannot restore the app's files; retrying");
                     health.unhealthy(format!("Restoring the app's files failed: {error}."));
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }

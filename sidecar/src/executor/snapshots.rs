@@ -18,9 +18,6 @@ use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::disk_space::DiskMonitor;
 use crate::storage::snapshots::{Manifest, SnapshotWriter, Snapshots};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
-
 /// The checkpoint intervals between two snapshots. A snapshot costs much more than a journal
 /// compaction, and replaying a few intervals is cheap.
 pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
@@ -113,7 +110,7 @@ impl SnapshotSchedule {
             Ok(writer) => self.store(writer),
             Err(failure) => {
                 let path = app.snapshot_path().unwrap_or_default();
-                tracing::warn!(target: LOG_TARGET, %failure, path, "the app returned no snapshot of its state");
+                tracing::warn!(%failure, path, "the app returned no snapshot of its state");
                 let why = format!("GET {path} (app.state.snapshotPath) gave none: {failure}.");
                 self.snapshots.note_trouble(&why);
             }
@@ -126,10 +123,10 @@ impl SnapshotSchedule {
         tokio::task::spawn_blocking(move || match writer.finish() {
             Ok(manifest) => {
                 let (sequence, bytes) = (manifest.sequence.0, manifest.bytes);
-                tracing::info!(target: LOG_TARGET, sequence, bytes, "took a snapshot of the app's state");
+                tracing::info!(sequence, bytes, "took a snapshot of the app's state");
             }
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's state");
+                tracing::warn!(%error, "cannot store a snapshot of the app's state");
                 snapshots.note_trouble(&error.to_string());
             }
         });

@@ -11,9 +11,6 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use crate::config::Listen;
 use crate::error::SidecarError;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::listeners";
-
 /// After an error of a listener, such as too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -113,7 +110,7 @@ pub async fn accept(listener: &TcpListener, what: &str) -> (TcpStream, IpAddr) {
         match listener.accept().await {
             Ok((stream, address)) => return (stream, address.ip().to_canonical()),
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot accept {what}");
+                tracing::warn!(%error, "cannot accept {what}");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }

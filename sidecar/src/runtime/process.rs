@@ -5,9 +5,6 @@ use nix::sys::stat::{Mode, umask};
 
 use crate::config::limits::{REQUEST_OVERHEAD, STREAMED_BYTES};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::process";
-
 /// Descriptors that clients' connections leave free: a process with none can neither write nor reach
 /// app and peers. Administration (64), peers (64 handshakes and 44 links), app (16), journal,
 /// ledger and logs (20) use 208 at most.
@@ -21,7 +18,7 @@ pub(crate) fn prepare() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE)
         .and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
     if let Err(error) = raised {
-        tracing::warn!(target: LOG_TARGET, %error, "cannot raise the open-files limit; fewer clients will be served");
+        tracing::warn!(%error, "cannot raise the open-files limit; fewer clients will be served");
     }
 }
 
@@ -35,7 +32,6 @@ pub(crate) fn connections_for_clients(most: usize) -> usize {
     let connections = (free - to_app).clamp(1, most);
     if connections < most {
         tracing::info!(
-            target: LOG_TARGET,
             open_files = soft,
             connections,
             "the open-files limit restricts client connections; raise it to serve more"

@@ -8,9 +8,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::unix_socket;
 use crate::error::SidecarError;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::shutdown";
-
 /// The exit code of a process that was stopped at once, as shells report SIGINT.
 const STOPPED_AT_ONCE: i32 = 130;
 
@@ -41,7 +38,7 @@ impl Signals {
         let listener = unix_socket::listen(path.as_ref()).inspect_err(|error| {
             let text =
                 "cannot listen for the launcher's notice; the app will stop before the sidecar";
-            tracing::warn!(target: LOG_TARGET, %error, "{text}");
+            tracing::warn!(%error, "{text}");
         });
         self.notices = listener.ok();
     }
@@ -55,7 +52,6 @@ impl Signals {
             Some(_) = connection => ("the launcher's SIGTERM", false),
         };
         tracing::info!(
-            target: LOG_TARGET,
             signal = name,
             "stopping after all accepted requests are finished; signal again to stop at once"
         );
@@ -65,7 +61,7 @@ impl Signals {
                 self.next().await;
             }
             let name = self.next().await;
-            tracing::warn!(target: LOG_TARGET, signal = name, "stopping at once");
+            tracing::warn!(signal = name, "stopping at once");
             std::process::exit(STOPPED_AT_ONCE);
         });
     }

@@ -36,9 +36,6 @@ use crate::storage::void_approval::VoidApproval;
 use crate::submission::reads::{ReadPort, Reader};
 use crate::submission::{Driver, Submission};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::sidecar::term";
-
 /// How long a state transfer may take to notice that its driver has ended.
 const TRANSFER_STOP: Duration = Duration::from_secs(5);
 
@@ -94,7 +91,7 @@ impl Foundation {
             stores.ledger.make_durable()?;
             Configurations::new(&self.config.keys).store(&chain, known.steps().len())?;
             let (configuration, epoch) = (current.number(), current.membership().epoch());
-            tracing::info!(target: LOG_TARGET,
+            tracing::info!(
                 configuration,
                 epoch,
                 after = chain.start(),
@@ -294,9 +291,7 @@ impl Seat<'_> {
         );
         let (link, epoch) = (&self.keys.link, self.membership().epoch());
         let relay = RelayClient::new(link, epoch, (config.outbound.relay.clone(), key));
-        let relay = relay.inspect_err(
-            |error| tracing::error!(target: LOG_TARGET, %error, "cannot vote on outcalls"),
-        );
+        let relay = relay.inspect_err(|error| tracing::error!(%error, "cannot vote on outcalls"));
         Some(OutcallVoter {
             exchange,
             relay: relay.ok()?,

@@ -22,9 +22,6 @@ use crate::storage::ledger::Ledger;
 use crate::telemetry::status::ObservationKind;
 use crate::telemetry::{Sighting, Telemetry};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::memory";
-
 /// Where a replica's memory lies.
 pub(crate) struct Memory {
     /// The journal's directory.
@@ -140,7 +137,6 @@ impl Memory {
 
     fn tell(&self, lost: &str, telemetry: &Telemetry) {
         tracing::error!(
-            target: LOG_TARGET,
             lost,
             "this replica has lost the record of its votes: it abstains until the others \
              have passed them, and fetches what it lacks from them"

@@ -14,9 +14,6 @@ use crate::error::SidecarError;
 use crate::storage::directory::{JOURNAL, LEDGER};
 use crate::storage::ledger::{Ledger, LedgerError};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::set_aside";
-
 /// Where the last corrupt ledger is kept, so that the cause can be found.
 const ASIDE: &str = "damaged";
 
@@ -48,7 +45,6 @@ pub(crate) fn ledger(
         Err(LedgerError::Damaged { what, .. }) => {
             let aside = set_aside(data)?;
             tracing::error!(
-                target: LOG_TARGET,
                 what,
                 aside = %aside.display(),
                 "this replica's ledger is corrupt and was quarantined; the replica fetches \

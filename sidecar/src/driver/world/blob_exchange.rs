@@ -14,9 +14,6 @@ use byzantine_proof::ReplicaId;
 use super::DriverIo;
 use crate::config::limits::OFFERED_BYTES;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::driver::apart";
-
 /// What one question asks for: a link takes it at once.
 const QUESTION_BYTES: u64 = OFFERED_BYTES as u64;
 
@@ -133,7 +130,7 @@ impl DriverIo {
             self.parts.blobs.expect_call(blob, bytes);
         }
         if let Err(error) = self.parts.blobs.arrived((from, asked), &blob, bytes) {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot store a large body; free disk space");
+            tracing::warn!(%error, "cannot store a large body; free disk space");
         }
     }
 
@@ -158,7 +155,7 @@ impl DriverIo {
         }
         // Its receiver looks whether these are the bytes.
         let read = self.parts.blobs.read_unchecked(blob);
-        let told = |error| tracing::debug!(target: LOG_TARGET, %error, "a peer requested a large body that this replica does not have");
+        let told = |error| tracing::debug!(%error, "a peer requested a large body that this replica does not have");
         let bytes = read.map_err(told).ok()?;
         Some(Frame::Blob(bytes).encode())
     }

@@ -45,9 +45,6 @@ use crate::submission::readers::is_for_reader;
 use crate::telemetry::Drifts;
 use crate::telemetry::detail::Detail;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor";
-
 /// How long an app may take for one call before its state counts as unknown, and so how long one
 /// call can keep all others waiting. It is long because rebuilding an app costs more.
 pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
@@ -323,7 +320,7 @@ impl Caller {
                 "its process `byz-idle` has ended; restart the app, if that still runs"
             }
         };
-        tracing::warn!(target: LOG_TARGET, "the app's next response may differ in spite of agreed timing: {why}");
+        tracing::warn!("the app's next response may differ in spite of agreed timing: {why}");
     }
 
     /// Like `wait_until_idle`, but the next call may get the same connection.
@@ -405,7 +402,7 @@ impl Caller {
                 Err(error) => error,
             };
             if self.unreadable.replace(ordinal) != Some(ordinal) {
-                tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
+                tracing::error!(%error, "cannot read the body of a request; check the disk");
             }
             let request = RequestPosition::new(item.place.sequence.0, item.place.index);
             let waiting = Detail::from(Cause::AwaitsBody { request });
@@ -608,7 +605,7 @@ impl Caller {
         ) = &result
         {
             let (request, call) = (position(item), summary(item));
-            tracing::warn!(target: LOG_TARGET, %request, call, %failure, "the app gave no usable response");
+            tracing::warn!(%request, call, %failure, "the app gave no usable response");
         }
         let answer = match result {
             Ok(response) => responder.answer_admitted(place, request, base, response),

@@ -41,8 +41,6 @@ use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::tasks::lock;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::client";
-
 /// The most connections kept open: one for each read at once. With one for a call and one for a
 /// question about the app's health, the executor has 18 at most.
 const MAX_IDLE: usize = 16;
@@ -318,7 +316,6 @@ impl AppClient {
         if was_reused && is_suspect && self.reuses.swap(false, Relaxed) {
             self.close_all();
             tracing::warn!(
-                target: LOG_TARGET,
                 %failure,
                 "a call failed on a reused connection, so each call gets a new connection until \
                  the sidecar restarts"
@@ -652,7 +649,6 @@ impl AppClient {
                         && began.elapsed() < PORT_WAIT =>
                 {
                     tracing::warn!(
-                        target: LOG_TARGET,
                         %error,
                         "waiting for a local port from which to call the app; use a loopback \
                          address for the app, and leave net.ipv4.tcp_tw_reuse on"

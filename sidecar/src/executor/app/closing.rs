@@ -11,8 +11,6 @@ use tokio::task::JoinSet;
 
 use crate::runtime::tasks::lock;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::closing";
-
 /// The connections whose responses are complete.
 pub(in crate::executor) struct Closing {
     connections: Mutex<JoinSet<()>>,
@@ -44,7 +42,6 @@ impl Closing {
             };
             if tokio::time::timeout(limit, drained).await.is_err() {
                 tracing::warn!(
-                    target: LOG_TARGET,
                     "the app did not close a connection within `app.timeout` of its response, so \
                      the next call may run beside its handler; make the app close a connection \
                      when the client has, or raise the timeout"

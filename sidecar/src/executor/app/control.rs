@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::supervisor";
-
 /// Tells the supervisor to start the app.
 pub const START_APP: u8 = b'S';
 

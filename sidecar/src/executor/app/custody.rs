@@ -12,7 +12,7 @@ use std::time::Duration;
 use byzantine_config::Config;
 use tokio::net::UnixStream;
 
-use super::control::{APP_ENDED, APP_SIGNALED, Ending, LOG_TARGET, LONGEST_REPLY, termination};
+use super::control::{APP_ENDED, APP_SIGNALED, Ending, LONGEST_REPLY, termination};
 use crate::runtime::gate::Gate;
 use crate::runtime::tasks::{lock, run_blocking};
 use crate::storage::StopRecord;
@@ -60,7 +60,7 @@ impl Custody {
             ended.and(StopRecord::sync(&self.data, &self.roots))
         };
         if let Err(error) = run_blocking(stop).await {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot record how the app has ended");
+            tracing::warn!(%error, "cannot record how the app has ended");
         }
     }
 
@@ -111,7 +111,10 @@ impl Custody {
         if let Some(ending) = Ending::of(&reply[..length]).filter(|it| *it != Ending::Orderly)
             && !StopRecord::has_nothing_to_save(&self.data)
         {
-            tracing::warn!(target: LOG_TARGET, ?ending, "the app may not have saved its state after SIGTERM");
+            tracing::warn!(
+                ?ending,
+                "the app may not have saved its state after SIGTERM"
+            );
         }
         Ok(())
     }

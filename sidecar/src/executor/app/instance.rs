@@ -15,8 +15,6 @@ use super::listening::ListeningSockets;
 use crate::config::{App, StateKind};
 use crate::runtime::tasks::lock;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::instance";
-
 /// The longest instance number in bytes.
 const MAX_INSTANCE_BYTES: usize = 256;
 
@@ -240,7 +238,7 @@ impl Instances {
         };
         if let Err(error) = std::fs::write(&self.record, content) {
             let file = self.record.display();
-            tracing::warn!(target: LOG_TARGET, %error, %file, "cannot record which app instance was used; if only the sidecar \
+            tracing::warn!(%error, %file, "cannot record which app instance was used; if only the sidecar \
                         restarts now, the app may execute requests twice: free disk space");
         }
     }

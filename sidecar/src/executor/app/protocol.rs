@@ -5,8 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use byzantine_status::Cause;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::protocol";
-
 /// What the app's latest connection began with.
 #[derive(Clone, Default)]
 pub(in crate::executor) struct Protocol {
@@ -19,7 +17,7 @@ impl Protocol {
         // RFC 9113 §3.4: a SETTINGS frame on stream 0, or at once a GOAWAY.
         let http2 = matches!(start, [0, _, _, 4 | 7, 0, 0, 0, 0, 0, ..]);
         if !self.only_http2.swap(http2, Relaxed) && http2 {
-            tracing::warn!(target: LOG_TARGET, "{}", Cause::OnlyHttp2);
+            tracing::warn!("{}", Cause::OnlyHttp2);
         }
     }
 

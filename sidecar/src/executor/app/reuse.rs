@@ -16,8 +16,6 @@ use super::instance::Instance;
 use super::plain_connection::PlainConnection;
 use crate::runtime::tasks::lock;
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::reuse";
-
 /// Where a call is in the log.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::executor) struct Turn {
@@ -116,13 +114,12 @@ impl Reuse {
         if !self.applies_to(from) {
             return;
         }
-        tracing::warn!(target: LOG_TARGET, "{cause}");
+        tracing::warn!("{cause}");
         let (mut state, end) = (lock(&self.0), End { from, cause });
         let bytes = serde_json::to_vec(&end).expect("text and numbers always serialize");
         let write = |path: &PathBuf| byzantine_files::write_atomically(path, &bytes);
         if let Some(Err(error)) = state.record.as_ref().map(write) {
             tracing::warn!(
-                target: LOG_TARGET,
                 %error,
                 "cannot record that connections are no longer reused, so a restart may meet the \
                  same fault; check the disk"

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::control::{
-    COMMAND_ENDED, LOG_TARGET, LONGEST_REPLY, REPORT_LOCKS, RUN_COMMAND, START_APP, termination,
+    COMMAND_ENDED, LONGEST_REPLY, REPORT_LOCKS, RUN_COMMAND, START_APP, termination,
 };
 use super::custody::Custody;
 use super::instance::{Instance, Instances};
@@ -148,7 +148,7 @@ impl Supervisor {
             match self.listener.accept().await {
                 Ok((stream, _)) => return Stopped(stream),
                 Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, %error, "cannot accept the app's supervisor; retrying");
+                    tracing::warn!(%error, "cannot accept the app's supervisor; retrying");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }

@@ -14,9 +14,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::runtime::resolver::connect;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::leftovers";
-
 /// How long the trial may take; an app that takes longer is asked to close behind each body.
 const LATE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -75,7 +72,6 @@ pub(in crate::executor) async fn are_skipped(address: &str, host: &str, path: &s
     let tried = tokio::time::timeout(LATE_TIMEOUT, answers(address, host, path)).await;
     if tried.is_err() {
         tracing::warn!(
-            target: LOG_TARGET,
             "waited {LATE_TIMEOUT:?} for the app to respond to two pipelined requests and \
              close, so each request with a body gets a new connection: make it honour \
              `Connection: close`"

@@ -13,8 +13,6 @@ use tokio::sync::watch;
 use crate::config::StateKind;
 use crate::storage::versions::{DIVERGED, FAILED_WRITES, LAST_FAILED, RESTORING};
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::data_marks";
-
 /// Where a snapshot comes from, in order of rising doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::executor) enum Source {
@@ -79,7 +77,7 @@ impl DataMarks {
         let written = written.or_else(|_| self.write(DIVERGED, ""));
         self.is_divergence_unrecorded = written.is_err();
         if let Err(error) = written {
-            tracing::error!(target: LOG_TARGET, %error, "cannot record that the app has diverged; remove its data \
+            tracing::error!(%error, "cannot record that the app has diverged; remove its data \
                 before you restart this replica");
         }
     }
@@ -105,7 +103,7 @@ impl DataMarks {
     pub(in crate::executor) fn set_last_failed(&mut self, call: u64) {
         self.last_failed = call;
         if let Err(error) = self.write(LAST_FAILED, &call.to_string()) {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot record a failed write; check the disk");
+            tracing::warn!(%error, "cannot record a failed write; check the disk");
         }
     }
 
@@ -120,7 +118,7 @@ impl DataMarks {
         let lines: Vec<_> = self.failed_writes.iter().map(u64::to_string).collect();
         let written = self.write(FAILED_WRITES, &(lines.join("\n") + "\n"));
         if let Err(error) = &written {
-            tracing::error!(target: LOG_TARGET, %error, "cannot record a failed write; check the disk");
+            tracing::error!(%error, "cannot record a failed write; check the disk");
         }
         written.is_ok()
     }
@@ -176,7 +174,7 @@ impl DataMarks {
         };
         let removed = fs::remove_file(directory.join(name));
         if let Err(error) = removed.and_then(|()| byzantine_files::sync_directory(directory)) {
-            tracing::warn!(target: LOG_TARGET, %error, name, "cannot remove a mark on the app's data; check the disk");
+            tracing::warn!(%error, name, "cannot remove a mark on the app's data; check the disk");
         }
     }
 }
@@ -200,7 +198,7 @@ impl EarlyMark {
             if !file.exists()
                 && let Err(error) = byzantine_files::write_atomically(file, &[])
             {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot record yet that the app has diverged; check the disk");
+                tracing::warn!(%error, "cannot record yet that the app has diverged; check the disk");
             }
         }
         std::future::pending().await

@@ -22,9 +22,6 @@ use crate::executor::rebuild::backoff::RebuildBackoff;
 use crate::executor::restart_points::{Checked, RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::directory";
-
 /// The pause before an app that has failed to start is tried again. Its kept files can be adopted
 /// meanwhile.
 const START_PAUSE: Duration = Duration::from_secs(10);
@@ -92,7 +89,7 @@ impl Directory {
                 return tracker.halt(instance, DOES_NOT_START.into());
             }
         };
-        tracing::info!(target: LOG_TARGET, applied, "restored the app's files and started it");
+        tracing::info!(applied, "restored the app's files and started it");
         tracker.begin_rebuild(instance, applied);
         self.replay(tracker, app, end).await;
         if tracker.applied().is_some() {
@@ -270,7 +267,6 @@ impl Directory {
         match error {
             ReplayError::Mismatch(detail) if self.falls_back().await => {
                 tracing::warn!(
-                    target: LOG_TARGET,
                     detail = detail.text,
                     "the replay from an uncertified snapshot differs"
                 );
@@ -325,11 +321,10 @@ impl Directory {
                       agreed on. It is rebuilt from the last certified snapshot.";
         let pause = self.rebuilds.schedule(Instant::now()).unwrap_or_default();
         if pause.is_zero() {
-            tracing::warn!(target: LOG_TARGET, detail, "rebuilding the app");
+            tracing::warn!(detail, "rebuilding the app");
         } else {
             let pause = humantime::format_duration(pause);
             tracing::warn!(
-                target: LOG_TARGET,
                 detail,
                 "the app has diverged again; the next rebuild is in {pause}"
             );
@@ -362,7 +357,7 @@ impl Directory {
     /// Rule 83: discards the app's state if it was restarted at a point that the members skip.
     pub(super) async fn follow_skips(&mut self, tracker: &mut Tracker, app: &mut Caller) {
         if !tracker.is_unknown() && self.points.is_overruled() {
-            tracing::warn!(target: LOG_TARGET, "the other replicas skip the last restart point; rebuilding the app");
+            tracing::warn!("the other replicas skip the last restart point; rebuilding the app");
             self.points.discard_uncertified().await;
             app.cancel_late_call();
             tracker.forget_state();
@@ -378,7 +373,7 @@ impl Directory {
         };
         self.is_muted = false;
         if !self.points.note_serving(app, &tracker.health, applied) {
-            tracing::warn!(target: LOG_TARGET, "the other replicas have certified other files; rebuilding the app");
+            tracing::warn!("the other replicas have certified other files; rebuilding the app");
             tracker.replayer.observe(Event::Stopped);
             tracker.forget_state();
         }

@@ -4,7 +4,6 @@
 use byzantine_recovery::differences;
 use byzantine_recovery::replay::Event;
 
-use super::LOG_TARGET;
 use super::restore::Restorer;
 use super::tracker::Tracker;
 use crate::executor::app::app_state::AppState;
@@ -61,7 +60,7 @@ impl Durable {
                     "The app's data has differed from the other replicas' since call \
                      {ordinal}. Remove its data and restart it: it is rebuilt by replay."
                 );
-                tracing::error!(target: LOG_TARGET, detail, "the app cannot be used with this data");
+                tracing::error!(detail, "the app cannot be used with this data");
                 tracker.state = AppState::Invalid { instance };
                 tracker
                     .health

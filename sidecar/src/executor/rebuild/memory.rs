@@ -6,7 +6,6 @@ use std::io;
 use byzantine_recovery::differences::Event;
 use byzantine_status::Cause;
 
-use super::LOG_TARGET;
 use super::restore::Restorer;
 use super::served_record;
 use super::tracker::{MAX_AHEAD, Tracker};
@@ -63,7 +62,7 @@ impl Memory {
         if std::mem::take(&mut self.distrusts_instance) || used {
             return tracker.request_restart(app, instance, USED.into());
         }
-        tracing::info!(target: LOG_TARGET, "rebuilding a new app instance");
+        tracing::info!("rebuilding a new app instance");
         app.instances().mark_used(&instance);
         self.restorer.marks().end_restore();
         tracker.begin_rebuild(instance.clone(), 0);
@@ -105,7 +104,7 @@ impl Memory {
         {
             self.served = Some(instance.clone());
             if let Err(error) = served_record::record(file, tracker.health.has_differences()) {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot record that the app serves; check the disk");
+                tracing::warn!(%error, "cannot record that the app serves; check the disk");
             }
         }
     }
@@ -130,11 +129,7 @@ impl Memory {
         if self.idle.clear().is_err() {
             return false;
         }
-        tracing::info!(
-            target: "byzantine_sidecar::executor::recovery::resuming",
-            applied,
-            "continuing with the running app instance"
-        );
+        tracing::info!(applied, "continuing with the running app instance");
         tracker.state.set_applied(instance.clone(), applied);
         true
     }

@@ -18,9 +18,6 @@ use crate::storage::conduct::SharedConduct;
 use crate::storage::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use crate::telemetry::unix_milliseconds;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::outvoted";
-
 /// How long the members get to void a write that a quorum of them has skipped.
 const TIME_TO_VOID: Duration = Duration::from_secs(10);
 
@@ -73,7 +70,7 @@ impl Mark {
             byzantine_files::remove_all(&self.file)
         };
         if let Err(error) = stored {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot record how the app has differed; check the disk");
+            tracing::warn!(%error, "cannot record how the app has differed; check the disk");
         }
     }
 }
@@ -188,7 +185,6 @@ impl Rebuilder {
         self.conduct().tell(Event::Lacks(lacks));
         if self.conduct().take_turn(unix_milliseconds()) {
             tracing::warn!(
-                target: LOG_TARGET,
                 "other replicas gave other responses than this app; it is its turn to be rebuilt"
             );
             let instance = Some(instance.clone());

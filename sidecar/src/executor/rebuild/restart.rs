@@ -15,9 +15,6 @@ use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::replay::Waited;
 use crate::telemetry::detail::Detail;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::restarting";
-
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
 
 const FAILED_ON_REUSE: &str = "A call failed on a reused connection, and may have been executed. \
@@ -95,7 +92,6 @@ impl Tracker {
 
     async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, error: &ReplayError) {
         tracing::warn!(
-            target: "byzantine_sidecar::executor::replay",
             setback = %error,
             "bringing the app up to date failed"
         );
@@ -197,7 +193,7 @@ impl Tracker {
     pub(super) async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
         self.replayer.observe(Event::Stopped);
         if self.restarter == Restarter::Sidecar {
-            tracing::warn!(target: LOG_TARGET, detail, "restarting the app");
+            tracing::warn!(detail, "restarting the app");
             return self.forget_state();
         }
         self.request_restart(app, instance.clone(), detail.into());

@@ -17,9 +17,6 @@ use crate::executor::app::probe::LONGEST_PAUSE;
 use crate::executor::rebuild::data_marks::{DataMarks, Source};
 use crate::storage::snapshots::Stored;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::restoring";
-
 const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state.snapshotPath \
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \
     app data.";
@@ -157,7 +154,7 @@ impl Restorer {
         }
         self.order.differed(has_both);
         if let Some(detail) = tracker.mismatch.take_if(|_| has_other_start) {
-            tracing::info!(target: upload::LOG_TARGET, detail, "trying another starting point");
+            tracing::info!(detail, "trying another starting point");
             tracker
                 .restart(app, instance.clone(), FROM_OTHER_START)
                 .await;
@@ -184,7 +181,6 @@ impl Restorer {
             return false;
         };
         tracing::warn!(
-            target: LOG_TARGET,
             ordinal = call,
             "a write that had failed has succeeded in the replay; the next rebuild omits it"
         );
@@ -309,7 +305,7 @@ impl Restorer {
 
     fn restore_failed(tracker: &mut Tracker, stored: &Stored, Failure { why, cause }: &Failure) {
         let sequence = stored.manifest.sequence.0;
-        tracing::warn!(target: upload::LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
+        tracing::warn!(sequence, why, "cannot restore the app from a snapshot");
         if let Some(defect) = cause.defect(stored.expected.is_some()) {
             tracker.snapshots.set_defect(&stored.manifest, Some(defect));
             tracker.snapshots.note_trouble(why);

@@ -19,9 +19,6 @@ use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::storage::snapshots::{Floor, Snapshots};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::version";
-
 const NOT_A_DIRECTORY: &str = "The new version is not a Directory app (app.state.type).";
 
 impl Rebuilder {
@@ -77,7 +74,7 @@ impl Rebuilder {
     pub(in crate::executor) async fn set_floor(&self, floor: Floor) {
         let snapshots = self.snapshots();
         if let Err(error) = run_blocking(move || snapshots.set_floor(floor)).await {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot record the first snapshot of this app version");
+            tracing::warn!(%error, "cannot record the first snapshot of this app version");
         }
     }
 

@@ -6,7 +6,6 @@ use std::time::Instant;
 
 use byzantine_consensus::Sequence;
 
-use super::LOG_TARGET;
 use crate::config::StateKind;
 use crate::executor::app::app_state::AppState;
 use crate::executor::app::caller::Caller;
@@ -159,7 +158,10 @@ impl Tracker {
     }
 
     pub(super) fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: Detail) {
-        tracing::warn!(target: LOG_TARGET, detail = detail.text, "the app cannot be used until it is restarted");
+        tracing::warn!(
+            detail = detail.text,
+            "the app cannot be used until it is restarted"
+        );
         app.cancel_late_call();
         self.state = AppState::Invalid { instance };
         self.health
@@ -183,7 +185,10 @@ impl Tracker {
         if self.has_other_start {
             return;
         }
-        tracing::error!(target: LOG_TARGET, detail = detail.text, "replay mismatch: this replica stays unready");
+        tracing::error!(
+            detail = detail.text,
+            "replay mismatch: this replica stays unready"
+        );
         self.health.publish(detail, |it| it.replay_mismatch = true);
     }
 
@@ -204,7 +209,7 @@ impl Tracker {
             "The app reports that it applied call {applied}, but call {ordinal} is next: its \
              data belongs to another service. Give this replica its own app data."
         );
-        tracing::error!(target: LOG_TARGET, detail, "the app's data belongs to another service");
+        tracing::error!(detail, "the app's data belongs to another service");
         self.state = AppState::Invalid { instance };
         self.health.unhealthy(detail);
     }

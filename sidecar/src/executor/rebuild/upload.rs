@@ -12,9 +12,6 @@ use crate::executor::app::snapshot_io::BulkFailure;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::snapshots::{Snapshots, Stored};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-pub(in crate::executor) const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
-
 /// Why a snapshot was not restored.
 pub(in crate::executor) struct Failure {
     pub(in crate::executor) why: String,
@@ -53,10 +50,10 @@ pub(in crate::executor) async fn upload(
     }
     check_applied(app, manifest.ordinal).await?;
     if let Err(error) = snapshots.confirm(stored) {
-        tracing::warn!(target: LOG_TARGET, %error, "cannot store a restored snapshot");
+        tracing::warn!(%error, "cannot store a restored snapshot");
     }
     let (sequence, ordinal) = (manifest.sequence.0, manifest.ordinal);
-    tracing::info!(target: LOG_TARGET, sequence, ordinal, "the app was rebuilt from a snapshot");
+    tracing::info!(sequence, ordinal, "the app was rebuilt from a snapshot");
     snapshots.note_restored(manifest.sequence);
     Ok(())
 }

@@ -13,9 +13,6 @@ use crate::executor::app::caller::Caller;
 use crate::executor::app::failure::ReplayError;
 use crate::executor::replay::Voids;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::recovery::voiding";
-
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
                          rebuilt without that request.";
 
@@ -64,7 +61,7 @@ impl Rebuilder {
                 self.tracker.forget_mismatch();
             }
             (Err(error), state) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot read the votes for void requests");
+                tracing::warn!(%error, "cannot read the votes for void requests");
                 // The app must not pass a vote unchecked. The next replay reads them again.
                 if matches!(state, AppState::Current { .. }) {
                     self.tracker.forget_state();
@@ -79,7 +76,7 @@ impl Rebuilder {
         let Some((instance, ordinal)) = self.tracker.void_write.take() else {
             return;
         };
-        tracing::warn!(target: LOG_TARGET, ordinal, "the app has executed a write that is now void");
+        tracing::warn!(ordinal, "the app has executed a write that is now void");
         self.strategy
             .discard(&mut self.tracker, app, Some(instance), ordinal)
             .await;
@@ -112,7 +109,6 @@ impl Rebuilder {
             return;
         };
         tracing::warn!(
-            target: LOG_TARGET,
             ordinal,
             "other replicas have done without a write that got a 502; the next rebuild omits it"
         );

@@ -18,8 +18,6 @@ use crate::storage::void_log::position;
 use crate::telemetry::detail::Detail;
 use crate::telemetry::status::ReplayDifferences;
 
-pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::replay_check";
-
 /// Stored findings contain these words.
 const DIFFERS: &str = "differs from the certified response";
 
@@ -228,7 +226,6 @@ pub(super) fn report(reported: &mut Option<ReplayDifferences>, found: String) {
 
 pub(super) fn log(found: &str) {
     tracing::error!(
-        target: LOG_TARGET,
         detail = found,
         "a replayed response differs from the certified one"
     );

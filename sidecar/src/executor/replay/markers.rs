@@ -8,9 +8,6 @@ use byzantine_recovery::replay::Skipped;
 
 use crate::storage::versions::REPLAY_MISMATCH;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::left_out";
-
 /// Begins the line of an unconfirmed write. Earlier releases ignore such lines.
 const UNCONFIRMED: &str = "unconfirmed ";
 
@@ -56,7 +53,7 @@ impl Markers {
             .chain(unconfirmed.map(|(call, batch)| format!("{UNCONFIRMED}{call} {batch}\n")));
         if let Err(error) = write_atomically(&self.skipped, lines.collect::<String>().as_bytes()) {
             let file = self.skipped.display();
-            tracing::warn!(target: LOG_TARGET, %error, %file, "cannot record the skipped calls, so \
+            tracing::warn!(%error, %file, "cannot record the skipped calls, so \
                 the next replay waits for them again; free disk space");
         }
     }
@@ -72,7 +69,7 @@ impl Markers {
         let text = format!("{call}\n{message}");
         if let Err(error) = write_atomically(&self.mismatch, text.as_bytes()) {
             let file = self.mismatch.display();
-            tracing::error!(target: super::check::LOG_TARGET, %error, %file, "cannot record the \
+            tracing::error!(%error, %file, "cannot record the \
                 replay mismatch; remove the app's data before you restart this replica");
         }
     }

@@ -22,9 +22,6 @@ use crate::storage::directory_snapshots::{
 use crate::storage::disk_space::is_full;
 use crate::storage::serving_record::{Extent, Held};
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::keeping";
-
 /// The interval at which the peers' reports about their kept files are polled.
 const CHECK_PAUSE: Duration = Duration::from_millis(100);
 
@@ -124,7 +121,7 @@ impl RestartPoints {
                     }
                     let error = self.copy(extent, ended, due).await.err();
                     if let Some(error) = error.as_ref().filter(|_| why.is_none()) {
-                        tracing::warn!(target: LOG_TARGET, %error, "cannot keep a copy of the app's files");
+                        tracing::warn!(%error, "cannot keep a copy of the app's files");
                     }
                     why = error.as_ref().map(waiting_for_copy);
                     point_state.tell(Event::Copied(why.is_none()));
@@ -309,7 +306,7 @@ impl RestartPoints {
         let has_differed = !self.is_replay_strict && health.has_differences();
         if !app.serving().has_served() {
             if let Err(error) = app.serving().begin_serving(applied, has_differed) {
-                tracing::debug!(target: LOG_TARGET, %error, "cannot record that the app serves");
+                tracing::debug!(%error, "cannot record that the app serves");
                 return true;
             }
             if applied == self.started_after && !self.has_unclean_origin() {
@@ -348,7 +345,7 @@ impl RestartPoints {
             Err(error) => self.report.note_trouble(&error.to_string()),
         }
         let (ordinal, point_state) = (point.ordinal, self.store.point_state());
-        tracing::warn!(target: LOG_TARGET, %digest, ordinal, "the service continues from kept files");
+        tracing::warn!(%digest, ordinal, "the service continues from kept files");
         point_state.tell(Event::Adopted(digest, point.into()));
     }
 

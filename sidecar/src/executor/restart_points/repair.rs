@@ -13,9 +13,6 @@ use crate::executor::app::health::Health;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::RestartPoint;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshots::restart_points::choosing";
-
 /// The interval at which the members' reports are polled.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -70,7 +67,6 @@ impl RestartPoints {
             if retimed != Some(snapshot) {
                 let ordinal = point.ordinal;
                 tracing::warn!(
-                    target: LOG_TARGET,
                     ordinal,
                     "the app continues from the files of other replicas"
                 );

@@ -15,8 +15,6 @@ use crate::executor::app::health::Health;
 use crate::runtime::tasks::run_blocking;
 use crate::storage::directory_snapshots::{RestartPoint, Topic};
 
-const LOG_TARGET: &str = "byzantine_sidecar::executor::restart_points::skipping";
-
 /// After failed stops at this many restart points in a row, or at fewer that span as many calls,
 /// the app is no longer stopped. Each attempt costs a replay of all calls since the last snapshot.
 const TRIED_POINTS: u64 = 4;
@@ -127,7 +125,7 @@ impl RestartPoints {
         let add = move || store.skipped_points().add(previous, point.ordinal, grace);
         let added = run_blocking(add).await;
         if let Err(error) = &added {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot record a skipped restart point; check the disk");
+            tracing::warn!(%error, "cannot record a skipped restart point; check the disk");
         }
         added.is_ok()
     }

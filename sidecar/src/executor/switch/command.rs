@@ -16,9 +16,6 @@ use crate::storage::configurations::Configurations;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::switch::Role;
 
-/// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::switch::commanding";
-
 /// One run of a command may take `rollout.maxPause` divided by this. That leaves time for the two
 /// runs of a trial, or for one run and the start of the new version.
 const SHARE_OF_PAUSE: u64 = 3;
@@ -52,7 +49,7 @@ impl Switching {
             serde_json::json!(result),
         );
         if let Err(error) = byzantine_files::write_atomically(&file, text.to_string().as_bytes()) {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot keep the output of a command");
+            tracing::warn!(%error, "cannot keep the output of a command");
         }
         match result.code {
             Some(0) => Ok(()),
