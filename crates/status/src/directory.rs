@@ -26,7 +26,7 @@ pub struct DirectoryStatus {
     /// The label of the app's version, while its conversion from `Memory` awaits confirmation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed_conversion: Option<String>,
-    /// Requested restart points and kept files; absent on earlier releases, and on a guest.
+    /// Requested restart points and kept files; absent on a guest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub points: Option<crate::PointStatus>,
 }

@@ -21,7 +21,7 @@ pub struct PointStatus {
     /// agreed snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vouches: Option<bool>,
-    /// This replica's newest snapshot that may be certified. Absent on earlier releases.
+    /// This replica's newest snapshot that may be certified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub newest: Option<PeerSnapshot>,
     /// The last restart point that was skipped.

@@ -5,7 +5,7 @@
 //! draining. A replica that stops alone hears of no other, and leaves however busy the service is.
 //!
 //! The messages travel in `Frame::State` and play no part in agreement. A faulty peer can use them
-//! only to delay a stop until [`STOP_LIMIT`]. Older sidecars log and ignore them.
+//! only to delay a stop until [`STOP_LIMIT`].
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

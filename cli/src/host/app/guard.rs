@@ -84,11 +84,7 @@ pub(crate) struct GuardArguments {
     durable: bool,
     /// The service's behavior version, which decides which programs the launcher serves
     #[arg(long, value_parser = behavior, default_value = "2")]
-    #[arg(default_value_if("behavior_3", "true", "3"))]
     behavior: Behavior,
-    /// The same as --behavior 3
-    #[arg(long)]
-    behavior_3: bool,
     /// Only try the namespaces, and print why they fail
     #[arg(long)]
     probe: bool,

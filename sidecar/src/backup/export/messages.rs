@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::limits::{DIRECTORY_CHUNK_BYTES, DIRECTORY_LISTING_BYTES};
 use crate::storage::directory_snapshots::Content;
 
-/// One step of an export. Earlier sidecars refuse it, because they do not know the field `export`.
+/// One step of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "export", rename_all = "camelCase")]
 #[non_exhaustive]

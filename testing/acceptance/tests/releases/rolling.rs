@@ -10,18 +10,19 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use byzantine_harness::eventually::until;
 use byzantine_harness::exchange::Received;
 use byzantine_harness::pod::Pod;
-use byzantine_harness::programs::program;
+use byzantine_harness::programs::{program, repository};
 use byzantine_harness::reconfigure::{all_in, keygen};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Load, Service};
 use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use crate::reconfiguring::{agree, released_client_verifies};
 use crate::request::Request;
-use crate::{journal_app, released_byz};
+use crate::{RELEASED_BEHAVIOR, journal_app, released_byz};
 
 /// Between two requests of the load.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -143,6 +144,19 @@ async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
     assert!(client.liars().is_empty(), "{:?}", client.refusals());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_service_of_an_earlier_behavior_version_is_upgraded_and_adopts_the_latest() {
+    // The release cannot create version 1.
+    let archive = repository().join("testing/acceptance/fixtures/c1146d4/durable/service.tar.xz");
+    let upgrade = Upgrade::start_as_given(Launch::archived(&archive), released_wallet());
+    upgrade.await.roll_and_adopt(1).await;
+    for behavior in 2..RELEASED_BEHAVIOR {
+        let launch = Launch::wallet_with(&format!("  http: {{behavior: {behavior}}}"));
+        let upgrade = Upgrade::start(launch, released_wallet());
+        upgrade.await.roll_and_adopt(behavior).await;
+    }
+}
+
 async fn start_pod(service: &Service, replica: u8, byz: &Path, app: &[String]) -> Pod {
     Pod::start(service, replica, Command::new(byz), &released_byz(), app).await
 }
@@ -219,7 +233,10 @@ impl Upgrade {
     async fn start(launch: Launch, app: Vec<String>) -> Self {
         // `byz run` copies its working directory for every replica.
         let project = tempfile::tempdir().unwrap();
-        let launch = launch.in_project(project.path());
+        Self::start_as_given(launch.in_project(project.path()), app).await
+    }
+
+    async fn start_as_given(launch: Launch, app: Vec<String>) -> Self {
         let mut service = launch.run_by(&released_byz()).start().await;
         service.stop().await;
         let mut pods = Vec::new();
@@ -240,6 +257,36 @@ impl Upgrade {
             self.check(4 - replica, requests()).await;
             released_client_verifies(&self.service, read);
         }
+    }
+
+    /// Upgrades a wallet that keeps opening accounts, and moves it from `behavior` to the latest.
+    async fn roll_and_adopt(mut self, behavior: u32) {
+        assert_eq!(self.service.status(0).await.unwrap().behavior, behavior);
+        let (stop, stopped) = watch::channel(false);
+        let open = |number| {
+            let owner = format!("owner-{number}");
+            Call::post("/accounts", &json!({"owner": owner, "opening": 1}), owner)
+        };
+        let calls = (0..).map(open).take_while(move |_| !*stopped.borrow());
+        let client = self.service.client();
+        let total =
+            async |key| client.call(&Call::get("/total", key), 0).await.json()["total"].as_u64();
+        let before = total("before").await.unwrap();
+        let mut load = Load::steady(&client, calls, IN_FLIGHT, PAUSE);
+        for replica in self.service.replicas().rev() {
+            self.replace(replica, &mut load).await;
+        }
+        let latest = Behavior::LATEST.number();
+        agree(&self.service, &["--behavior", &latest.to_string()]).await;
+        all_in(&mut self.service, 1, 0).await;
+        assert_eq!(self.service.status(0).await.unwrap().behavior, latest);
+        load.more(10).await;
+        stop.send(true).unwrap();
+        let opened = load.finish().await;
+        assert!(opened.iter().all(|(_, it)| it.status() == 201));
+        assert_eq!(total("after").await, Some(before + opened.len() as u64));
+        self.finish("/balances").await;
+        println!("  behavior version {behavior}: {} writes", opened.len());
     }
 
     /// Upgrades one pod. While it is down, the load needs all three others, whatever their release.
