@@ -103,7 +103,7 @@ impl Admin {
             self.snapshot.borrow(),
             self.reporter.health.borrow().clone(),
         );
-        let (status, _) = self.reporter.status(&snapshot, health, &self.telemetry);
+        let status = self.reporter.status(&snapshot, health, &self.telemetry);
         json(&status)
     }
 

@@ -36,7 +36,6 @@ use byzantine_config::Connections;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
 use byzantine_recovery::differences::Event;
-use byzantine_status::Cause;
 use tokio::sync::watch;
 
 use crate::config::{App, ReplayCheck};

@@ -37,7 +37,6 @@ use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
-use byzantine_status::Cause;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -318,7 +317,7 @@ impl Foundation {
         let (executions, to_run) = mpsc::channel(EXECUTION_QUEUE);
         let (sent_outcomes, outcomes) = OutcomeSender::channel(EXECUTION_QUEUE);
         let (reads, to_read) = mpsc::channel(READ_QUEUE);
-        let mut shared = Shared {
+        let shared = Shared {
             interposer,
             peer_port: Arc::new(listeners.peer),
             executions,

@@ -10,7 +10,6 @@ use byzantine_proof::{Change, Configuration, OutcallsError};
 use byzantine_resource::Schedule;
 use byzantine_status::Status;
 use futures_util::future::join_all;
-use http::StatusCode;
 
 use super::error::ReconfigurationError;
 use crate::client::http_client::{HttpClient, parse_url};

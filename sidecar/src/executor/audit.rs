@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use byzantine_config::{Connections, Outbound, Reader, ReaderPaths};
+use byzantine_config::{Connections, Reader, ReaderPaths};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;

@@ -1,6 +1,5 @@
 //! What a replay needs besides the log, and the document in which a public gateway states it.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,8 +13,7 @@ use super::directory_snapshots::SkippedPoints;
 use super::ledger::Ledger;
 use super::{inputs_record, reader_record, restart_record, version_settings, versions};
 use crate::config::{
-    App, AppState, Behavior, Config, ConfigError, Consensus, Determinism, Http, Listen, Log,
-    Proofs, StateDirectory, StateRoot, Storage,
+    App, AppState, Behavior, Config, ConfigError, Determinism, Http, StateDirectory, StateRoot,
 };
 use crate::error::SidecarError;
 

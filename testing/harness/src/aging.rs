@@ -153,7 +153,7 @@ pub fn keep_fewest_hashes(service: &Service) {
         let (file, first) = (directory.join("ledger/ledger.redb"), membership.clone());
         let ledger = Ledger::open(&file, Arc::new(first), ReplicaId(replica));
         let ledger = ledger.expect("a stopped replica's ledger opens");
-        let http = config.http_settings(Behavior::LATEST);
+        let http = Behavior::LATEST.http_settings(&config.http);
         ledger.sign_by(&Chain::new(membership.clone(), http));
         ledger.bound(1);
         while ledger.prune_entries().expect("it prunes").has_more {}

@@ -199,7 +199,7 @@ async fn audit(
     let settings = &description.settings;
     report.describe(&membership, &description);
     let config = settings.config(directory, 0, arguments.timeout());
-    let http = config.http_settings(settings.behavior());
+    let http = settings.behavior().http_settings(&config.http);
     let chain = source.chain(arguments, membership, http).await?;
     let witnesses = files.checkpoints.iter().map(|it| witness::read(it, &chain));
     let witnesses = witnesses.collect::<Result<_, _>>()?;

@@ -29,7 +29,7 @@ pub(super) fn findings(
         choice.or_else(|| snapshot(statuses, service))
     } else {
         let have_differed = agreed.has_pages() || enough(&|it| !it.divergences.is_empty());
-        have_differed.then(|| adoption(statuses, service))
+        have_differed.then(|| adoption(service))
     };
     found.into_iter().collect()
 }
@@ -78,7 +78,7 @@ fn snapshot(statuses: &[Option<Status>], service: &str) -> Option<Finding> {
     (!waiting.is_empty()).then(|| Finding::new(text).advising("", step))
 }
 
-fn adoption(statuses: &[Option<Status>], service: &str) -> Finding {
+fn adoption(service: &str) -> Finding {
     let text = format!(
         "under this service's behavior version, a page that differs can stop the service; from \
          version {} on, it costs only that request",

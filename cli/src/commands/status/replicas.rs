@@ -89,7 +89,7 @@ fn own_reports(statuses: &[Option<Status>]) -> Vec<Finding> {
         let (replica, causes) = (answer.replica, answer.causes());
         for mut text in reasons(answer) {
             let mut advice = None;
-            for cause in &causes {
+            for cause in causes {
                 let words = cause.to_string();
                 if let Some((fact, step)) = restated(cause).filter(|_| text.contains(&words)) {
                     (text, advice) = (text.replace(&words, fact), advice.or(step));

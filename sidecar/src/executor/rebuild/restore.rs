@@ -7,7 +7,7 @@ use byzantine_recovery::replay::Planner;
 use byzantine_recovery::{Progress, Rebuild};
 
 use super::tracker::Tracker;
-use super::upload::{self, Cause, Failure, upload};
+use super::upload::{Cause, Failure, upload};
 use crate::config::StateKind;
 use crate::error::LedgerError;
 use crate::executor::app::caller::Caller;
