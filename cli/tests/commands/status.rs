@@ -168,6 +168,11 @@ fn a_reason_that_replicas_share_is_listed_once_beside_their_own() {
     let text = status(1, |status| {
         status.ready = false;
         status.reasons = vec![format!("{} behind", status.replica), shared.to_owned()];
+        status.causes = Some(vec![byzantine_status::Cause::CutOff {
+            connected: 2,
+            members: 4,
+            quorum: 3,
+        }]);
     });
     assert_eq!(text.matches(shared).count(), 1, "{text}");
     assert!(text.starts_with(": NO QUORUM\nnext: "), "{text}");

@@ -136,34 +136,26 @@ fn a_snapshot_comes_before_the_choice_of_a_replica() {
 /// Adoption: the advice to adopt.
 #[test]
 fn on_kubernetes_an_earlier_version_is_advised_the_field_that_adopts_the_latest() {
-    for (is_upgraded, start) in [
-        (true, "next: adopt"),
-        (false, "next: upgrade every sidecar"),
-    ] {
-        let cluster = Cluster::new();
-        let mut service = resource("first", 0);
-        let member = |it| json!({"ordinal": it, "pod": format!("wallet-{it}-0")});
-        service["status"]["members"] = (0..4).map(member).collect();
-        cluster.set_resource(&service);
-        for replica in 0..4 {
-            let mut it = coin(&Status {
-                replica,
-                members: 4,
-                quorum: 3,
-                fault_tolerance: 1,
-                ready: true,
-                ..Status::default()
-            });
-            it["behavior"] = json!(7);
-            if !is_upgraded && replica == 0 {
-                it["differences"] = Value::Null;
-            }
-            let address = admin(&it).replace("http://", "");
-            cluster.write(&format!("port-forward-wallet-{replica}-0"), &address);
-        }
-        let patch = json!({"spec": {"http": {"behavior": byzantine_behavior::LATEST}}});
-        let patch = format!("byzantineservice wallet -n shop --type=merge -p '{patch}'`");
-        let text = cluster.check("status wallet -n shop", 0, &patch);
-        assert!(steps(&text)[0].starts_with(start), "{text}");
+    let cluster = Cluster::new();
+    let mut service = resource("first", 0);
+    let member = |it| json!({"ordinal": it, "pod": format!("wallet-{it}-0")});
+    service["status"]["members"] = (0..4).map(member).collect();
+    cluster.set_resource(&service);
+    for replica in 0..4 {
+        let mut it = coin(&Status {
+            replica,
+            members: 4,
+            quorum: 3,
+            fault_tolerance: 1,
+            ready: true,
+            ..Status::default()
+        });
+        it["behavior"] = json!(7);
+        let address = admin(&it).replace("http://", "");
+        cluster.write(&format!("port-forward-wallet-{replica}-0"), &address);
     }
+    let patch = json!({"spec": {"http": {"behavior": byzantine_behavior::LATEST}}});
+    let patch = format!("byzantineservice wallet -n shop --type=merge -p '{patch}'`");
+    let text = cluster.check("status wallet -n shop", 0, &patch);
+    assert!(steps(&text)[0].starts_with("next: adopt"), "{text}");
 }

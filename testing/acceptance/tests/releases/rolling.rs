@@ -144,6 +144,7 @@ async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
     assert!(client.liars().is_empty(), "{:?}", client.refusals());
 }
 
+/// Adoption: from each earlier version, after a rolling upgrade.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_of_an_earlier_behavior_version_is_upgraded_and_adopts_the_latest() {
     // The release cannot create version 1.
