@@ -84,9 +84,17 @@ fn the_same_methods_and_targets_are_refused() {
         for version in [Version::HTTP_10, Version::HTTP_11] {
             head.version = version;
             let expected = gateway.canonicalise(&head, Bytes::new());
+            // The proxy leaves an empty query to the gateway. It changes no digest.
+            let kept = if head.uri.query() == Some("") {
+                "?"
+            } else {
+                ""
+            };
             assert_eq!(
                 admission::target(&head, &Key::fresh()).map_err(|it| ours(&it)),
-                expected.map(|it| it.target).map_err(|it| theirs(&it)),
+                expected
+                    .map(|it| it.target + kept)
+                    .map_err(|it| theirs(&it)),
                 "{head:?}"
             );
         }

@@ -110,6 +110,7 @@ fn the_options_choose_which_replica_is_trusted() {
     assert!(error.to_string().contains("check --without and --digest"));
 }
 
+/// Before adoption: equal files of outvoted apps count as a possible loss.
 #[test]
 fn the_sidecars_may_skip_their_check_only_for_a_loss_that_the_plan_names() {
     for (field, value, warning, accepts_loss) in [
@@ -137,7 +138,15 @@ fn the_sidecars_may_skip_their_check_only_for_a_loss_that_the_plan_names() {
         for copy in &mut copies {
             copy[field] = value.clone();
         }
-        let plan = plan(&ANY, &copies).unwrap();
+        let mut statuses = statuses(&vec![stuck(&copies); 4]);
+        for status in statuses
+            .iter_mut()
+            .flatten()
+            .filter(|_| field == "outvoted")
+        {
+            status.behavior = 7;
+        }
+        let plan = ANY.of_running(&statuses).unwrap();
         assert!(plan.may_lose && plan.text.contains(warning), "{plan:?}");
         assert_eq!(plan.order(), order('a', 5, accepts_loss));
     }
