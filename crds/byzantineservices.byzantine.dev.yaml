@@ -697,10 +697,8 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 8. On Kubernetes, a `sidecar.image` of an
-                      earlier release lowers that to the release's version, and one that the operator does not
-                      recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
-                      lowering the field does not undo that.
+                      The behavior version of a new service. Defaults to 8. A service of an earlier version adopts
+                      the HTTP rules of this one. Removing or lowering the field does not undo that.
                     maximum: 8.0
                     minimum: 2.0
                     type: integer
@@ -2356,9 +2354,9 @@ spec:
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-                  `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
-                  `BehaviorCurrent` only while they are false. Between the switches of a `Directory` app, the
-                  message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
+                  `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
+                  `FieldsCurrent` and `SidecarsCurrent` only while they are false. Between the switches of a
+                  `Directory` app, the message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -10,6 +10,7 @@ pub(crate) mod operation;
 pub(crate) mod reconfiguration;
 pub(crate) mod replica_keys;
 pub(crate) mod settings;
+pub(crate) mod stored_fields;
 pub(crate) mod timing;
 pub(crate) mod unpacking;
 pub(crate) mod versions;

@@ -45,12 +45,12 @@ impl Action {
     }
 
     /// Whether the action applies an object that does not exist yet.
-    pub fn makes_new(&self) -> bool {
+    pub(crate) fn makes_new(&self) -> bool {
         matches!(self, Self::Apply { uid: None, .. })
     }
 
     /// Whether the action creates a volume claim.
-    pub fn makes_volume(&self) -> bool {
+    pub(crate) fn makes_volume(&self) -> bool {
         self.makes_new() && self.kind() == Kind::PersistentVolumeClaim
     }
 }
@@ -94,7 +94,7 @@ pub struct Plan {
 
 impl Plan {
     /// Whether the plan has no actions and leaves the status unchanged.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         let is_new = |it: &Statement| it.before.as_ref() != Some(&it.status);
         self.actions.is_empty() && !self.statement.as_ref().is_some_and(is_new)
     }

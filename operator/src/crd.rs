@@ -1,25 +1,25 @@
 //! The kind `ByzantineService` as Kubernetes stores it.
 //!
-//! The desired state is `byzantine_resource::Spec` with its additions, the same types that `byz run`
-//! reads.
+//! The desired state is `byzantine_resource::Spec`, the same type that `byz run` reads.
+#![allow(
+    clippy::duplicated_attributes,
+    reason = "columns have the same keys each"
+)]
 
 pub mod adoption;
-mod kind;
-mod lenient;
+pub(crate) mod lenient;
 pub mod local_member;
 pub(crate) mod operation;
-pub(crate) mod reason;
+pub mod reason;
 pub mod schema;
 pub mod status;
-mod stored;
 pub mod switch;
 pub mod upgrade;
 
 use std::ops::Deref;
 
-use byzantine_resource::{Additions, Spec, SpecView, WholeSpec};
-use kube::ResourceExt as _;
-use kube::core::ObjectMeta;
+use byzantine_resource::Spec;
+use kube::{CustomResource, ResourceExt as _};
 use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -27,74 +27,75 @@ use serde_json::Value;
 
 pub use status::Status;
 
-/// Holds the [`Additions`] while a resource is in memory, as Kubernetes keeps the fields that an
-/// older version of a kind lacks. It is never read from the API server, nor sent there.
-const ADDITIONS: &str = "byzantine.dev/additions";
-
-/// A replicated HTTP service whose responses are certified by a quorum of replicas.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(try_from = "Received", into = "stored::ByzantineService")]
-#[schemars(with = "stored::ByzantineService")]
-pub struct ByzantineService {
-    /// Name, namespace, labels and annotations.
-    pub metadata: ObjectMeta,
-    /// Desired state of the service, apart from the [additions](Self::additions).
-    pub spec: ByzantineServiceSpec,
-    /// Observed state, which the operator writes.
-    pub status: Option<Status>,
-}
-
 /// Desired state of the service.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(CustomResource, Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[kube(
+    group = "byzantine.dev",
+    version = "v1alpha1",
+    kind = "ByzantineService",
+    plural = "byzantineservices",
+    singular = "byzantineservice",
+    shortname = "bzs",
+    category = "all",
+    category = "byzantine",
+    namespaced,
+    status = "Status",
+    derive = "PartialEq",
+    doc = "A replicated HTTP service whose responses are certified by a quorum of replicas.",
+    printcolumn(name = "F", type_ = "integer", json_path = ".spec.faultTolerance"),
+    printcolumn(name = "Ready", type_ = "integer", json_path = ".status.readyReplicas"),
+    printcolumn(name = "Replicas", type_ = "integer", json_path = ".status.replicas"),
+    printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
+    printcolumn(name = "Primary", type_ = "integer", json_path = ".status.primary"),
+    printcolumn(
+        name = "Stalled",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Stalled\")].reason"
+    ),
+    printcolumn(
+        name = "Age",
+        type_ = "date",
+        json_path = ".metadata.creationTimestamp"
+    ),
+    printcolumn(name = "Change", type_ = "string", json_path = ".status.change"),
+    printcolumn(name = "Checked", type_ = "date", json_path = ".status.checkedAt"),
+    printcolumn(
+        name = "View",
+        type_ = "integer",
+        json_path = ".status.view",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Revision",
+        type_ = "string",
+        json_path = ".status.app.revision",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Epoch",
+        type_ = "integer",
+        json_path = ".status.membership.epoch",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason",
+        priority = 1
+    )
+)]
 #[serde(transparent)]
 pub struct ByzantineServiceSpec(pub Spec);
 
-/// A resource that a newer definition may have shaped.
-#[derive(Deserialize)]
-struct Received {
-    metadata: ObjectMeta,
-    spec: Value,
-    status: Option<Status>,
-}
-
-/// Of what a newer definition has, as much as this version knows: `byz run` refuses unknown fields
-/// for the sake of typing errors, and here they would hide a service from its operator.
-fn known(mut spec: Value) -> Result<WholeSpec, serde_json::Error> {
-    schema::prune(&mut spec, schema::of_spec());
-    serde_json::from_value(spec)
-}
-
+/// Of what a newer definition has, reads as much as this version knows: `byz run` refuses unknown
+/// fields for the sake of typing errors, and here they would hide a service from its operator.
 impl<'de> Deserialize<'de> for ByzantineServiceSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let whole = known(Value::deserialize(deserializer)?).map_err(D::Error::custom)?;
-        Ok(Self(whole.spec))
-    }
-}
-
-impl TryFrom<Received> for ByzantineService {
-    type Error = serde_json::Error;
-
-    fn try_from(received: Received) -> Result<Self, Self::Error> {
-        let whole = known(received.spec)?;
-        let mut service = Self {
-            metadata: received.metadata,
-            spec: ByzantineServiceSpec(whole.spec),
-            status: received.status,
-        };
-        service.set_additions(&whole.additions);
-        Ok(service)
-    }
-}
-
-impl From<ByzantineService> for stored::ByzantineService {
-    fn from(mut service: ByzantineService) -> Self {
-        let additions = service.additions();
-        service.set_additions(&Additions::default());
-        Self {
-            metadata: service.metadata,
-            spec: stored::ByzantineServiceSpec(WholeSpec::new(service.spec.0, additions)),
-            status: service.status,
-        }
+        let mut spec = Value::deserialize(deserializer)?;
+        schema::prune(&mut spec, schema::of_spec());
+        serde_json::from_value(spec)
+            .map(Self)
+            .map_err(D::Error::custom)
     }
 }
 
@@ -107,54 +108,19 @@ impl Deref for ByzantineServiceSpec {
 }
 
 impl ByzantineService {
-    /// A service of that name, without additions or a status.
-    pub fn new(name: &str, spec: ByzantineServiceSpec) -> Self {
-        Self {
-            metadata: ObjectMeta {
-                name: Some(name.to_owned()),
-                ..ObjectMeta::default()
-            },
-            spec,
-            status: None,
-        }
-    }
-
-    /// The whole spec, with each field where a manifest has it.
-    pub(crate) fn view(&self) -> SpecView<'_> {
-        SpecView::new(&self.spec, &self.additions(), self.annotations())
-    }
-
-    /// The fields of the spec that [`Spec`] lacks.
-    pub fn additions(&self) -> Additions {
-        let text = self.annotations().get(ADDITIONS);
-        let additions = text.and_then(|it| serde_json::from_str(it).ok());
-        additions.unwrap_or_default()
-    }
-
-    /// Replaces them.
-    pub fn set_additions(&mut self, additions: &Additions) {
-        if !additions.is_empty() {
-            let text = serde_json::json!(additions).to_string();
-            self.annotations_mut().insert(ADDITIONS.to_owned(), text);
-        } else if self.annotations().contains_key(ADDITIONS) {
-            self.annotations_mut().remove(ADDITIONS);
-            self.metadata.annotations.take_if(|it| it.is_empty());
-        }
-    }
-
     /// The service's namespace; objects from the API server always have one.
     pub fn namespace_name(&self) -> String {
         self.namespace().unwrap_or_else(|| "default".to_owned())
     }
 
     /// The namespace in the name under which proofs are signed.
-    pub fn proof_namespace(&self) -> String {
+    pub(crate) fn proof_namespace(&self) -> String {
         let fixed = self.spec.proofs.namespace.clone();
         fixed.unwrap_or_else(|| self.namespace_name())
     }
 
     /// The origin under which its replicas sign in an epoch (`docs/proof-format.md` §3).
-    pub fn origin_stem(&self) -> String {
+    pub(crate) fn origin_stem(&self) -> String {
         let (name, namespace) = (self.name_any(), self.proof_namespace());
         format!("{name}.{namespace}.{}", self.spec.proofs.domain)
     }
@@ -189,22 +155,6 @@ mod tests {
         let status = service.status.unwrap();
         assert_eq!(status.phase, None);
         assert_eq!(status.members[0].public_key.as_deref(), Some("k"));
-    }
-
-    #[test]
-    fn additions_come_from_the_spec_alone_and_return_there() {
-        let read = |spec: Value| -> ByzantineService {
-            let forged = json!({ADDITIONS: r#"{"app.secretGeneration": 9}"#});
-            let metadata = json!({"name": "wallet", "annotations": forged});
-            serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap()
-        };
-        assert!(read(json!({"app": {"image": "x"}})).additions().is_empty());
-        let service = read(json!({"app": {"image": "x", "secretGeneration": 2}}));
-        assert_eq!(service.additions().secret_generation, 2);
-        let written = json!(service);
-        assert_eq!(written["spec"]["app"]["secretGeneration"], 2);
-        assert_eq!(written["metadata"], json!({"name": "wallet"}));
-        assert_eq!(written["kind"], "ByzantineService");
     }
 
     #[test]

@@ -26,14 +26,15 @@ use kube::runtime::events::Recorder;
 use prometheus::IntCounterVec;
 
 pub use authority::{Authority, AuthorityError};
+pub(crate) use membership::POLICY_KEY;
 pub(crate) use membership::complete as first_membership;
-pub use membership::{MEMBERSHIP_KEY, POLICY_KEY, membership_of};
+pub use membership::{MEMBERSHIP_KEY, membership_of};
 pub(crate) use pins::{Candidate, Pin, Pins};
 pub use refusal::{Reason, Refusal};
 pub use server::serve;
 
 /// The epoch in which a service begins.
-pub const GENESIS: u64 = 0;
+pub(crate) const GENESIS: u64 = 0;
 
 /// What the enrolment server is made of.
 pub struct EnrolmentContext {

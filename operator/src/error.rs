@@ -2,7 +2,6 @@
 
 /// Why the operator could not do something; each message says what to do.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OperatorError {
     /// The API server refuses, or cannot be reached.
     #[error("cannot {what}: {source}")]
@@ -71,7 +70,7 @@ pub enum OperatorError {
 
 impl OperatorError {
     /// Whether the world changed between reading and writing, so that looking again helps.
-    pub fn is_conflict(&self) -> bool {
+    pub(crate) fn is_conflict(&self) -> bool {
         let status = self.answer();
         status.is_some_and(|status| status.code == 409 || status.code == 404)
     }

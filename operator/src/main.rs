@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
-use byzantine_operator::environment::Environment;
 use byzantine_operator::error::OperatorError;
-use byzantine_operator::program;
+use byzantine_operator::runtime::environment::Environment;
+use byzantine_operator::runtime::program;
 use tracing_subscriber::filter::LevelFilter;
 
 #[tokio::main]

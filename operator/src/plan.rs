@@ -39,6 +39,9 @@ mod upgrade;
 pub(crate) mod validation;
 mod version_settings;
 
+use std::borrow::Cow;
+
+use byzantine_resource::Problem;
 use kube::ResourceExt as _;
 
 use crate::action::{Action, Plan, Statement};
@@ -68,8 +71,26 @@ pub fn plan(observed: &Observed) -> Plan {
     if observed.service.metadata.deletion_timestamp.is_some() {
         return Plan::default();
     }
+    let mut observed = Cow::Borrowed(observed);
+    let earlier_forms = legacy::take_earlier_forms(&mut observed);
+    let are_old = legacy::hold_old_sidecars(&mut observed);
+    let mut plan = validate_and_plan(&observed, &earlier_forms);
+    if let Some(statement) = &mut plan.statement {
+        let in_effect = if observed.is_new() {
+            &[][..]
+        } else {
+            &earlier_forms
+        };
+        report::add_earlier_forms(statement, in_effect);
+        report::add_old_sidecars(statement, are_old);
+    }
+    plan
+}
+
+fn validate_and_plan(observed: &Observed, earlier_forms: &[Problem]) -> Plan {
     let mut problems = validation::problems(&observed.service);
     if observed.is_new() {
+        problems.extend_from_slice(earlier_forms);
         problems.extend(observed.service.spec.creation_problem());
     }
     let planned = if problems.is_empty() {
@@ -165,7 +186,7 @@ fn new_secret(situation: &Situation<'_>) -> Option<Action> {
         return None;
     }
     if situation.pinned.keys.is_empty() {
-        return Some(secret::creation(situation.observed));
+        return (!situation.copies_secret()).then(|| secret::creation(situation.observed));
     }
     let name = situation.lacking_secret()?;
     Some(secret::later_creation(situation.observed, name))

@@ -47,30 +47,33 @@ use crate::shared::settings::Settings;
 
 pub use app_version::AppVersion;
 pub(crate) use claim::named_claim;
-pub use claim::{Volume, claim, size_of};
+pub(crate) use claim::size_of;
+pub use claim::{Volume, claim};
+pub(crate) use config::config_map;
 pub(crate) use config::peer_address;
-pub use config::{config_map, sidecar_config};
+pub use config::sidecar_config;
 pub(crate) use epoch::enrolment_config_map;
 pub use epoch::epoch_config_map;
 pub(crate) use origins::Origins;
 pub use parts::Extras;
 pub(crate) use parts::Parts;
-pub use peer_service::peer_service;
+pub(crate) use peer_service::peer_service;
 pub(crate) use placement::{
     keep_to_architecture, node_selector, prefer_architecture, stop_avoiding,
 };
 pub(crate) use pod::USER;
 pub(crate) use policy::budget_for;
-pub use policy::{disruption_budget, network_policy};
+pub(crate) use policy::network_policy;
 pub(crate) use references::originals;
 pub(crate) use remote::{external_peer_service, open_peer_port, peer_in};
 pub use revision::Revision;
 pub(crate) use revision::agreed;
-pub use secret::{KEY, secret};
+pub(crate) use secret::KEY;
+pub use secret::secret;
 pub(crate) use secret::{created, later_secret, secret_owner, secret_warning};
-pub use service::client_service;
+pub(crate) use service::client_service;
 pub(crate) use service::gateway_service;
-pub use workload::stateful_set;
+pub(crate) use workload::stateful_set;
 pub(crate) use writable::mounted_paths;
 
 /// A service and what the operator adds to all services.
@@ -94,7 +97,7 @@ impl Subject<'_> {
     }
 
     fn has_readers(&self) -> bool {
-        self.service.view().app.readers > 0
+        self.service.spec.app.readers > 0
     }
 
     /// Metadata of an owned object.

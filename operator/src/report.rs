@@ -40,28 +40,23 @@ use crate::situation::{Claims, Course, Situation, Succession, Switching};
 
 use conditions::reconciling::Convergence;
 use conditions::{
-    BEHAVIOR_CURRENT, Conditions, REPLAYS_ISOLATED, RESTARTABLE, degraded, directories_agree,
-    faults_independent, keys_pinned, members_agree, quorum_available, replies_agree, restartable,
-    ticket,
+    Conditions, REPLAYS_ISOLATED, RESTARTABLE, degraded, directories_agree, faults_independent,
+    keys_pinned, members_agree, quorum_available, replies_agree, restartable, ticket,
 };
 use verdict::Verdict;
 
-pub(crate) use crate::crd::reason::{
-    BehaviorReason, IsolationReason, OutboundReason, PruningReason, Reason,
-};
+pub(crate) use crate::crd::reason::{IsolationReason, OutboundReason, PruningReason, Reason};
 pub(crate) use adoption::{Activity, in_transit};
+pub(crate) use conditions::current::{add_earlier_forms, add_old_sidecars, had_old_sidecars};
 pub(crate) use conditions::ledger_bounded::add_pruning;
 pub(crate) use conditions::reconciling::is_first_start;
 pub(crate) use conditions::self_contained::add_outbound;
-pub(crate) use events::{notes, shortened};
+pub use events::notes;
+pub(crate) use events::shortened;
 pub(crate) use invalid_spec::refused;
 pub(crate) use phase::is_unsettled;
 pub(crate) use refused_writes::after;
 pub(crate) use stop_and_resume::{cannot_resume, resuming, stopped};
-
-// Earlier releases had the sidecars' status here; see `legacy`.
-#[doc(hidden)]
-pub use crate::observe::sidecar_status::*;
 
 /// Everything that the conditions are made from.
 struct Inputs<'a> {
@@ -156,11 +151,6 @@ pub(crate) fn status(
         conditions.set(RESTARTABLE, &verdict);
     }
     let spec = &situation.observed.service.spec;
-    if let Some(it) = status.behavior.and_then(|it| spec.behavior_warning(it)) {
-        let message = format!("{}. Next: {}", it.why, it.next_step);
-        let verdict = Verdict::no(BehaviorReason::FallbackBehavior, message);
-        conditions.set(BEHAVIOR_CURRENT, &verdict);
-    }
     if let Some(warning) = spec.unordered_paths_warning() {
         let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
         conditions.set(REPLAYS_ISOLATED, &verdict);

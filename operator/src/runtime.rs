@@ -3,9 +3,11 @@
 
 pub(crate) mod controller;
 pub mod environment;
-pub mod health;
+mod health;
 mod listener;
 pub mod metrics;
 pub mod program;
 mod upgrade_policy;
 pub mod upgrade_queue;
+
+pub use controller::carry_out;

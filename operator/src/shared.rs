@@ -2,7 +2,7 @@
 
 pub(crate) mod claim_names;
 pub(crate) mod containers;
-pub mod digest;
+pub(crate) mod digest;
 pub(crate) mod lock;
 pub mod names;
 pub mod object;

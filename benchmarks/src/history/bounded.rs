@@ -187,7 +187,7 @@ impl Bounded {
 fn launch(app: App, programs: &Path, directory: &Path) -> (Launch, Workload) {
     let (command, state, workload) = match app {
         App::Wallet => (
-            "wallet --data {data}".to_owned(),
+            json!(["wallet", "--data", "{data}"]),
             json!({
                 "type": "Durable", "mountPath": "/data",
                 "appliedPath": "/byzantine/applied", "snapshotPath": "/byzantine/snapshot",
@@ -195,7 +195,7 @@ fn launch(app: App, programs: &Path, directory: &Path) -> (Launch, Workload) {
             Workload::pay(),
         ),
         App::Directory => (
-            format!("'{}' {{data}}/count", programs.join("counter").display()),
+            json!([programs.join("counter"), "{data}/count"]),
             json!({"type": "Directory", "path": "/data", "restartEvery": ROUND}),
             Workload::add(100),
         ),
@@ -203,9 +203,9 @@ fn launch(app: App, programs: &Path, directory: &Path) -> (Launch, Workload) {
     let manifest = json!({
         "apiVersion": "byzantine.dev/v1alpha1",
         "kind": "ByzantineService",
-        "metadata": {"name": "history", "annotations": {"byzantine.dev/local-command": command}},
+        "metadata": {"name": "history"},
         "spec": {
-            "app": {"image": "app", "command": ["app"], "port": 8080, "state": state},
+            "app": {"image": "app", "command": ["app"], "local": {"command": command}, "state": state},
             "consensus": {"checkpointInterval": 16},
             "http": {"keyRetention": "1m"},
             "storage": {"ledger": {"history": "Bounded", "keepBodies": "20m"}},

@@ -96,7 +96,7 @@ pub(crate) async fn execute(arguments: RelayArguments) -> Result<ExitCode, CliEr
     let gateways = arguments.gateways.iter().map(|it| parse_gateway(it));
     let gateways = gateways.collect::<Result<Vec<_>, _>>()?;
     let service = manifest::read(&arguments.file, arguments.name.as_deref())?;
-    let outbound = service.view().outbound;
+    let outbound = service.spec.outbound.clone();
     let key = identity::read(&arguments.key).map_err(|error| match error.downcast_ref() {
         Some(ClientError::Identity { path, why }) => CliError::UnusableFile {
             why: format!("{} is not a relay's key: {why}", path.display()),

@@ -2,24 +2,49 @@
 
 use std::path::Path;
 
-use byzantine_resource::{ByzantineService, ResourceError, decode, read_named};
+use byzantine_resource::{ByzantineService, Problem, ResourceError, decode};
 
 use crate::error::CliError;
-use crate::files;
+use crate::{files, output};
 
-/// The service in `file`; `name` selects one of several.
+/// The service in `file`, for a command that works with an existing one; `name` selects one of
+/// several.
 pub(crate) fn read(file: &Path, name: Option<&str>) -> Result<ByzantineService, CliError> {
+    let (service, forms) = read_with_earlier_forms(file, name)?;
+    report_earlier_forms(file, forms, true)?;
+    Ok(service)
+}
+
+/// The service in `file`, and what the caller must pass to [`report_earlier_forms`].
+pub(crate) fn read_with_earlier_forms(
+    file: &Path,
+    name: Option<&str>,
+) -> Result<(ByzantineService, Vec<Problem>), CliError> {
     let service = decode(&files::read(file)?).and_then(|text| {
-        let service = match name {
-            Some(name) => read_named(&text, name),
-            None => byzantine_resource::read(&text),
-        };
+        let service = byzantine_resource::read_existing(&text, name);
         service.map_err(|error| with_lines(error, &text, name))
     });
-    service.map_err(|source| CliError::Manifest {
+    service.map_err(|source| invalid(file, source))
+}
+
+/// Names the fields to use: in a warning if the service exists, and otherwise in a refusal.
+pub(crate) fn report_earlier_forms(
+    file: &Path,
+    problems: Vec<Problem>,
+    exists: bool,
+) -> Result<(), CliError> {
+    if exists || problems.is_empty() {
+        problems.iter().for_each(output::warn);
+        return Ok(());
+    }
+    Err(invalid(file, ResourceError::Invalid { problems }))
+}
+
+fn invalid(file: &Path, source: ResourceError) -> CliError {
+    CliError::Manifest {
         path: file.to_owned(),
         source: Box::new(source),
-    })
+    }
 }
 
 /// Adds to each broken rule the line that `byz check` shows for it.
@@ -41,19 +66,12 @@ pub(crate) fn local_command(
     service: &ByzantineService,
     file: &Path,
 ) -> Result<Vec<String>, CliError> {
-    let command = service.view().app.local.command;
-    if !command.is_empty() {
-        return Ok(command);
-    }
-    let unsplit = service.local_command();
-    Err(match unsplit.filter(|it| shlex::split(it).is_none()) {
-        Some(command) => CliError::Usage {
-            problem: format!("the command `{command}` has an unclosed quote"),
-            next: "close it",
-        },
-        None => CliError::Usage {
+    let command = &service.spec.app.local.command;
+    if command.is_empty() {
+        return Err(CliError::Usage {
             problem: format!("{} has no command to run locally", file.display()),
             next: "put the command after --, or in spec.app.local.command",
-        },
-    })
+        });
+    }
+    Ok(command.clone())
 }

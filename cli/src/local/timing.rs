@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use byzantine_determinism::AGREED_TIMING;
-use byzantine_resource::{Application, ByzantineService, Determinism, EnvironmentVariable};
+use byzantine_resource::{ByzantineService, Determinism, EnvironmentVariable};
 use clap::Args;
 use serde::Serialize;
 
@@ -35,14 +35,6 @@ impl TimingOption {
         }
     }
 
-    /// Removes a variable that contradicts the option, which replaces what a manifest says.
-    pub(crate) fn replace_variable(self, app: &mut Application) {
-        if self.agreed_timing {
-            app.env
-                .retain(|it| it.name != AGREED_TIMING || *it == Self::variable());
-        }
-    }
-
     /// What the app gets if it has no manifest.
     pub(crate) fn variables(self) -> Variables {
         let variable = (AGREED_TIMING.to_owned(), ON.to_owned());
@@ -70,5 +62,5 @@ pub(crate) fn add_variable(service: &mut ByzantineService, directory: &Path) {
         let all = stored.iter().flatten();
         all.filter(|it| it.app.env == env).count()
     };
-    service.spec.app.env = service.additions().environment(&service.spec.app.env, uses);
+    service.spec.app.env = service.spec.app.environment(uses);
 }

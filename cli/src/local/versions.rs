@@ -8,12 +8,11 @@ use std::path::Path;
 
 use byzantine_config::ReaderPaths;
 use byzantine_proof::Configuration;
-use byzantine_resource::{
-    Additions, Application, Connections, ReplicaOverride, State, StateType, Upstream,
-};
+use byzantine_resource::{Application, Connections, ReplicaOverride, State, StateType, Upstream};
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
+use super::stored_fields::StoredFields;
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
@@ -27,6 +26,7 @@ pub(crate) struct Description {
     pub(crate) label: String,
     pub(crate) command: Vec<String>,
     pub(crate) program: String,
+    /// Without the [`StoredFields`]. Those that belong to a version follow.
     pub(crate) app: Application,
     pub(crate) overrides: Vec<ReplicaOverride>,
     /// Whether the run had `--view copy`.
@@ -46,9 +46,9 @@ pub(crate) struct Description {
     /// Those of earlier versions, whose variables lead nowhere.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) removed_upstreams: Vec<Upstream>,
-    /// The additions that a manifest with another state type must not have.
-    #[serde(default, skip_serializing_if = "Additions::is_empty")]
-    pub(crate) directory: Additions,
+    /// The fields that a manifest with another state type must not have.
+    #[serde(default, skip_serializing_if = "StoredFields::is_empty")]
+    pub(crate) directory: StoredFields,
     /// What earlier releases stored in place of `directory`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) annotations: BTreeMap<String, String>,
@@ -56,17 +56,29 @@ pub(crate) struct Description {
 
 impl Description {
     pub(crate) fn settings(&self) -> Settings {
-        let mut additions = Additions::default();
-        self.add_to(&mut additions);
-        Settings::of(&self.app, &additions)
+        Settings::of(&self.whole_app(&self.app))
     }
 
-    /// Sets the additions that belong to a version.
-    pub(crate) const fn add_to(&self, additions: &mut Additions) {
-        additions.restart_at_most = self.restart_at_most;
-        additions.secret_generation = self.secret_generation;
-        additions.readers = self.readers;
-        additions.connections = self.connections;
+    /// The version's app, with the settings that belong to no version taken from `current`.
+    pub(crate) fn whole_app(&self, current: &Application) -> Application {
+        let mut app = self.app.clone();
+        StoredFields::take(&mut current.clone()).put_app(&mut app);
+        app.state.restart_at_most = self.restart_at_most;
+        app.secret_generation = self.secret_generation;
+        app.readers = self.readers;
+        app.connections = self.connections;
+        if app.state.kind != current.state.kind {
+            let mut own = Application::new("");
+            self.directory.clone().put_app(&mut own);
+            // No manifest has these annotations any more, so there is nothing to advise.
+            let _ = own.take_earlier_forms(&mut self.annotations.clone());
+            app.state.copy_directory_settings(&own.state);
+        }
+        if self.readers > 0 {
+            // The version that follows it need not declare that.
+            app.state.crash_safe = Some(true);
+        }
+        app
     }
 
     pub(crate) fn read(path: &Path) -> Result<Option<Self>, FileError> {

@@ -21,7 +21,7 @@ fn stored(project: &Project, name: &str) -> Value {
 
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
-fn a_restart_with_the_fields_is_no_change() {
+fn only_an_existing_service_runs_with_earlier_forms() {
     let (project, port) = (Project::new(), free_ports());
     let settings = || {
         drop(project.run(&format!("--port {port} -f ../shop.json --switch")));
@@ -45,13 +45,25 @@ fn a_restart_with_the_fields_is_no_change() {
         "byzantine.dev/stop-grace": "2s",
     });
     let other = json!({"name": "A", "value": "a"});
-    let env = json!([{"name": "BYZANTINE_AGREED_TIMING", "value": "1"}, other]);
-    let app = json!({"image": "shop", "env": env, "state": {"type": "Directory"}});
-    write_manifest(&project, &annotations, app);
-    let before = settings();
-    assert_eq!(before[2]["quietTime"], "100ms");
+    let env = json!([other, {"name": "BYZANTINE_AGREED_TIMING", "value": "1"}]);
+    let earlier = json!({"image": "shop", "env": env, "state": {"type": "Directory"}});
+    let advice = [
+        r#"spec.app.state.stopGrace to "2s""#,
+        "spec.app.agreedTiming to true",
+    ];
+    let is_refused = |line: &str| {
+        let (code, printed) = project.byz(line);
+        assert!(
+            code != 0 && advice.iter().all(|it| printed.contains(it)),
+            "{printed}"
+        );
+    };
+    write_manifest(&project, &annotations, earlier.clone());
+    is_refused("run --data ../data -f ../shop.json");
+    is_refused("check ../shop.json");
+    is_refused("doctor -f ../shop.json");
 
-    let mut app = json!({
+    let app = json!({
         "image": "shop", "env": [other], "agreedTiming": true,
         "local": {"command": ["python3", "app.py"]},
         "state": {
@@ -59,17 +71,16 @@ fn a_restart_with_the_fields_is_no_change() {
             "quietTime": "100ms", "stopGrace": "2s",
         },
     });
-    write_manifest(&project, &json!({}), app.clone());
-    assert_eq!(settings(), before);
+    write_manifest(&project, &json!({}), app);
+    let before = settings();
+    assert_eq!(before[2]["quietTime"], "100ms");
 
-    app["state"]["stopGrace"] = json!("3s");
-    write_manifest(&project, &annotations, app);
-    let (code, printed) = project.byz("run --data ../data -f ../shop.json");
-    let places = ["spec.app.state.stopGrace", "byzantine.dev/stop-grace"];
-    assert!(
-        code != 0 && places.iter().all(|it| printed.contains(it)),
-        "{printed}"
-    );
+    write_manifest(&project, &annotations, earlier);
+    assert_eq!(settings(), before);
+    let log = project.read("run.log");
+    assert!(advice.iter().all(|it| log.contains(it)), "{log}");
+    is_refused("run --data ../data -f ../shop.json --fresh");
+    assert_eq!(stored(&project, "service.json"), before[0]);
 }
 
 #[test]
@@ -92,13 +103,13 @@ fn own_ports_last_until_they_are_turned_off() {
 }
 
 #[test]
-fn a_variable_may_not_contradict_its_flag() {
+fn a_variable_that_a_flag_has_replaced_is_refused() {
     let project = Project::new();
     for command in ["run", "doctor"] {
-        let mut byz = project.command(&format!("{command} --own-pids=false -- true"));
+        let mut byz = project.command(&format!("{command} -- true"));
         let ran = byz.env("BYZANTINE_OWN_PIDS", "1").output().unwrap();
         let printed = String::from_utf8(ran.stderr).unwrap();
-        let names = ["spec.app.local.ownPids", "BYZANTINE_OWN_PIDS"];
+        let names = ["--own-pids", "spec.app.local.ownPids", "BYZANTINE_OWN_PIDS"];
         assert!(names.iter().all(|it| printed.contains(it)), "{printed}");
         assert_eq!(ran.status.code(), Some(2));
     }

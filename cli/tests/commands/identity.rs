@@ -152,11 +152,11 @@ fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
     let audited = service.command(&audit).output().unwrap();
     assert!(audited.status.success(), "{audited:?}");
 
-    assert_refuses_a_shared_home(service.run_command(DIRECTORY));
+    assert_refuses_a_shared_home(service.run_command(&format!("--shared-home {DIRECTORY}")));
 }
 
 fn assert_refuses_a_shared_home(mut run: Command) {
-    let refused = run.env("BYZANTINE_SHARED_HOME", "1").output().unwrap();
+    let refused = run.output().unwrap();
     let printed = String::from_utf8([refused.stdout, refused.stderr].concat()).unwrap();
     assert!(printed.contains("which it would not get now"), "{printed}");
     assert!(!refused.status.success());
@@ -177,7 +177,7 @@ fn a_replay_begins_with_the_users_home_directory_also_without_a_project() {
         let _run = service.project.start(service.command(&line));
         assert_eq!(service.ask("echo >> ~/count; wc -l < ~/count"), expected);
     }
-    assert_refuses_a_shared_home(service.command(&line));
+    assert_refuses_a_shared_home(service.command(&line.replacen("run", "run --shared-home", 1)));
     assert!(!service.project.root.join("count").exists());
 }
 

@@ -8,4 +8,4 @@ mod features;
 mod versions;
 
 pub use features::{Feature, Scope};
-pub use versions::{COMMON, LATEST, LibraryVersion, Version, adopted, is_known, of_release};
+pub use versions::{LATEST, LibraryVersion, Version, adopted, is_known};

@@ -3,17 +3,6 @@
 /// The version of new services.
 pub const LATEST: u32 = Version::ALL[Version::ALL.len() - 1].number;
 
-/// The latest version that every sidecar with behavior versions has.
-pub const COMMON: u32 = 2;
-
-/// The latest version that is safe for each release number. Three releases are 0.1.0.
-const RELEASES: [(&str, u32); 4] = [
-    ("0.1.0", COMMON),
-    ("0.2.0", 3),
-    ("0.3.0", 7),
-    (env!("CARGO_PKG_VERSION"), LATEST),
-];
-
 /// A behavior version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -63,11 +52,6 @@ impl Version {
 /// Whether this release has a version with this number.
 pub fn is_known(number: u32) -> bool {
     (1..=LATEST).contains(&number)
-}
-
-/// The latest version that the release with this number has.
-pub fn of_release(release: &str) -> Option<u32> {
-    RELEASES.iter().find(|it| it.0 == release).map(|it| it.1)
 }
 
 /// The version of a service that has `current` and asks for `wanted`. It never falls.

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_config::ReaderPaths;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::connections::Connections;
+use crate::local::LocalApp;
 use crate::security_context::SecurityContext;
 use crate::text::DurationText;
 
@@ -87,6 +90,37 @@ pub struct Application {
     /// Where the app keeps its state, and how that is restored after a restart.
     #[serde(default)]
     pub state: State,
+    /// Whether to hide each replica's speed from the app: a request waits until the app is idle, and
+    /// durations that the app measures are equal on all replicas. Adds at least 5 ms to each request.
+    /// Requires `Provided` determinism. A change is applied by a switch. Defaults to false.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub agreed_timing: Option<bool>,
+    /// How calls are spread over connections to the app. With `PerCall`, the default, each has its own.
+    /// `Reuse` lets the calls of a batch share one, which is faster under load. It declares that the
+    /// app's server enforces the framing of its responses: otherwise surplus bytes can be taken for
+    /// the next response. A change is applied by a switch.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub connections: Connections,
+    /// How `byz run` starts the app without a container. The operator ignores this section.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub local: LocalApp,
+    /// Number of extra processes of the app on each replica that serve GET and HEAD requests in
+    /// parallel and see its files read-only. They must keep no state in memory: a cached response
+    /// can be certified although it is stale. Requires `state.crashSafe`. A change from
+    /// or to 0, the default, is applied by a switch.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    #[schemars(range(min = 0, max = 16))]
+    pub readers: u32,
+    /// Increase to replace the secret from which the app's random numbers are derived. The change
+    /// is applied by a switch. Defaults to 0.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub secret_generation: u64,
+    /// Directories in the container in which the app writes files that are not state, such as
+    /// `/var/cache/nginx`. `/tmp` is always writable. `byz run` ignores this field.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    #[schemars(schema_with = "crate::format::directories")]
+    pub writable_paths: Vec<String>,
 }
 
 impl Application {
@@ -102,6 +136,11 @@ impl Application {
             StateType::Memory | StateType::Directory => Determinism::Provided,
             StateType::None | StateType::Durable => Determinism::Own,
         })
+    }
+
+    /// The requests that run on readers, if it has any.
+    pub fn reader_paths(&self) -> Option<ReaderPaths> {
+        (self.readers > 0).then(|| ReaderPaths::new(self.read_only_paths.clone()))
     }
 
     /// Whether the launcher is the entrypoint of the app's container.
@@ -212,6 +251,37 @@ pub struct State {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 10, max = 1_000_000_000))]
     pub restart_every: Option<u64>,
+    /// Declares that the app's files hold every acknowledged write at every moment, so that a
+    /// snapshot is trusted however the app stopped. `byz doctor` tests this. Only for `Directory`
+    /// state. Defaults to false.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub crash_safe: Option<bool>,
+    /// Declares that a `Memory` app with `Provided` determinism keeps no random numbers and no
+    /// seeded generator between requests, other than in its snapshots. Without it, the requests
+    /// before a snapshot are not pruned. Requires `snapshotPath`.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub exact_snapshots: bool,
+    /// Patterns of log files, such as `*.log`, or `database:/PATH` for a database of logs. These
+    /// files are kept, but are in no snapshot and are not compared between replicas. Only for
+    /// `Directory` state.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(schema_with = "crate::format::patterns")]
+    pub logs: Vec<String>,
+    /// How long the service must be without requests before a restart point that waits for an idle
+    /// moment is placed. Only for `Directory` state. Defaults to `30s`.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(extend("format" = "duration from 10ms to 1h"))]
+    pub quiet_time: Option<DurationText>,
+    /// If set, a restart point that is due after `restartEvery` calls waits for an idle moment, but
+    /// for no more than this number of calls in all. Only for `Directory` state.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(range(min = 10, max = 1_000_000_000))]
+    pub restart_at_most: Option<u64>,
+    /// How long the app may take to exit after SIGTERM before it is killed. Only for `Directory`
+    /// state. Defaults to `10s`.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(extend("format" = "duration from 100ms to 10m"))]
+    pub stop_grace: Option<DurationText>,
 }
 
 /// What happens when a replayed write does not reproduce the certified response. `Strict`: the
@@ -243,6 +313,14 @@ pub enum StateType {
 impl State {
     /// The default of `restartEvery`.
     pub const DEFAULT_RESTART_EVERY: u64 = 5000;
+
+    /// Takes the rules for stopping a `Directory` app, and its log files, from `other`.
+    pub fn copy_directory_settings(&mut self, other: &Self) {
+        self.crash_safe = other.crash_safe;
+        self.logs.clone_from(&other.logs);
+        self.quiet_time.clone_from(&other.quiet_time);
+        self.stop_grace.clone_from(&other.stop_grace);
+    }
 }
 
 impl StateType {

@@ -20,7 +20,6 @@ use crate::service::ByzantineService;
 
 /// The result of [`check`].
 #[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Report {
     /// The services that have no error.
     pub services: Vec<ByzantineService>,
@@ -33,7 +32,6 @@ pub struct Report {
 /// An error or a warning, at its position in the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Finding {
     /// The line, from 1. A missing field has the position of its parent.
     pub line: usize,
@@ -54,7 +52,6 @@ pub struct Finding {
 /// How much a [`Finding`] matters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Severity {
     /// The manifest is invalid, or kubectl reads it differently from `byz run`.
     Error,
@@ -159,14 +156,19 @@ impl<'a> Inspection<'a> {
         names: &mut BTreeSet<(Option<String>, String)>,
     ) -> Option<ByzantineService> {
         let Reading {
-            service,
+            mut service,
             mismatches,
             is_partial,
         } = shape::read(&self.object.node, schema::of_kubernetes());
         for it in &mismatches {
             self.add(Severity::Error, &it.path, it.why.clone(), &it.next_step);
         }
-        if let Some(service) = &service {
+        if let Some(service) = &mut service {
+            let annotations = &mut service.metadata.annotations;
+            self.extend(
+                Severity::Error,
+                service.spec.app.take_earlier_forms(annotations),
+            );
             // What is below a mismatch is a guess or a placeholder.
             let is_read = |problem: &Problem| {
                 let paths = mismatches.iter();
@@ -181,19 +183,13 @@ impl<'a> Inspection<'a> {
             // `byz run` only warns about these, but the API server rejects them.
             self.extend(Severity::Error, service.warnings());
             self.extend(Severity::Warning, surprising_schedules(service));
-            let exposed = service.additions().outbound.exposed_credentials();
+            let exposed = service.spec.outbound.exposed_credentials();
             self.extend(Severity::Warning, exposed);
             let images = pods::invalid_images(&manifest).into_iter();
             self.extend(Severity::Warning, images.filter(is_read));
-            if !service.view().app.local.command.is_empty() {
+            if !service.spec.app.local.command.is_empty() {
                 self.extend(Severity::Warning, service.variable_references());
             }
-            let spec = &service.spec;
-            self.extend(
-                Severity::Warning,
-                spec.behavior_warning(spec.first_behavior(None)),
-            );
-            self.extend(Severity::Warning, spec.unsupported_behavior());
             let metadata = &service.metadata;
             if !names.insert((metadata.namespace.clone(), metadata.name.clone())) {
                 let cause = "an earlier service in this file has the same name and namespace";
@@ -251,7 +247,7 @@ fn problems(service: &ByzantineService, is_partial: bool) -> Vec<Problem> {
 }
 
 fn surprising_schedules(service: &ByzantineService) -> Vec<Problem> {
-    let schedules = service.additions().schedules.iter().enumerate();
+    let schedules = service.spec.schedules.iter().enumerate();
     let schedules = schedules.filter_map(|(index, schedule)| {
         let path = format!("spec.schedules[{index}].cron");
         schedule.warning().map(|it| Problem { path, ..it })

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// How calls are spread over connections to the app.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Connections {
     /// Each call has a connection of its own.
     #[default]

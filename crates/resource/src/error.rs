@@ -4,7 +4,6 @@ use crate::problem::Problem;
 
 /// A manifest that cannot be used; each message says why and what to do next.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ResourceError {
     /// The text is too long to be a manifest.
     #[error(

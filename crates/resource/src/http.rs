@@ -40,10 +40,8 @@ pub struct Http {
     /// 10m.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub client_signatures: bool,
-    /// The behavior version of a new service. Defaults to 8. On Kubernetes, a `sidecar.image` of an
-    /// earlier release lowers that to the release's version, and one that the operator does not
-    /// recognize to 2. A service of an earlier version adopts the HTTP rules of this one. Removing or
-    /// lowering the field does not undo that.
+    /// The behavior version of a new service. Defaults to 8. A service of an earlier version adopts
+    /// the HTTP rules of this one. Removing or lowering the field does not undo that.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = HttpSettings::LATEST_BEHAVIOR))]
     pub behavior: Option<u32>,
@@ -54,6 +52,12 @@ pub struct Http {
     /// Immutable.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub public_ledger: bool,
+    /// Paths at which a POST only reads, such as `/graphql` or `/**/git-upload-pack`. A replay still
+    /// sends such a request, but only reports a differing response, unless a success has become an
+    /// error. GraphQL mutations remain writes.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(schema_with = "crate::format::routes")]
+    pub read_paths: Vec<String>,
 }
 
 impl Http {
@@ -74,6 +78,7 @@ impl Default for Http {
             behavior: None,
             cors: Cors::default(),
             public_ledger: false,
+            read_paths: Vec::new(),
         }
     }
 }

@@ -6,7 +6,6 @@
 //! what to do next.
 
 mod application;
-mod behavior;
 mod check;
 mod connections;
 mod consensus;
@@ -38,7 +37,6 @@ mod storage;
 mod template;
 mod text;
 mod validation;
-mod whole_spec;
 mod workload;
 mod writable_paths;
 mod write_ahead_logs;
@@ -53,30 +51,27 @@ pub use conversion::CONFIRM_CONVERSION_ANNOTATION;
 pub use error::ResourceError;
 pub use exposure::{Exposure, ExposureType, NetworkPolicy};
 pub use http::{Cors, Http};
-pub use legacy::annotations::{
-    CRASH_SAFE_ANNOTATION, LOCAL_COMMAND_ANNOTATION, QUIET_TIME_ANNOTATION, STATE_LOGS_ANNOTATION,
-    STOP_GRACE_ANNOTATION, WRITABLE_PATHS_ANNOTATION, writable_paths,
-};
+pub use legacy::annotations::move_annotations;
 pub use local::LocalApp;
 pub use members::{MemberKeys, PeerService, RemoteMember};
 pub use operation::{Exec, Purge, TICKET_CONDITION};
 pub use outbound::{Credential, Outbound, OutboundReplays, Relay, Upstream};
 pub use problem::Problem;
 pub use proofs::{Proofs, Transport};
-pub use reading::{MAX_MANIFEST_BYTES, decode, read, read_named};
+pub use reading::{MAX_MANIFEST_BYTES, decode, read, read_existing, read_named};
 pub use replica_override::ReplicaOverride;
 pub use rollout::{AppRollout, OnFailure, Rollout};
 pub use schedule::Schedule;
 pub use schema::json_schema;
 pub use security_context::SecurityContext;
-pub use service::{API_VERSION, ByzantineService, KIND, Metadata, OWN_PORTS};
+pub use service::{API_VERSION, ByzantineService, KIND, Metadata};
 pub use sidecar::{LogFormat, Sidecar};
 pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
 pub use storage::{Archive, History, LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};
-pub use whole_spec::{
-    Additions, AppView, HttpView, LedgerView, RolloutView, SpecView, StateView, StorageView,
-    TemplateView, WholeSpec,
-};
 pub use workload::WorkloadRef;
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

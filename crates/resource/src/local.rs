@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// `spec.app.local`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct LocalApp {
     /// Program and arguments that `byz run` starts in place of the image. `{port}`, `{replica}` and
     /// `{data}` are replaced by the app's port, the replica's number and a private directory.

@@ -10,7 +10,6 @@ pub const TICKET_CONDITION: &str = "Ticket";
 /// `spec.exec`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Exec {
     /// The message of the condition `Ticket`. Each ticket is good for one attempt.
     pub ticket: String,
@@ -29,7 +28,6 @@ pub struct Exec {
 /// `spec.purge`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Purge {
     /// The message of the condition `Ticket`. Each ticket is good for one attempt.
     pub ticket: String,

@@ -13,7 +13,6 @@ use crate::text::DurationText;
 /// `spec.outbound`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Outbound {
     /// What happens to the app's connections while it starts, and in replays, trials and audits.
     /// With `Allow`, the default, the app repeats its calls. `Block` makes the connections fail, and
@@ -44,7 +43,6 @@ pub struct Outbound {
 /// `spec.outbound.relay`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Relay {
     /// `host:port` at which the sidecars reach the relay.
     #[schemars(extend("format" = "relay"))]
@@ -58,7 +56,6 @@ pub struct Relay {
 /// An element of `spec.outbound.upstreams`: a service that the app may call through the relay.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Upstream {
     /// Its name in outcall records, the status and metrics.
     #[schemars(extend("format" = "name"))]
@@ -82,7 +79,6 @@ pub struct Upstream {
 /// The `credential` of an upstream.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Credential {
     /// The header that the relay sets or replaces, such as `Authorization`.
     #[schemars(extend("format" = "credential-header"))]
@@ -94,7 +90,6 @@ pub struct Credential {
 
 /// Whether a replay can reach other services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum OutboundReplays {
     /// It can.
     #[default]

@@ -9,7 +9,7 @@ mod places;
 pub(crate) mod shape;
 
 use crate::error::ResourceError;
-use crate::problem::excerpt;
+use crate::problem::{Problem, excerpt};
 use crate::schema;
 use crate::service::{ByzantineService, KIND};
 use documents::Object;
@@ -35,7 +35,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, ResourceError> {
 /// # Errors
 /// [`ResourceError`] with cause and next step.
 pub fn read(text: &str) -> Result<ByzantineService, ResourceError> {
-    read_selected(text, None)
+    read_existing(text, None).and_then(current)
 }
 
 /// Reads the `ByzantineService` of that name among others.
@@ -43,7 +43,41 @@ pub fn read(text: &str) -> Result<ByzantineService, ResourceError> {
 /// # Errors
 /// [`ResourceError`] with cause and next step.
 pub fn read_named(text: &str, name: &str) -> Result<ByzantineService, ResourceError> {
-    read_selected(text, Some(name))
+    read_existing(text, Some(name)).and_then(current)
+}
+
+/// Reads the manifest of a service that may exist already. Its
+/// [earlier forms](crate::Application::take_earlier_forms) are in effect, and returned.
+///
+/// # Errors
+/// [`ResourceError`] with cause and next step.
+pub fn read_existing(text: &str, name: Option<&str>) -> Result<Existing, ResourceError> {
+    let objects = documents::objects(&prepared(text)?).map_err(|(error, _)| error)?;
+    let object = select(&objects, name)?;
+    let reading = shape::read(&object.node, schema::of_service());
+    if let Some(mismatch) = reading.mismatches.first() {
+        return Err(mismatch.to_error(&object.outline));
+    }
+    let mut service = reading.service.expect("there is no mismatch");
+    let annotations = &mut service.metadata.annotations;
+    let earlier = service.spec.app.take_earlier_forms(annotations);
+    let problems = service.problems();
+    if problems.is_empty() {
+        Ok((service, earlier))
+    } else {
+        Err(ResourceError::Invalid { problems })
+    }
+}
+
+/// A service, and the edits that replace its earlier forms.
+type Existing = (ByzantineService, Vec<Problem>);
+
+fn current((service, problems): Existing) -> Result<ByzantineService, ResourceError> {
+    if problems.is_empty() {
+        Ok(service)
+    } else {
+        Err(ResourceError::Invalid { problems })
+    }
 }
 
 /// The text that is parsed.
@@ -61,22 +95,6 @@ pub(crate) fn prepared(text: &str) -> Result<String, ResourceError> {
 pub(crate) fn absent(objects: &[Object]) -> ResourceError {
     ResourceError::Absent {
         found: listed(objects.iter().map(|it| it.kind.as_str())),
-    }
-}
-
-fn read_selected(text: &str, name: Option<&str>) -> Result<ByzantineService, ResourceError> {
-    let objects = documents::objects(&prepared(text)?).map_err(|(error, _)| error)?;
-    let object = select(&objects, name)?;
-    let reading = shape::read(&object.node, schema::of_service());
-    if let Some(mismatch) = reading.mismatches.first() {
-        return Err(mismatch.to_error(&object.outline));
-    }
-    let service = reading.service.expect("there is no mismatch");
-    let problems = service.problems();
-    if problems.is_empty() {
-        Ok(service)
-    } else {
-        Err(ResourceError::Invalid { problems })
     }
 }
 

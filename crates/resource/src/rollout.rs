@@ -29,6 +29,11 @@ pub struct Rollout {
     /// one replica may take half as long.
     #[schemars(extend("format" = "duration from 1s to 24h"))]
     pub max_pause: DurationText,
+    /// Paths whose responses to GET must be equal before and after a restart of the app, in the
+    /// trial of a switch from `Memory` to `Directory` state.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    #[schemars(schema_with = "crate::format::paths")]
+    pub compare_paths: Vec<String>,
 }
 
 impl Default for Rollout {
@@ -39,6 +44,7 @@ impl Default for Rollout {
             on_failure: OnFailure::default(),
             replay: false,
             max_pause: DurationText::new("2m"),
+            compare_paths: Vec::new(),
         }
     }
 }

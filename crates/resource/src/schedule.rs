@@ -18,7 +18,6 @@ const LINE: &str = "write 'NAME=CRON [METHOD] PATH [DEADLINE]', with the five fi
 /// An element of `spec.schedules`: a request that the replicas send to the app at agreed times.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Schedule {
     /// The name that the app gets in `Byzantine-Schedule`.
     #[schemars(extend("format" = "name"))]

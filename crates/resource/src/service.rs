@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use crate::application::Application;
 use crate::spec::Spec;
-use crate::whole_spec::{Additions, SpecView, WholeSpec};
 
 /// The only API version.
 pub const API_VERSION: &str = "byzantine.dev/v1alpha1";
@@ -17,66 +16,23 @@ pub const API_VERSION: &str = "byzantine.dev/v1alpha1";
 pub const KIND: &str = "ByzantineService";
 
 /// Ports of the sidecar itself: gateway, peers, administration.
-pub const OWN_PORTS: [u32; 3] = [15080, 15081, 15082];
+pub(crate) const OWN_PORTS: [u32; 3] = [15080, 15081, 15082];
 
 /// A service whose answers a quorum of its replicas certifies.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(from = "Document", into = "Document")]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ByzantineService {
-    /// [`API_VERSION`].
+    /// Must be `byzantine.dev/v1alpha1`.
     pub api_version: String,
-    /// [`KIND`].
+    /// Must be `ByzantineService`.
     pub kind: String,
     /// Name, namespace, labels and annotations.
     pub metadata: Metadata,
-    /// Desired state of the service, apart from the [additions](Self::additions).
+    /// Desired state of the service.
     pub spec: Spec,
     /// Observed state, which the operator writes. It is ignored in a manifest.
-    pub status: Option<Value>,
-}
-
-/// A service whose answers a quorum of its replicas certifies.
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Document {
-    /// Must be `byzantine.dev/v1alpha1`.
-    api_version: String,
-    /// Must be `ByzantineService`.
-    kind: String,
-    /// Name, namespace, labels and annotations.
-    metadata: Metadata,
-    /// Desired state of the service.
-    spec: WholeSpec,
-    /// Observed state, which the operator writes. It is ignored in a manifest.
     #[serde(default, skip_serializing)]
-    status: Option<Value>,
-}
-
-impl From<Document> for ByzantineService {
-    fn from(document: Document) -> Self {
-        Self {
-            api_version: document.api_version,
-            kind: document.kind,
-            metadata: Metadata {
-                additions: document.spec.additions,
-                ..document.metadata
-            },
-            spec: document.spec.spec,
-            status: document.status,
-        }
-    }
-}
-
-impl From<ByzantineService> for Document {
-    fn from(service: ByzantineService) -> Self {
-        Self {
-            api_version: service.api_version,
-            kind: service.kind,
-            spec: WholeSpec::new(service.spec, service.metadata.additions.clone()),
-            metadata: service.metadata,
-            status: service.status,
-        }
-    }
+    pub status: Option<Value>,
 }
 
 impl ByzantineService {
@@ -92,21 +48,6 @@ impl ByzantineService {
             spec: Spec::new(app),
             status: None,
         }
-    }
-
-    /// The whole spec, with each field where a manifest has it.
-    pub fn view(&self) -> SpecView<'_> {
-        SpecView::new(&self.spec, self.additions(), &self.metadata.annotations)
-    }
-
-    /// The fields of the spec that [`Spec`] lacks.
-    pub const fn additions(&self) -> &Additions {
-        &self.metadata.additions
-    }
-
-    /// The fields that [`Spec`] lacks, for changing them.
-    pub const fn additions_mut(&mut self) -> &mut Additions {
-        &mut self.metadata.additions
     }
 
     /// The namespace; absent means `default`.
@@ -158,7 +99,4 @@ pub struct Metadata {
     finalizers: Option<Value>,
     #[serde(default, skip_serializing)]
     self_link: Option<Value>,
-    /// They belong to the spec, but no other part of the released resource can gain a field.
-    #[serde(skip)]
-    additions: Additions,
 }

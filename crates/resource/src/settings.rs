@@ -15,23 +15,21 @@ use crate::sidecar::LogFormat;
 use crate::spec::Spec;
 use crate::storage::History;
 use crate::text::DurationText;
-use crate::whole_spec::Additions;
 
 impl Spec {
-    /// A sidecar's configuration with all that the spec, its additions and the annotations decide.
+    /// A sidecar's configuration with all that the spec and the annotations decide.
     /// Paths, addresses, the readers' processes and the replica's number are empty: they depend on
     /// where it runs.
     ///
-    /// `http` may be older than the spec's, because it changes for all replicas at once.
+    /// `http` may be older than the spec's, because most of it changes for all replicas at once.
     pub fn sidecar_config(
         &self,
-        additions: &Additions,
         http: &Http,
         annotations: &BTreeMap<String, String>,
     ) -> ConfigFile {
-        let (state, additions) = (&self.app.state, &additions.or_annotations(annotations));
+        let state = &self.app.state;
         let mut config = Config::new(app(&self.app));
-        config.connections = additions.connections.into();
+        config.connections = self.app.connections.into();
         config.http = self.http_section(http);
         config.consensus = config::Consensus {
             request_timeout: duration(&self.consensus.request_timeout),
@@ -40,28 +38,29 @@ impl Spec {
         };
         config.proofs.transport = self.proofs.transport.into();
         config.storage.keep_bodies = duration(&self.storage.ledger.keep_bodies);
-        config.ledger.history = additions.history.into();
-        config.outbound = (&additions.outbound).into();
-        config.exact_snapshots = additions.exact_snapshots;
-        config.read_paths = config::ReadPaths::new(additions.read_paths.clone());
+        config.ledger.history = self.storage.ledger.history.into();
+        config.outbound = (&self.outbound).into();
+        config.exact_snapshots = self.app.state.exact_snapshots;
+        config.read_paths = config::ReadPaths::new(self.http.read_paths.clone());
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
-        config.directory = has_directory.then(|| directory(state, additions));
+        config.directory = has_directory.then(|| directory(state));
         if let Some(directory) = &mut config.directory {
-            directory.compare_paths.clone_from(&additions.compare_paths);
+            directory
+                .compare_paths
+                .clone_from(&self.rollout.compare_paths);
             directory.confirmed_conversion = conversion::confirmed(annotations);
         }
-        if let Some(paths) = additions.reader_paths(&self.app) {
+        if let Some(paths) = self.app.reader_paths() {
             config.readers = Some(config::Readers::new(paths, Vec::new()));
             config.app.read_only_paths.clear();
         }
         config.log.format = self.sidecar.log_format.into();
         config.log.level.clone_from(&self.sidecar.log_level);
-        ConfigFile::new(config, self.spelling(http, additions))
+        ConfigFile::new(config, self.spelling(http))
     }
 
     /// The warning that the sidecars will give, if unordered paths share provided random numbers.
-    #[doc(hidden)]
     pub fn unordered_paths_warning(&self) -> Option<&'static str> {
         let is_provided = self.app.determinism() == crate::Determinism::Provided;
         (is_provided && !self.http.unordered_paths.is_empty())
@@ -71,13 +70,12 @@ impl Spec {
     /// The name and content of a file beside the secret, by which a new service of this behavior
     /// version gets restart points at idle moments. `None` unless the manifest leaves the rule open
     /// and no earlier release, which would ignore the file, can be a member.
-    pub fn restart_record(
-        &self,
-        additions: &Additions,
-        behavior: u32,
-    ) -> Option<(&'static str, String)> {
+    pub fn restart_record(&self, behavior: u32) -> Option<(&'static str, String)> {
         let state = &self.app.state;
-        let is_open = state.restart_every.or(additions.restart_at_most).is_none();
+        let is_open = state
+            .restart_every
+            .or(self.app.state.restart_at_most)
+            .is_none();
         let calls = config::StateDirectory::DEFAULT_RESTART_AT_MOST;
         (state.kind == StateType::Directory && is_open && Feature::IdlePoints.is_in(behavior))
             .then(|| (config::StateDirectory::AT_MOST_RECORD, format!("{calls}\n")))
@@ -100,14 +98,14 @@ impl Spec {
         }
     }
 
-    fn spelling(&self, http: &Http, additions: &Additions) -> Spelling {
+    fn spelling(&self, http: &Http) -> Spelling {
         let mut spelling = Spelling::default();
         spelling.app_timeout = Some(self.app.timeout.to_string());
         spelling.key_retention = Some(http.key_retention.to_string());
         spelling.request_timeout = Some(self.consensus.request_timeout.to_string());
         spelling.clock_bound = Some(self.consensus.clock_bound.to_string());
         spelling.keep_bodies = Some(self.storage.ledger.keep_bodies.to_string());
-        spelling.stop_grace = additions.stop_grace.as_ref().map(ToString::to_string);
+        spelling.stop_grace = self.app.state.stop_grace.as_ref().map(ToString::to_string);
         spelling.states_restart_every = self.app.state.restart_every.is_some();
         spelling
     }
@@ -133,21 +131,21 @@ fn app(app: &Application) -> config::App {
     }
 }
 
-fn directory(state: &State, additions: &Additions) -> config::StateDirectory {
+fn directory(state: &State) -> config::StateDirectory {
     let mut directory = config::StateDirectory::default();
     directory.exclude.clone_from(&state.exclude);
-    directory.logs.clone_from(&additions.state_logs);
+    directory.logs.clone_from(&state.logs);
     directory.restart_every = state.restart_every.unwrap_or(directory.restart_every);
-    directory.restart_at_most = additions.restart_at_most;
-    directory.quiet_time = additions
+    directory.restart_at_most = state.restart_at_most;
+    directory.quiet_time = state
         .quiet_time
         .as_ref()
         .map_or(directory.quiet_time, duration);
-    directory.stop_grace = additions
+    directory.stop_grace = state
         .stop_grace
         .as_ref()
         .map_or(directory.stop_grace, duration);
-    directory.crash_safe = additions.crash_safe == Some(true);
+    directory.crash_safe = state.crash_safe == Some(true);
     directory
 }
 

@@ -9,9 +9,12 @@ use crate::consensus::Consensus;
 use crate::exposure::{Exposure, NetworkPolicy};
 use crate::http::Http;
 use crate::members::{PeerService, RemoteMember};
+use crate::operation::{Exec, Purge};
+use crate::outbound::Outbound;
 use crate::proofs::Proofs;
 use crate::replica_override::ReplicaOverride;
 use crate::rollout::Rollout;
+use crate::schedule::Schedule;
 use crate::sidecar::Sidecar;
 use crate::storage::Storage;
 use crate::template::Template;
@@ -95,6 +98,24 @@ pub struct Spec {
     /// The replicas' pods: a pod template in `metadata` and `spec`, or single settings.
     #[serde(default)]
     pub template: Template,
+    /// Requests that the replicas send to the app at agreed times, each of which runs at most once.
+    /// A change is applied by a reconfiguration.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
+    #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
+    pub schedules: Vec<Schedule>,
+    /// The app's connections to other services.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub outbound: Outbound,
+    /// A command that changes the files of a `Directory` app once, on all replicas. If the same edit
+    /// changes the app, the command runs first, with the old version. `byz exec` sets and removes
+    /// this field, and `byz run` ignores it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub exec: Option<Exec>,
+    /// Removes every earlier copy of a `Directory` app's data from the replicas, once. It cannot be
+    /// undone. `byz purge` sets and removes this field, and `byz run` ignores it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub purge: Option<Purge>,
 }
 
 fn default_faults() -> u32 {
@@ -121,6 +142,11 @@ impl Spec {
         let mut spec: Self = serde_json::from_value(given).expect("an image is all that it needs");
         spec.app = app;
         spec
+    }
+
+    /// The behavior version with which the service is created.
+    pub fn first_behavior(&self) -> u32 {
+        self.http.behavior.unwrap_or(byzantine_behavior::LATEST)
     }
 
     /// Whether a pod template may supply what `app` leaves out.
@@ -181,7 +207,7 @@ impl Spec {
     }
 
     /// The smallest and the largest k allowed: 2f+1 and min(15, n−f).
-    pub fn reply_quorum_range(&self) -> (u32, u32) {
+    pub(crate) fn reply_quorum_range(&self) -> (u32, u32) {
         let highest = self.replica_count().saturating_sub(self.fault_tolerance);
         (
             self.fault_tolerance.saturating_mul(2).saturating_add(1),

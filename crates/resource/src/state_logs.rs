@@ -9,8 +9,7 @@ use crate::problem::Problem;
 /// As for `state.exclude`.
 pub(crate) const MAX_PATTERNS: usize = 64;
 
-/// `place` is where the manifest has them.
-pub(crate) fn problem(place: &str, patterns: &[&str], state: StateType) -> Option<Problem> {
+pub(crate) fn problem(patterns: &[&str], state: StateType) -> Option<Problem> {
     let format = Format::named("pattern").expect("it is one of the formats");
     let is_everything = |pattern: &&&str| {
         let relative = pattern.trim_start_matches("./").trim_start_matches('/');
@@ -46,7 +45,12 @@ pub(crate) fn problem(place: &str, patterns: &[&str], state: StateType) -> Optio
             next,
         )
     };
-    Some(Problem::new(place, format!("{pattern:?}"), why, next))
+    Some(Problem::new(
+        "spec.app.state.logs",
+        format!("{pattern:?}"),
+        why,
+        next,
+    ))
 }
 
 #[cfg(test)]
@@ -56,12 +60,12 @@ mod tests {
     #[test]
     fn patterns_are_checked() {
         let valid = ["*.log", "logs/", "!logs/state"];
-        assert_eq!(problem("", &valid, StateType::Directory), None);
-        assert!(problem("", &valid, StateType::Memory).is_some());
+        assert_eq!(problem(&valid, StateType::Directory), None);
+        assert!(problem(&valid, StateType::Memory).is_some());
         for text in ["../b", "a[", "*", "/**/", "database:/*.db", "database:a.db"] {
-            let found = problem("", &["a", text], StateType::Directory);
+            let found = problem(&["a", text], StateType::Directory);
             assert!(found.is_some(), "{text}");
         }
-        assert!(problem("", &["a"; MAX_PATTERNS + 1], StateType::Directory).is_some());
+        assert!(problem(&["a"; MAX_PATTERNS + 1], StateType::Directory).is_some());
     }
 }

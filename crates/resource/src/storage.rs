@@ -35,6 +35,14 @@ pub struct LedgerStorage {
     /// `http.keyRetention`, and for as long as a replay may need them.
     #[schemars(extend("format" = "duration from 0s"))]
     pub keep_bodies: DurationText,
+    /// Whether old entries are deleted. `Keep`, the default, stores every entry, so the volume
+    /// eventually fills up. `Bounded` deletes those that no replay and no retry can need, and is not
+    /// allowed with `http.publicLedger`.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub history: History,
+    /// Where entries are written before they are deleted. Requires `Bounded` history.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub archive: Option<Archive>,
 }
 
 impl Default for LedgerStorage {
@@ -50,13 +58,14 @@ impl Default for LedgerStorage {
             storage_class_name,
             access_mode,
             keep_bodies: DurationText::new("24h"),
+            history: History::Keep,
+            archive: None,
         }
     }
 }
 
 /// Whether a ledger deletes old entries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum History {
     /// Every entry stays.
     #[default]
@@ -68,21 +77,11 @@ pub enum History {
 /// `spec.storage.ledger.archive`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Archive {
     /// An existing claim that all replicas can mount, usually with `ReadWriteMany`. Replica I writes
     /// to its subdirectory `NAME-I`. `byz run` uses `--archive`, or `archive` in its data directory.
     #[schemars(extend("format" = "claim"))]
     pub claim_name: String,
-}
-
-impl Archive {
-    /// The archive on that claim.
-    pub fn new(claim_name: impl Into<String>) -> Self {
-        Self {
-            claim_name: claim_name.into(),
-        }
-    }
 }
 
 /// `spec.storage.app`.

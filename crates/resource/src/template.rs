@@ -50,12 +50,16 @@ pub struct Template {
     /// Seconds that a pod has to drain requests and close its ledger when it stops.
     #[schemars(range(min = 10, max = 3600))]
     pub termination_grace_period_seconds: u32,
+    /// Whether the replicas may run on nodes of different architectures. By default, a service that
+    /// is created with behavior version 7 or later stays on that of its first pod, unless a node
+    /// selector sets `kubernetes.io/arch`. Setting it to false again has no effect. `byz run` ignores it.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub mixed_architectures: bool,
 }
 
 /// `spec.template.metadata`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PodMetadata {
     /// Labels to add to the pods.
     pub labels: BTreeMap<String, String>,
@@ -80,6 +84,7 @@ impl Default for Template {
             priority_class_name: None,
             runtime_class_name: None,
             termination_grace_period_seconds: 60,
+            mixed_architectures: false,
         }
     }
 }

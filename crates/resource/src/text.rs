@@ -1,10 +1,14 @@
 //! Durations and quantities as manifests write them.
 
 use std::fmt;
+use std::sync::LazyLock;
 use std::time::Duration;
 
+use regex_lite::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
+
+use crate::format::DurationRange;
 
 /// The schema of what Kubernetes defines and this crate passes on.
 pub(crate) fn kubernetes_object(_: &mut SchemaGenerator) -> Schema {
@@ -22,6 +26,20 @@ pub(crate) fn kubernetes_objects(generator: &mut SchemaGenerator) -> Schema {
 pub struct DurationText(String);
 
 impl DurationText {
+    /// The duration in whole units, if the API server rejects this spelling of it.
+    pub(crate) fn respelled(&self) -> Option<Self> {
+        static PORTABLE: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(DurationRange::PATTERN).expect("it is constant"));
+        let duration = self
+            .duration()
+            .filter(|_| !PORTABLE.is_match(self.as_str()))?;
+        let millis = duration.as_millis();
+        let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
+        let unit = units.into_iter().find(|(size, _)| millis % size == 0);
+        let (size, unit) = unit.unwrap_or((1, "ms"));
+        Some(Self::new(format!("{}{unit}", millis / size)))
+    }
+
     /// Takes any text; validation says whether it is a duration.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())

@@ -14,7 +14,6 @@ mod sizes;
 mod volumes;
 
 use crate::format::{DurationRange, Format};
-use crate::legacy;
 use crate::problem::Problem;
 use crate::service::{API_VERSION, ByzantineService, KIND};
 
@@ -24,24 +23,21 @@ impl ByzantineService {
         let mut findings = Findings::default();
         identity(&mut findings, self);
         let (annotations, state) = (&self.metadata.annotations, self.spec.app.state.kind);
-        findings
-            .problems
-            .extend(legacy::annotations::problems(self));
         let confirmation = crate::conversion::problem(annotations, state);
         findings.problems.extend(confirmation);
-        let (spec, additions) = (&self.spec, self.additions());
+        let spec = &self.spec;
         sizes::check(&mut findings, spec);
-        readers::check(&mut findings, self);
-        application::check(&mut findings, spec, additions);
+        readers::check(&mut findings, &spec.app);
+        application::check(&mut findings, spec);
         http::check(&mut findings, &spec.http);
         members::check(&mut findings, spec);
-        application::check_timing(&mut findings, spec, additions);
-        application::check_snapshots(&mut findings, &spec.app.state, additions);
-        application::check_outbound(&mut findings, spec, &additions.outbound);
-        outcalls::check(&mut findings, spec, &additions.outbound);
-        volumes::check_history(&mut findings, spec, additions);
-        schedules::check(&mut findings, &additions.schedules, &spec.app.state);
-        operations::check(&mut findings, spec, additions);
+        application::check_timing(&mut findings, spec);
+        application::check_snapshots(&mut findings, &spec.app.state);
+        application::check_outbound(&mut findings, spec, &spec.outbound);
+        outcalls::check(&mut findings, spec, &spec.outbound);
+        volumes::check_history(&mut findings, spec);
+        schedules::check(&mut findings, &spec.schedules, &spec.app.state);
+        operations::check(&mut findings, spec);
         fields::check(&mut findings, self);
         findings.problems
     }
@@ -50,9 +46,9 @@ impl ByzantineService {
     pub(crate) fn value_problems(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
         identity(&mut findings, self);
-        let (all, state) = (&self.additions().schedules, &self.spec.app.state);
+        let (all, state) = (&self.spec.schedules, &self.spec.app.state);
         schedules::check(&mut findings, all, state);
-        outcalls::check_values(&mut findings, &self.additions().outbound);
+        outcalls::check_values(&mut findings, &self.spec.outbound);
         fields::check(&mut findings, self);
         findings.problems
     }
@@ -60,10 +56,8 @@ impl ByzantineService {
     /// Every broken rule that applies to pods only. `byz run` does not need these fields.
     pub fn pod_problems(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
-        pods::check(&mut findings, &self.spec, self.additions());
-        outcalls::check_pods(&mut findings, &self.spec, &self.additions().outbound);
-        let paths = legacy::annotations::pod_problem(&self.metadata.annotations, &self.spec.app);
-        findings.problems.extend(paths);
+        pods::check(&mut findings, &self.spec);
+        outcalls::check_pods(&mut findings, &self.spec.outbound);
         findings.problems
     }
 

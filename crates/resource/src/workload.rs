@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// `spec.workloadRef`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct WorkloadRef {
     /// Kind of the workload.
     #[serde(default = "deployment")]

@@ -6,8 +6,7 @@ use crate::application::{Application, StateType};
 use crate::format::{Format, MAX_PATHS};
 use crate::problem::Problem;
 
-/// `place` is where the manifest has them.
-pub(crate) fn problem(place: &str, paths: &[&str], app: &Application) -> Option<Problem> {
+pub(crate) fn problem(paths: &[&str], app: &Application) -> Option<Problem> {
     let format = Format::named("directory").expect("it is one of the formats");
     let state = app.state.path.as_ref().or(app.state.mount_path.as_ref());
     let overlaps = |path: &&&str| {
@@ -47,7 +46,12 @@ pub(crate) fn problem(place: &str, paths: &[&str], app: &Application) -> Option<
         let next = "name a directory that contains several of them";
         (paths.get(MAX_PATHS)?, "there are more than 32 paths", next)
     };
-    Some(Problem::new(place, format!("{path:?}"), why, next))
+    Some(Problem::new(
+        "spec.app.writablePaths",
+        format!("{path:?}"),
+        why,
+        next,
+    ))
 }
 
 #[cfg(test)]
@@ -57,13 +61,13 @@ mod tests {
     #[test]
     fn paths_are_checked() {
         let (mut app, valid) = (Application::new("nginx"), ["/run", "/var/log"]);
-        assert_eq!(problem("", &valid, &app), None);
+        assert_eq!(problem(&valid, &app), None);
         for text in ["/", "run", "/a /b", "/a/../b", "/proc/1"] {
-            assert!(problem("", &[text], &app).is_some(), "{text}");
+            assert!(problem(&[text], &app).is_some(), "{text}");
         }
-        assert!(problem("", &["/a"; MAX_PATHS + 1], &app).is_some());
+        assert!(problem(&["/a"; MAX_PATHS + 1], &app).is_some());
         app.security_context.read_only_root_filesystem = Some(true);
-        assert!(problem("", &valid, &app).is_some());
-        assert_eq!(problem("", &[], &app), None);
+        assert!(problem(&valid, &app).is_some());
+        assert_eq!(problem(&[], &app), None);
     }
 }

@@ -6,7 +6,7 @@ metadata:
   namespace: bank
   uid: 1-2-3
   annotations:
-    byzantine.dev/local-command: wallet --port {port}
+    example.org/team: payments
 spec:
   faultTolerance: 2
   replicas: 9
@@ -16,6 +16,7 @@ spec:
     image: registry.example/wallet@sha256:0
     command: [/wallet]
     args: [--verbose]
+    local: {command: [wallet, --port, "{port}"]}
     env:
       - {name: LOG, value: info}
       - {name: SECRET, valueFrom: {secretKeyRef: {name: s, key: k}}}

@@ -1,7 +1,7 @@
 //! The settings that belong to an app version, so that only a switch changes them.
 
 use byzantine_config::{ReaderPaths, Seal};
-use byzantine_resource::{Additions, Application, State};
+use byzantine_resource::{Application, State};
 
 /// How a version keeps its state, which requests its readers serve, and which secret it has.
 #[derive(Clone, Debug, PartialEq)]
@@ -9,8 +9,6 @@ use byzantine_resource::{Additions, Application, State};
 pub struct Settings {
     /// `spec.app.state`.
     pub state: State,
-    /// `spec.app.state.restartAtMost`.
-    pub restart_at_most: Option<u64>,
     /// `spec.app.secretGeneration`.
     pub secret_generation: u64,
     /// The requests that run on readers, if `spec.app.readers` is not 0.
@@ -19,20 +17,11 @@ pub struct Settings {
 
 impl Settings {
     /// The settings that a manifest states.
-    pub fn of(app: &Application, additions: &Additions) -> Self {
+    pub fn of(app: &Application) -> Self {
         Self {
-            reader_paths: additions.reader_paths(app),
-            ..Self::new(&app.state, additions)
-        }
-    }
-
-    /// The settings of a version without readers.
-    pub fn new(state: &State, additions: &Additions) -> Self {
-        Self {
-            state: state.clone(),
-            restart_at_most: additions.restart_at_most,
-            secret_generation: additions.secret_generation,
-            reader_paths: None,
+            state: app.state.clone(),
+            secret_generation: app.secret_generation,
+            reader_paths: app.reader_paths(),
         }
     }
 
@@ -41,7 +30,7 @@ impl Settings {
         let every = self.state.restart_every;
         let every = every.unwrap_or(State::DEFAULT_RESTART_EVERY);
         Seal::new(self.state.kind.into(), secret)
-            .restarting(every, self.restart_at_most)
+            .restarting(every, self.state.restart_at_most)
             .reading(self.reader_paths.as_ref())
     }
 

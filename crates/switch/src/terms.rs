@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use byzantine_config::Operation;
 use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_resource::{Additions, Determinism, Rollout, Spec, State, StateType};
+use byzantine_resource::{Determinism, Rollout, Spec, State, StateType};
 
 use crate::attempt::Hold;
 use crate::settings::Settings;
@@ -40,7 +40,7 @@ impl Terms {
     }
 
     /// Rules 69 and 75: the same for versions whose settings may differ, in a service with this spec.
-    pub fn between(old: &Settings, new: &Settings, spec: &Spec, additions: &Additions) -> Self {
+    pub fn between(old: &Settings, new: &Settings, spec: &Spec) -> Self {
         use StateType::{Directory, Memory};
         let mut terms = Self::new(&old.state, &new.state, &spec.rollout);
         terms.obstacle = match (old.state.kind, new.state.kind) {
@@ -49,7 +49,9 @@ impl Terms {
                 Some(Hold::RotationByReplay)
             }
             (Memory, Directory) if new.reader_paths.is_some() => Some(Hold::ReadersByReplay),
-            (Memory, Directory) if additions.compare_paths.is_empty() => Some(Hold::NoComparePaths),
+            (Memory, Directory) if spec.rollout.compare_paths.is_empty() => {
+                Some(Hold::NoComparePaths)
+            }
             (Memory, Directory) | (Directory, Memory) => None,
             (before, after) => (before != after).then_some(Hold::StateType),
         };

@@ -8,9 +8,7 @@ use byzantine_proof::{
     Change, Configuration, Digest, Handover, HttpSettings, Member, Membership, ReplicaId,
     SecretKey, ServiceName,
 };
-use byzantine_resource::{
-    Additions, Application, ByzantineService, DurationText, Rollout, State, StateType,
-};
+use byzantine_resource::{Application, ByzantineService, DurationText, Rollout, State, StateType};
 use byzantine_status::{AppVersionStatus, VersionPhase};
 use byzantine_switch::{Attempt, Planner, Replica, Settings, Stage, Terms};
 
@@ -129,14 +127,14 @@ fn read_terms(text: &str) -> Terms {
     };
     let mut spec = ByzantineService::new("app", Application::new("app")).spec;
     (spec.rollout, spec.http.public_ledger) = (rollout, words.contains(&"public"));
-    let mut additions = Additions::default();
-    let old = Settings::new(&state(old, "old"), &additions);
-    additions.secret_generation = words.contains(&"rotate").into();
-    additions.compare_paths = Vec::from_iter(words.contains(&"paths").then(|| "/".to_owned()));
-    additions.readers = words.contains(&"readers").into();
+    spec.app.state = state(old, "old");
+    let old = Settings::of(&spec.app);
+    spec.app.secret_generation = words.contains(&"rotate").into();
+    spec.rollout.compare_paths = Vec::from_iter(words.contains(&"paths").then(|| "/".to_owned()));
+    spec.app.readers = words.contains(&"readers").into();
     spec.app.state = state(new, "new");
-    let new = Settings::of(&spec.app, &additions);
-    let terms = Terms::between(&old, &new, &spec, &additions);
+    let new = Settings::of(&spec.app);
+    let terms = Terms::between(&old, &new, &spec);
     let operation = Operation::of_label(&label(text));
     let terms = operation.map_or(terms, |it| terms.for_operation(it, &spec));
     let terms = terms.dry_run(words.contains(&"dry"));

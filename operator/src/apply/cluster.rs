@@ -18,7 +18,7 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object};
 
 /// The API server, as the [`Target`] of one service's writes.
-pub struct Service<'a> {
+pub(crate) struct Service<'a> {
     cluster: &'a Cluster,
     namespace: &'a str,
     name: &'a str,
@@ -67,7 +67,7 @@ fn is_left_behind(object: &Object, applied: &Result<DynamicObject, kube::Error>)
 
 impl Cluster {
     /// Returns the [`Target`] for the writes of one service.
-    pub fn service<'a>(&'a self, namespace: &'a str, name: &'a str) -> Service<'a> {
+    pub(crate) fn service<'a>(&'a self, namespace: &'a str, name: &'a str) -> Service<'a> {
         Service {
             cluster: self,
             namespace,

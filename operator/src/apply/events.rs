@@ -14,21 +14,18 @@ use crate::action::Note;
 use crate::shared::lock::lock;
 use crate::shared::names;
 
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::controller::events";
-
 /// The most messages that have a recorder. At this limit, all recorders are dropped.
 const MAX_TEXTS: usize = 1000;
 
 /// Writes the Events of services.
-pub struct Events {
+pub(crate) struct Events {
     client: Client,
     recorders: Mutex<HashMap<String, Recorder>>,
 }
 
 impl Events {
     /// Creates a writer that uses `client`.
-    pub fn new(client: Client) -> Self {
+    pub(crate) fn new(client: Client) -> Self {
         Self {
             client,
             recorders: Mutex::default(),
@@ -50,9 +47,9 @@ impl Events {
             secondary: None,
         };
         let name = service.name.as_deref().unwrap_or_default();
-        tracing::info!(target: LOG_TARGET, service = %name, reason = %note.reason, message = %note.message);
+        tracing::info!(service = %name, reason = %note.reason, message = %note.message);
         if let Err(error) = self.recorder(&note.message).publish(&event, service).await {
-            tracing::warn!(target: LOG_TARGET, %error, reason = %note.reason, "cannot write an Event");
+            tracing::warn!(%error, reason = %note.reason, "cannot write an Event");
         }
     }
 

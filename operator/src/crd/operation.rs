@@ -30,9 +30,8 @@ pub(crate) struct Request {
 impl Request {
     /// Reads the operation from a valid spec, if it has one.
     pub(crate) fn of(service: &ByzantineService) -> Option<Self> {
-        let view = service.view();
-        let Some(exec) = view.exec else {
-            return view.purge.map(|it| Self {
+        let Some(exec) = service.spec.exec.clone() else {
+            return service.spec.purge.clone().map(|it| Self {
                 ticket: it.ticket,
                 command: None,
                 is_dry_run: false,

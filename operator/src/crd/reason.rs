@@ -156,7 +156,6 @@ reasons! {
 
 reasons! {
     /// The reasons of the Condition `LedgerBounded`.
-    #[non_exhaustive]
     PruningReason:
     /// The ledgers prune old entries.
     Pruning,
@@ -172,7 +171,6 @@ reasons! {
 
 reasons! {
     /// The reasons of the Condition `SelfContained`.
-    #[non_exhaustive]
     OutboundReason:
     /// No app has connected to another service.
     NoOutboundCalls,
@@ -184,23 +182,22 @@ reasons! {
 
 reasons! {
     /// The reasons of the Condition `ReplaysIsolated`.
-    #[non_exhaustive]
     IsolationReason:
     /// Requests to unordered paths share the app's provided random numbers.
     UnorderedPaths,
 }
 
 reasons! {
-    /// The reasons of the Condition `BehaviorCurrent`.
-    #[non_exhaustive]
-    BehaviorReason:
-    /// The service names a sidecar image and no behavior version, and has an early one.
-    FallbackBehavior,
+    /// The reasons of the Conditions `FieldsCurrent` and `SidecarsCurrent`.
+    CurrentReason:
+    /// A setting has a form that a field has replaced.
+    EarlierForm,
+    /// The sidecars are older than release 0.4.0.
+    OldSidecars,
 }
 
 reasons! {
     /// The reasons of the Condition `Ticket`.
-    #[non_exhaustive]
     TicketReason:
     /// The message is the ticket for the next `spec.exec` or `spec.purge`.
     Issued,

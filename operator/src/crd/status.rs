@@ -79,9 +79,9 @@ pub struct Status {
     /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
     /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
     /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
-    /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated` and
-    /// `BehaviorCurrent` only while they are false. Between the switches of a `Directory` app, the
-    /// message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
+    /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
+    /// `FieldsCurrent` and `SidecarsCurrent` only while they are false. Between the switches of a
+    /// `Directory` app, the message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -100,7 +100,7 @@ impl Status {
     }
 
     /// The configuration that it records.
-    pub fn current_configuration(&self) -> Option<Configuration> {
+    pub(crate) fn current_configuration(&self) -> Option<Configuration> {
         Configuration::parse(&self.configuration.as_ref()?.text).ok()
     }
 

@@ -39,7 +39,7 @@ pub struct SwitchStatus {
 
 impl SwitchStatus {
     /// Whether it has no outcome yet.
-    pub fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.stage.is_active()
     }
 
@@ -49,7 +49,7 @@ impl SwitchStatus {
     }
 
     /// Whether that replica is to run the new version for this attempt.
-    pub fn includes(&self, ordinal: u32) -> bool {
+    pub(crate) fn includes(&self, ordinal: u32) -> bool {
         match self.stage {
             Stage::Testing | Stage::Pausing => ordinal == self.trial,
             Stage::Loading => true,

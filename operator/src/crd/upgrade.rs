@@ -46,7 +46,7 @@ pub enum UpgradeStage {
 
 impl UpgradeStage {
     /// Whether the pods keep their revisions.
-    pub const fn is_waiting(self) -> bool {
+    pub(crate) const fn is_waiting(self) -> bool {
         matches!(self, Self::Waiting | Self::Blocked)
     }
 }

@@ -31,7 +31,6 @@ const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Why there is no authority.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AuthorityError {
     /// The API server refuses.
     #[error(
@@ -113,7 +112,11 @@ impl Authority {
     }
 
     /// The names under which a Service of the operator's is reached in the cluster.
-    pub fn service_names(service: &str, namespace: &str, cluster_domain: &str) -> Vec<String> {
+    pub(crate) fn service_names(
+        service: &str,
+        namespace: &str,
+        cluster_domain: &str,
+    ) -> Vec<String> {
         let local = format!("{service}.{namespace}.svc");
         let full = format!("{local}.{cluster_domain}");
         vec![local, full, format!("{service}.{namespace}")]

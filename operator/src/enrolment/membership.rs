@@ -17,7 +17,7 @@ use crate::shared::names;
 pub const MEMBERSHIP_KEY: &str = "membership";
 
 /// The key of the policy's text beside it: what clients keep to verify answers.
-pub const POLICY_KEY: &str = "policy";
+pub(crate) const POLICY_KEY: &str = "policy";
 
 /// The membership that a `ConfigMap` holds.
 ///

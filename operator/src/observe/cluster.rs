@@ -28,10 +28,10 @@ use crate::shared::names;
 use crate::shared::object::{Existing, Kind};
 use crate::shared::settings::Settings;
 
-pub use listings::Listings;
+pub(crate) use listings::Listings;
 
 /// The clients for the API server and the sidecars, with their caches.
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub(crate) client: Client,
     sidecars: Sidecars,
     listings: Listings,
@@ -51,7 +51,7 @@ pub(crate) struct Examined {
 
 impl Cluster {
     /// Uses `client` to reach the API server.
-    pub fn new(client: Client) -> Self {
+    pub(crate) fn new(client: Client) -> Self {
         Self {
             client,
             sidecars: Sidecars::default(),
@@ -61,25 +61,11 @@ impl Cluster {
     }
 
     /// The cache of each service's listed objects.
-    pub fn listings(&self) -> &Listings {
+    pub(crate) fn listings(&self) -> &Listings {
         &self.listings
     }
 
-    /// Observes a service. Returns `None` if it does not exist.
-    ///
-    /// # Errors
-    /// [`OperatorError::Cluster`].
-    pub async fn observe(
-        &self,
-        namespace: &str,
-        name: &str,
-        settings: Settings,
-    ) -> Result<Option<Observed>, OperatorError> {
-        let found = self.examine(namespace, name, settings).await?;
-        Ok(found.map(|it| it.observed))
-    }
-
-    /// Like `observe`, and also returns the details that no plan depends on.
+    /// Observes a service, with the details that no plan depends on. Returns `None` if it does not exist.
     pub(crate) async fn examine(
         &self,
         namespace: &str,
@@ -102,19 +88,17 @@ impl Cluster {
             now: Timestamp::now().as_second(),
             reports: BTreeMap::new(),
             zones: BTreeMap::new(),
+            architectures: None,
             settings,
         };
         self.add_references(&mut observed).await?;
         let pods = observed.pods();
         let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
-        let mut held = BTreeMap::new();
         for (ordinal, answer) in self.answers(&pods).await {
             observed.reports.insert(ordinal, answer.report);
-            held.extend(answer.held_data.map(|it| (ordinal, it)));
             ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
             outbound.insert(ordinal, answer.outbound);
         }
-        observed.set_held_data(&held);
         self.nodes.describe(&self.client, &mut observed).await;
         Ok(Some(Examined {
             observed,

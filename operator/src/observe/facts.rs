@@ -38,7 +38,7 @@ impl<'a> Facts<'a> {
 
     /// Sets how many replicas can be asked. If they are f or fewer, all must agree.
     #[must_use]
-    pub fn among(self, local: u32) -> Self {
+    pub(crate) fn among(self, local: u32) -> Self {
         Self {
             faults: self.faults.min(local.saturating_sub(1)),
             partial: true,
@@ -58,6 +58,12 @@ impl<'a> Facts<'a> {
         let version = |report: &Report| NonZero::new(report.behavior).map_or(1, NonZero::get);
         let reported = self.named(|report| BTreeSet::from([version(report)]));
         reported.first().copied()
+    }
+
+    /// Whether the sidecars are older than release 0.4.0. `None` unless f+1 members agree.
+    pub(crate) fn has_old_sidecars(&self) -> Option<bool> {
+        let is_old = |it: &Report| it.enrolment.is_none().then_some(it.is_old());
+        self.named(|it| is_old(it).into_iter().collect()).pop_last()
     }
 
     /// The last sequence before the configuration of that number.
@@ -141,7 +147,7 @@ impl<'a> Facts<'a> {
 
     /// The latest request for which no quorum gave the same response. A request that f+1 sidecars
     /// report as settled is excluded, because the other reports may be out of step.
-    pub fn unsettled(&self) -> Option<&'a str> {
+    pub(crate) fn unsettled(&self) -> Option<&'a str> {
         let last = *(&self.differing(false) - &self.differing(true)).last()?;
         let is_it = |found: &&Divergence| !found.settled && place(found) == last;
         let mut found = self.members().map(|it| it.divergences.iter().rfind(is_it));

@@ -6,7 +6,6 @@ use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
 use byzantine_status::{Cause, HeldData, Remedy};
 use kube::ResourceExt as _;
-use serde::{Deserialize, Serialize};
 
 use super::facts::{Facts, count};
 use super::pod::PodView;
@@ -21,19 +20,13 @@ use crate::shared::settings::Settings;
 /// Objects by kind and name.
 pub type Objects = BTreeMap<(Kind, String), Existing>;
 
-/// Holds [`Architectures`] in the service's metadata, in memory only, since [`Observed`] is frozen.
-const ARCHITECTURES: &str = "byzantine.dev/architectures";
-
-/// The in-memory annotation with what each report says about purges.
-const HELD_DATA: &str = "byzantine.dev/held-data";
-
 /// What the nodes' labels say about their architectures.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Architectures {
+#[derive(Clone, Debug, Default)]
+pub struct Architectures {
     /// The architecture of each node that runs a replica, where known.
-    pub(crate) nodes: BTreeMap<String, String>,
+    pub nodes: BTreeMap<String, String>,
     /// The architecture with the most nodes. It is set only until a replica has a node.
-    pub(crate) commonest: Option<String>,
+    pub commonest: Option<String>,
 }
 
 /// A service, its objects and its sidecars' reports at one time.
@@ -49,23 +42,14 @@ pub struct Observed {
     pub reports: BTreeMap<u32, Report>,
     /// The zones of nodes, as far as known.
     pub zones: BTreeMap<String, String>,
+    /// The architectures of the nodes, or `None` if they cannot be known, as when the operator may
+    /// not read nodes.
+    pub architectures: Option<Architectures>,
     /// The operator's settings.
     pub settings: Settings,
 }
 
 impl Observed {
-    /// The architectures of the nodes, or `None` if they cannot be known, as when the operator may
-    /// not read nodes.
-    pub(crate) fn architectures(&self) -> Option<Architectures> {
-        serde_json::from_str(self.service.annotations().get(ARCHITECTURES)?).ok()?
-    }
-
-    pub(crate) fn set_architectures(&mut self, architectures: Option<&Architectures>) {
-        let text = serde_json::json!(architectures).to_string();
-        let annotations = self.service.annotations_mut();
-        annotations.insert(ARCHITECTURES.to_owned(), text);
-    }
-
     /// What keeps a replica from serving, by its own report.
     pub(crate) fn causes(&self, ordinal: u32) -> Vec<Cause> {
         let report = self.reports.get(&ordinal);
@@ -78,17 +62,9 @@ impl Observed {
         ordinals.find(|it| self.causes(*it).contains(cause))
     }
 
-    /// What a replica says about purges. The sidecars of earlier releases say nothing.
+    /// What a replica says about purges.
     pub(crate) fn held_data(&self, ordinal: u32) -> Option<HeldData> {
-        let stored = self.service.annotations().get(HELD_DATA)?;
-        let mut all: BTreeMap<u32, HeldData> = serde_json::from_str(stored).ok()?;
-        all.remove(&ordinal)
-    }
-
-    pub(crate) fn set_held_data(&mut self, held: &BTreeMap<u32, HeldData>) {
-        let text = serde_json::json!(held).to_string();
-        let annotations = self.service.annotations_mut();
-        annotations.insert(HELD_DATA.to_owned(), text);
+        self.reports.get(&ordinal)?.held_data.clone()
     }
 
     /// Whether the resource or one of its claims has the annotation `byzantine.dev/stopped`, so

@@ -15,7 +15,7 @@ use crate::shared::names;
 use crate::shared::object::Existing;
 
 pub(crate) use app::is_automatic;
-pub use timeline::Timeline;
+pub(crate) use timeline::Timeline;
 
 /// Seconds after a pod's grace period in which a working kubelet has removed it.
 const REMOVAL: i64 = 30;
@@ -131,7 +131,7 @@ pub enum Trouble {
 impl Trouble {
     /// The general next step. The status gives a more specific one if the pod or its sidecar tells
     /// more.
-    pub fn next_step(&self) -> &'static str {
+    pub(crate) fn next_step(&self) -> &'static str {
         match self {
             Self::ImagePull { .. } => {
                 "correct the image, load it into the cluster, or add imagePullSecrets to \

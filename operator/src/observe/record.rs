@@ -214,11 +214,7 @@ pub(crate) fn fixed(service: &ByzantineService) -> BTreeMap<String, Value> {
             json!(spec.consensus.checkpoint_interval),
         ),
     ];
-    let additions = service.additions();
-    let values = [
-        json!(additions.restart_at_most),
-        json!(additions.reader_paths(app)),
-    ];
+    let values = [json!(app.state.restart_at_most), json!(app.reader_paths())];
     let optional = OPTIONAL.into_iter().zip(values);
     let fields = fields
         .into_iter()

@@ -88,7 +88,7 @@ impl Revisions {
     }
 
     /// The number that a replica's next assignment gets.
-    pub fn next_number(&self, ordinal: u32) -> i64 {
+    pub(crate) fn next_number(&self, ordinal: u32) -> i64 {
         self.assigned(ordinal)
             .map_or(1, |kept| kept.number.saturating_add(1))
     }

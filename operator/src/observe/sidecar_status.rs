@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{Cause, Remedy, known_causes};
+use byzantine_status::{Cause, HeldData, Remedy, known_causes};
 use serde::Deserialize;
 
 /// The longest answer that is read, in bytes.
-pub const MAX_REPORT_BYTES: usize = 1 << 20;
+pub(crate) const MAX_REPORT_BYTES: usize = 1 << 20;
 
 /// The longest text of a sidecar that a message quotes.
 const MAX_QUOTED_CHARS: usize = 1000;
@@ -47,27 +47,30 @@ pub struct Report {
     pub evidence: Vec<EvidenceReport>,
     /// The state of its enrolment, while it is not a member.
     pub enrolment: Option<EnrolmentReport>,
-    /// Its configuration. Sidecars that cannot reconfigure report none.
+    /// Its configuration, once it has enrolled.
     pub configuration: Option<ConfigurationReport>,
     /// The version of its app, and its part in a switch.
     pub app_version: Option<VersionReport>,
     /// Digests of the secret and the settings that all replicas must share.
     pub fingerprint: BTreeMap<String, String>,
+    /// What it says about purges.
+    #[serde(deserialize_with = "crate::crd::lenient::known")]
+    pub held_data: Option<HeldData>,
 }
 
 impl Report {
-    /// Whether it comes from a running sidecar that cannot reconfigure.
-    pub fn is_old(&self) -> bool {
-        self.enrolment.is_none() && self.configuration.is_none()
+    /// Whether the sidecar is older than release 0.4.0, the first to report `heldData`.
+    pub(crate) fn is_old(&self) -> bool {
+        self.enrolment.is_none() && self.held_data.is_none()
     }
 
     /// Whether the sidecar says that its membership does not list its keys.
-    pub fn is_guest(&self) -> bool {
+    pub(crate) fn is_guest(&self) -> bool {
         self.configuration.as_ref().is_some_and(|it| !it.member)
     }
 
     /// Whether the sidecar says that it does not have a member's keys.
-    pub fn is_outside(&self) -> bool {
+    pub(crate) fn is_outside(&self) -> bool {
         let state = self.enrolment.as_ref().map(|it| it.state);
         self.is_guest() || state.is_some_and(|it| it != EnrolmentState::Other)
     }
@@ -159,7 +162,6 @@ pub struct AppReport {
 /// What a sidecar reports about the snapshots of a `Directory` app.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct DirectoryReport {
     /// How its latest snapshot differs from a peer's, if it does.
     pub difference: Option<DirectoryDifference>,
@@ -178,7 +180,6 @@ struct PointReport {
 /// How two snapshots of a directory differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct DirectoryDifference {
     /// The first paths that differ, each with the kind of difference.
     pub files: Vec<String>,
@@ -196,7 +197,7 @@ pub struct ReplayProgress {
 
 impl ReplayProgress {
     /// Rounded down to a multiple of ten, so that a replay changes the status ten times at most.
-    pub fn percent(self) -> u64 {
+    pub(crate) fn percent(self) -> u64 {
         let tenths = self.done.saturating_mul(10).checked_div(self.total);
         10 * tenths.unwrap_or_default().min(9)
     }
@@ -244,7 +245,6 @@ pub struct Observation {
 /// An evidence file. What the sidecar says about it is not read, since the file can be verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct EvidenceReport {
     /// Its lines; empty if it is not against a current member.
     pub lines: Vec<String>,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::{HeldData, LedgerStatus, OutboundStatus};
+use byzantine_status::{LedgerStatus, OutboundStatus};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -30,7 +30,7 @@ const MAX_SILENT: usize = 10_000;
 
 /// A client for sidecars' administration ports.
 #[derive(Clone)]
-pub struct Sidecars {
+pub(crate) struct Sidecars {
     client: Client<HttpConnector, Empty<Bytes>>,
     port: u16,
     silent: Arc<Mutex<HashSet<String>>>,
@@ -41,16 +41,14 @@ pub(crate) struct Answer {
     pub(crate) report: Report,
     pub(crate) ledger: Option<LedgerStatus>,
     pub(crate) outbound: Option<OutboundStatus>,
-    pub(crate) held_data: Option<HeldData>,
 }
 
-/// The members of `/status` that the released [`Report`] lacks.
+/// The members of `/status` that no plan depends on.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Later {
     ledger: Option<LedgerStatus>,
     outbound: Option<OutboundStatus>,
-    held_data: Option<HeldData>,
 }
 
 impl Default for Sidecars {
@@ -70,13 +68,8 @@ impl Default for Sidecars {
 }
 
 impl Sidecars {
-    /// Fetches the report of the sidecar at `address`. Returns `None` on a timeout, an error or an
+    /// Fetches the status of the sidecar at `address`. Returns `None` on a timeout, an error or an
     /// invalid response.
-    pub async fn report(&self, address: &str) -> Option<Report> {
-        Some(self.answer(address).await?.report)
-    }
-
-    /// Like `report`, with the JSON members that [`Report`] lacks.
     pub(crate) async fn answer(&self, address: &str) -> Option<Answer> {
         if !lock(&self.silent).contains(address) {
             return self.read_and_remember(address).await;
@@ -117,7 +110,6 @@ impl Sidecars {
             report,
             ledger: later.ledger,
             outbound: later.outbound,
-            held_data: later.held_data,
         })
     }
 
@@ -154,12 +146,12 @@ mod tests {
             port: listener.local_addr().unwrap().port(),
             ..Sidecars::default()
         };
-        assert_eq!(sidecars.report("127.0.0.1").await, None);
+        assert!(sidecars.answer("127.0.0.1").await.is_none());
         // On one thread, the shorter timer starts and fires first however busy the machine is.
         let longer = async { tokio::time::sleep(PAGE_TIMEOUT / 2).await };
         tokio::select! {
             biased;
-            report = sidecars.report("127.0.0.1") => assert_eq!(report, None),
+            answer = sidecars.answer("127.0.0.1") => assert!(answer.is_none()),
             () = longer => panic!("it waited again"),
         }
         tokio::spawn(async move {

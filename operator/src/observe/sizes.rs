@@ -53,7 +53,7 @@ impl Sizes {
     /// The next sizes on the way to `target`. One step keeps n−q+min(f, f′)+1 members, so that a
     /// correct one has the whole log.
     #[must_use]
-    pub fn step_towards(self, target: Self) -> Self {
+    pub(crate) fn step_towards(self, target: Self) -> Self {
         let kept = self.replicas - self.quorum() + self.faults.min(target.faults) + 1;
         if target.replicas >= kept {
             return target;

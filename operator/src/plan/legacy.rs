@@ -1,21 +1,21 @@
 //! What only the sidecars, revisions and objects of earlier releases need.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use byzantine_proof::HttpSettings;
-use byzantine_resource::{Additions, Http, Spec};
-use serde_json::Value;
+use byzantine_resource::{Application, Http, Problem, Spec};
+use kube::ResourceExt as _;
 
 use super::objects::delete;
 use crate::action::Action;
 use crate::crd::ByzantineService;
-use crate::observe::facts::count;
 use crate::observe::observed::Observed;
 use crate::observe::record::Record;
 use crate::observe::revisions::Revisions;
 use crate::observe::sidecar_status::Report;
 use crate::render::AppVersion;
-use crate::shared::containers::{self, SIDECAR};
+use crate::report;
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind};
 use crate::situation::Situation;
@@ -57,8 +57,7 @@ pub(super) fn with_copies<'a>(
 /// revisions have. A resource that was created again on retained volumes has no revisions, so the
 /// digests in its record are compared instead.
 pub(crate) fn add_timing_variable(spec: &mut Spec, observed: &Observed) {
-    let additions = observed.service.additions();
-    if additions.agreed_timing.is_none() {
+    if spec.app.agreed_timing.is_none() {
         return;
     }
     let revisions = Revisions::of(observed);
@@ -69,7 +68,7 @@ pub(crate) fn add_timing_variable(spec: &mut Spec, observed: &Observed) {
     let (serving, next) = record.map_or((None, None), |it| (it.app, it.next_app));
     let recorded: Vec<_> = serving.into_iter().chain(next.map(|(_, it)| it)).collect();
     let mut tried = spec.clone();
-    spec.app.env = additions.environment(&spec.app.env, |env| {
+    spec.app.env = spec.app.environment(|env| {
         tried.app.env = env.to_vec();
         let running = assigned.iter();
         let running = running.filter(|(it, app)| AppVersion::wanted(&tried, *it).env == app.env);
@@ -80,18 +79,17 @@ pub(crate) fn add_timing_variable(spec: &mut Spec, observed: &Observed) {
 /// Keeps the spelling of `stopGrace` and the order of `writablePaths` from `rendered` if the spec
 /// means the same, so that the revision does not change. The annotations of earlier releases
 /// allowed spellings that the fields do not.
-pub(super) fn keep_spelling(service: &mut Cow<'_, ByzantineService>, rendered: &Additions) {
-    let given = service.additions();
-    let mut kept = given.clone();
-    let grace = |it: &Additions| it.stop_grace.as_ref()?.duration();
-    if grace(&given) == grace(rendered) {
-        kept.stop_grace.clone_from(&rendered.stop_grace);
+pub(super) fn keep_spelling(service: &mut Cow<'_, ByzantineService>, rendered: &Application) {
+    let mut kept = service.spec.app.clone();
+    let grace = |it: &Application| it.state.stop_grace.as_ref()?.duration();
+    if grace(&kept) == grace(rendered) {
+        kept.state.stop_grace.clone_from(&rendered.state.stop_grace);
     }
-    if given.has_writable_paths(&rendered.writable_paths) {
+    if BTreeSet::from_iter(&kept.writable_paths) == BTreeSet::from_iter(&rendered.writable_paths) {
         kept.writable_paths.clone_from(&rendered.writable_paths);
     }
-    if kept != given {
-        service.to_mut().set_additions(&kept);
+    if kept != service.spec.app {
+        service.to_mut().spec.0.app = kept;
     }
 }
 
@@ -108,38 +106,50 @@ pub(super) fn http_of_version_1(wanted: &Http, current: &HttpSettings) -> Http {
     }
 }
 
-/// A replica whose sidecar cannot reconfigure.
-pub(super) fn old_sidecar(observed: &Observed) -> Option<u32> {
-    let mut reporting = observed.reports.keys().copied();
-    reporting.find(|ordinal| is_old(observed, *ordinal))
-}
-
-/// Whether a sidecar cannot reconfigure. Its report is ignored if f+1 sidecars with the same image
-/// can.
-pub(super) fn is_old(observed: &Observed, ordinal: u32) -> bool {
-    if !observed.reports.get(&ordinal).is_some_and(Report::is_old) {
-        return false;
+/// Puts the spec's earlier forms into effect, and returns the edit that replaces each.
+pub(super) fn take_earlier_forms(observed: &mut Cow<'_, Observed>) -> Vec<Problem> {
+    let mut app = observed.service.spec.app.clone();
+    let forms = app.take_earlier_forms(&mut observed.service.annotations().clone());
+    if !forms.is_empty() {
+        observed.to_mut().service.spec.0.app = app;
     }
-    let own = sidecar_image(observed, ordinal);
-    let able = observed.reports.iter().filter(|(other, report)| {
-        report.configuration.is_some() && sidecar_image(observed, **other) == own
-    });
-    count(able) <= observed.status().fault_tolerance
+    forms
 }
 
-/// The name and the ID of a sidecar's image. The name alone is not enough, because a tag may have
-/// moved.
-fn sidecar_image(observed: &Observed, ordinal: u32) -> Option<[Option<&Value>; 2]> {
-    let pod = observed.object(Kind::Pod, &names::pod(&observed.subject().name(), ordinal))?;
-    Some([
-        containers::named(&pod.body["spec"], SIDECAR).get("image"),
-        containers::status_of(&pod.body["status"], SIDECAR).get("imageID"),
-    ])
-}
-
-impl Situation<'_> {
-    /// A reachable replica whose sidecar cannot reconfigure.
-    pub(crate) fn old_sidecar(&self) -> Option<u32> {
-        old_sidecar(self.observed)
+/// Keeps the operator's image from sidecars that could not link with it, and returns whether they
+/// are that old. While too few of them report, the last answer holds.
+pub(super) fn hold_old_sidecars(observed: &mut Cow<'_, Observed>) -> bool {
+    let (spec, reported) = (&observed.service.spec, observed.facts().has_old_sidecars());
+    let are_old = spec.replica_count() > 1
+        && reported.unwrap_or_else(|| report::had_old_sidecars(&observed.status()));
+    if are_old && spec.sidecar.image.is_none() && !is_default_old(observed) {
+        let revisions = Revisions::of(observed);
+        let images = (0..spec.replica_count()).filter_map(|ordinal| {
+            let image = revisions
+                .assigned(ordinal)?
+                .revision
+                .sidecar_image()
+                .as_str()?;
+            let is_upgraded = observed
+                .reports
+                .get(&ordinal)
+                .is_some_and(|it| it.held_data.is_some());
+            (image != observed.settings.sidecar_image).then(|| (is_upgraded, image.to_owned()))
+        });
+        // A rollout to 0.4.0 that has begun goes on.
+        let image = images.max().map(|(_, image)| image);
+        observed.to_mut().service.spec.0.sidecar.image = image;
     }
+    are_old
+}
+
+/// Whether an old sidecar runs the operator's image, which the chart can set to any release.
+fn is_default_old(observed: &Observed) -> bool {
+    let revisions = Revisions::of(observed);
+    observed.pods().iter().any(|(ordinal, pod)| {
+        let running = revisions.named(*ordinal, &pod.revision);
+        observed.reports.get(ordinal).is_some_and(Report::is_old)
+            && running
+                .is_some_and(|it| *it.revision.sidecar_image() == observed.settings.sidecar_image)
+    })
 }

@@ -16,13 +16,13 @@ use crate::render::{AppVersion, Revision};
 use crate::situation::Situation;
 
 /// Puts the variable of each upstream before the app's own, which may then refer to it.
-pub(crate) fn add_upstream_variables(spec: &mut Spec, outbound: &byzantine_resource::Outbound) {
+pub(crate) fn add_upstream_variables(spec: &mut Spec) {
     let variable = |(name, value)| EnvironmentVariable {
         name,
         value: Some(value),
         value_from: None,
     };
-    let variables = outbound.variables().into_iter().map(variable);
+    let variables = spec.outbound.variables().into_iter().map(variable);
     spec.app.env.splice(0..0, variables);
 }
 
@@ -42,8 +42,8 @@ pub(super) fn keep_ports(
     let Some(kept) = earlier.find(|it| it.revision.app.env == app.env) else {
         return;
     };
-    let (kept, mut additions) = (section(&kept.revision), service.additions());
-    if names(&(&additions.outbound).into()).starts_with(&names(&kept)) {
+    let kept = section(&kept.revision);
+    if names(&(&service.spec.outbound).into()).starts_with(&names(&kept)) {
         return;
     }
     // Only names, timeouts and the relay's address are rendered.
@@ -52,12 +52,11 @@ pub(super) fn keep_ports(
         upstream.timeout = DurationText::new(format!("{}ms", kept.timeout.as_millis()));
         upstream
     };
-    let outbound = &mut additions.outbound;
+    let outbound = &mut service.to_mut().spec.0.outbound;
     outbound.upstreams = kept.upstreams.iter().map(upstream).collect();
     if outbound.relay.is_none() {
         outbound.relay = kept.relay.map(|address| Relay::new(address, ""));
     }
-    service.to_mut().set_additions(&additions);
 }
 
 impl Situation<'_> {
@@ -68,7 +67,7 @@ impl Situation<'_> {
         if current.is_none_or(|it| it.outcalls() == self.wanted_outcalls().as_ref()) {
             return false;
         }
-        let wanted = names(&(&self.observed.service.view().outbound).into());
+        let wanted = names(&(&self.observed.service.spec.outbound).into());
         self.local().all(|ordinal| {
             let pod = self.pods.get(&ordinal);
             let running = pod.and_then(|it| self.revisions.named(ordinal, &it.revision));

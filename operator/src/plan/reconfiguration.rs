@@ -74,14 +74,12 @@ fn intents(situation: &Situation<'_>) -> Vec<Intent> {
 
 /// The schedules of the spec; `None` if it is invalid, so that a mistake removes none.
 fn schedules(situation: &Situation<'_>) -> Option<Schedules> {
-    Schedule::agreed(&situation.observed.service.view().schedules).ok()
+    Schedule::agreed(&situation.observed.service.spec.schedules).ok()
 }
 
 fn schedules_differ(situation: &Situation<'_>) -> bool {
-    schedules(situation).is_some_and(|wanted| match &situation.pinned.configuration {
-        Some(current) => wanted != *current.schedules(),
-        None => !wanted.is_empty() && situation.old_sidecar().is_some(),
-    })
+    let both = schedules(situation).zip(situation.pinned.configuration.as_ref());
+    both.is_some_and(|(wanted, current)| wanted != *current.schedules())
 }
 
 fn http_differs(situation: &Situation<'_>) -> bool {
@@ -144,9 +142,6 @@ fn successor(
 pub(super) fn reconfigurable<'a>(
     situation: &'a Situation<'_>,
 ) -> Result<&'a Configuration, Blocker> {
-    if let Some(ordinal) = situation.old_sidecar() {
-        return Err(Blocker::OldSidecar(ordinal));
-    }
     match &situation.pinned.configuration {
         None => Err(Blocker::Unknown),
         Some(current) if current.switch().is_some() || situation.is_switching() => {

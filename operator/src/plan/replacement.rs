@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::ReplicaId;
 
-use super::legacy;
 use crate::crd::reason::Reason;
 use crate::enrolment::Candidate;
 use crate::observe::facts::count;
@@ -188,8 +187,7 @@ impl Budget {
             needed: sizes.quorum().max(sizes.reply_quorum),
             can_admit: current.is_some_and(|it| it.switch().is_none())
                 && !status.is_switching()
-                && !observed.service.spec.paused
-                && legacy::old_sidecar(observed).is_none(),
+                && !observed.service.spec.paused,
             is_busy: has_failed || found.values().any(ReplicaState::awaits_admission),
         }
     }

@@ -41,10 +41,10 @@ pub(crate) fn resolve<'a>(
     parts.seed = record.and_then(|it| it.seed.clone());
     let copies = Copies::of(observed, render::originals(spec, &json!(parts.extras)));
     parts.copies.clone_from(&copies.names);
-    parts.extras.connections = service.view().app.connections;
+    parts.extras.connections = service.spec.app.connections;
     let mut problems = validation::problems(&service);
     problems.extend(changed_user(observed, &service.spec));
-    problems.extend(taken_name(&parts).filter(|_| service.view().app.readers > 0));
+    problems.extend(taken_name(&parts).filter(|_| service.spec.app.readers > 0));
     if !problems.is_empty() {
         return Err(problems);
     }
@@ -52,7 +52,7 @@ pub(crate) fn resolve<'a>(
         parts.store_in(&mut service.spec.0);
     }
     add_timing_variable(&mut service.spec.0, observed);
-    add_upstream_variables(&mut service.spec.0, &observed.service.view().outbound);
+    add_upstream_variables(&mut service.spec.0);
     let mut observed = Cow::Borrowed(observed);
     if service.spec != observed.service.spec {
         observed.to_mut().service = service;

@@ -11,7 +11,7 @@
 
 use byzantine_resource::OnFailure;
 
-use super::{legacy, restart};
+use super::restart;
 use crate::crd::status::Replacement;
 use crate::observe::facts::count;
 use crate::observe::pod::PodView;
@@ -159,24 +159,8 @@ fn is_free(situation: &Situation<'_>, ordinal: u32) -> bool {
     }
     let pinned = situation.pinned.membership.is_some();
     let well = |other: u32| !is_down(situation, other) && (facts.is_caught_up(other) || !pinned);
-    // Only sidecars that can reconfigure can replace a lost replica, so their upgrade is worth a
-    // short outage.
-    let upgrades = is_upgrade(situation, ordinal);
-    // The same holds for a restart without which a remote member stays unreachable.
-    let excused = |other: u32| {
-        upgrades && situation.is_outside(other) || situation.lacks_address(ordinal, other)
-    };
-    others().all(|other| well(other) || excused(other))
-}
-
-/// Whether the replica's sidecar cannot reconfigure, and is to get another image.
-fn is_upgrade(situation: &Situation<'_>, ordinal: u32) -> bool {
-    let assigned = situation.revisions.assigned(ordinal);
-    let revisions = assigned.zip(situation.desired.revision(ordinal));
-    legacy::is_old(situation.observed, ordinal)
-        && revisions.is_some_and(|(kept, (_, desired))| {
-            kept.revision.sidecar_image() != desired.sidecar_image()
-        })
+    // A restart without which a remote member stays unreachable is worth a short outage.
+    others().all(|other| well(other) || situation.lacks_address(ordinal, other))
 }
 
 /// Begins the rollout step for a replica, and lists the pod to delete.

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_resource::MAX_REPLICAS;
-
-use super::{legacy, upgrade};
+use super::upgrade;
 use crate::observe::membership::Pinned;
 use crate::observe::observed::Observed;
 use crate::observe::revisions::Revisions;
@@ -20,14 +18,8 @@ impl<'a> Situation<'a> {
         let sizes = pinned.sizes(observed);
         let leaving = leaving(observed, sizes);
         let wanted = observed.service.spec.replica_count();
-        let allowed = match legacy::old_sidecar(observed) {
-            _ if pinned.configuration.is_none() || !leaving.is_empty() => 0,
-            // While a sidecar cannot reconfigure, start no further replica, and keep those that are
-            // already joining.
-            Some(_) => wanted.min(started(&revisions)),
-            None => wanted,
-        };
-        let replicas = sizes.replicas.max(allowed);
+        let may_grow = pinned.configuration.is_some() && leaving.is_empty();
+        let replicas = sizes.replicas.max(if may_grow { wanted } else { 0 });
         let mut pods = observed.pods();
         pods.retain(|ordinal, _| *ordinal < replicas);
         let mut desired = Desired::of(observed, &revisions, &pinned, replicas);
@@ -47,12 +39,6 @@ impl<'a> Situation<'a> {
             upgrade,
         }
     }
-}
-
-/// The number of replicas up to the last one that has a revision.
-fn started(revisions: &Revisions) -> u32 {
-    let last = (0..MAX_REPLICAS).rfind(|it| revisions.assigned(*it).is_some());
-    last.map_or(0, |it| it + 1)
 }
 
 fn leaving(observed: &Observed, sizes: Sizes) -> BTreeSet<u32> {

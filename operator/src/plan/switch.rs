@@ -96,6 +96,9 @@ fn begin(
         return Err(Hold::Operation(obstacle));
     }
     check(situation)?;
+    if observed.facts().has_old_sidecars() == Some(true) {
+        return Err(Hold::Blocker(Blocker::OldSidecars));
+    }
     let current = reconfigurable(situation).map_err(Hold::Blocker)?;
     if spec.paused {
         return Err(Hold::Blocker(Blocker::Paused));
@@ -251,11 +254,8 @@ fn objection(
     }
     let change = &situation.desired.settings;
     let awaits_removal = change.new.rotates(&change.old) && change.next_secret.is_none();
-    if awaits_removal && attempt.stage != Stage::Pausing {
-        return Some("a member is to leave first, and has seen the new secret".to_owned());
-    }
-    let ordinal = situation.old_sidecar()?;
-    Some(format!("the sidecar of r{ordinal} cannot reconfigure"))
+    let has_seen = awaits_removal && attempt.stage != Stage::Pausing;
+    has_seen.then(|| "a member is to leave first, and has seen the new secret".to_owned())
 }
 
 /// Describes the members for the planner. `new` is the label of the version that is being tried.

@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 use crate::crd::ByzantineService;
 
 /// Returns the rules that the spec breaks. The API server already rejects nearly all such specs.
-pub fn problems(service: &ByzantineService) -> Vec<Problem> {
+pub(crate) fn problems(service: &ByzantineService) -> Vec<Problem> {
     let mut manifest = Manifest::new(service.name_any(), service.spec.app.clone());
     manifest.metadata.namespace = service.namespace();
     manifest
@@ -14,8 +14,7 @@ pub fn problems(service: &ByzantineService) -> Vec<Problem> {
         .annotations
         .clone_from(service.annotations());
     manifest.spec = service.spec.0.clone();
-    *manifest.additions_mut() = service.additions();
     // Only `byz run` uses this section, so no mistake in it stops a service.
-    manifest.additions_mut().local = byzantine_resource::LocalApp::default();
+    manifest.spec.app.local = byzantine_resource::LocalApp::default();
     [manifest.problems(), manifest.pod_problems()].concat()
 }

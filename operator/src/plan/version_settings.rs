@@ -10,8 +10,7 @@ use std::borrow::Cow;
 use byzantine_config::{Seal, SecretName};
 use byzantine_proof::Membership;
 use byzantine_resource::{
-    Additions, Application, CONFIRM_CONVERSION_ANNOTATION, DurationText, MAX_REPLICAS, State,
-    StateType,
+    Application, CONFIRM_CONVERSION_ANNOTATION, DurationText, MAX_REPLICAS, State, StateType,
 };
 use byzantine_switch::{Settings, Terms};
 use kube::ResourceExt as _;
@@ -39,7 +38,7 @@ impl SettingsChange {
         let mut old = settings(&as_version(service, revisions, label));
         old.secret_generation = SecretName::of_label(label).map_or(0, |it| it.generation);
         let new = settings(service);
-        let terms = Terms::between(&old, &new, &service.spec, &service.additions());
+        let terms = Terms::between(&old, &new, &service.spec);
         let is_due =
             new.rotates(&old) && terms.handover().is_ok() && !awaits_removal(observed, pinned);
         let epoch = pinned.current().filter(|_| is_due).map(Membership::epoch);
@@ -75,7 +74,7 @@ pub(crate) fn as_version<'a>(
         kept.restore_state(service.to_mut());
     }
     kept.restore_fixed(&mut service);
-    legacy::keep_spelling(&mut service, &kept.additions);
+    legacy::keep_spelling(&mut service, &kept.app);
     service
 }
 
@@ -83,35 +82,35 @@ pub(crate) fn as_version<'a>(
 struct Rendered {
     settings: Settings,
     has_launcher: bool,
-    additions: Additions,
-    read_only_paths: Vec<String>,
+    app: Application,
     user: Option<u32>,
     confirmed_conversion: Option<String>,
 }
 
 impl Rendered {
     fn restore_state(&self, service: &mut ByzantineService) {
-        let (state, mut additions) = (&self.settings.state, service.additions());
-        additions.restart_at_most = self.settings.restart_at_most;
-        if additions.reader_paths(&service.spec.app) != self.settings.reader_paths {
-            additions.readers = self.additions.readers;
-            let paths = &mut service.spec.0.app.read_only_paths;
-            paths.clone_from(&self.read_only_paths);
+        let (state, app) = (&self.app.state, &mut service.spec.0.app);
+        if app.reader_paths() != self.settings.reader_paths {
+            app.readers = self.app.readers;
+            app.read_only_paths.clone_from(&self.app.read_only_paths);
         }
-        service.spec.0.app.state.restart_every = state.restart_every;
-        if service.spec.app.state.kind != state.kind {
-            service.spec.0.app.state.clone_from(state);
-            service.spec.0.app.launcher = self.has_launcher;
-            additions.copy_directory_settings(&self.additions);
-            if let Some(label) = self.confirmed_conversion.clone() {
-                let name = CONFIRM_CONVERSION_ANNOTATION.to_owned();
-                service.annotations_mut().insert(name, label);
-            }
+        app.state.restart_every = state.restart_every;
+        app.state.restart_at_most = state.restart_at_most;
+        let has_other_kind = app.state.kind != state.kind;
+        if has_other_kind {
+            app.state = State {
+                exact_snapshots: app.state.exact_snapshots,
+                ..state.clone()
+            };
+            app.launcher = self.has_launcher;
         }
-        if additions.readers > 0 {
-            additions.crash_safe = Some(true);
+        if app.readers > 0 {
+            app.state.crash_safe = Some(true);
         }
-        service.set_additions(&additions);
+        if let Some(label) = self.confirmed_conversion.clone().filter(|_| has_other_kind) {
+            let name = CONFIRM_CONVERSION_ANNOTATION.to_owned();
+            service.annotations_mut().insert(name, label);
+        }
     }
 
     /// Restores the version's launcher, state path and user. The API server compares these fields
@@ -137,7 +136,7 @@ impl Rendered {
 }
 
 fn settings(service: &ByzantineService) -> Settings {
-    Settings::of(&service.spec.app, &service.additions())
+    Settings::of(&service.spec.app)
 }
 
 fn rendered(revision: &Revision) -> Option<Rendered> {
@@ -146,6 +145,11 @@ fn rendered(revision: &Revision) -> Option<Rendered> {
     let directory = &config["directory"];
     state.restart_every = directory["restartEvery"].as_u64();
     state.exclude = serde_json::from_value(directory["exclude"].clone()).unwrap_or_default();
+    state.restart_at_most = directory["restartAtMost"].as_u64();
+    state.crash_safe = directory["crashSafe"].as_bool();
+    state.logs = serde_json::from_value(directory["logs"].clone()).unwrap_or_default();
+    state.quiet_time = directory["quietTime"].as_str().map(DurationText::new);
+    state.stop_grace = directory["stopGrace"].as_str().map(DurationText::new);
     state.replay = serde_json::from_value(config["replay"].clone()).unwrap_or_default();
     let container = containers::named(&revision.template["spec"], APP);
     let mounts = container["volumeMounts"].as_array();
@@ -155,40 +159,26 @@ fn rendered(revision: &Revision) -> Option<Rendered> {
         StateType::Directory => state.path = path.map(str::to_owned),
         _ => state.mount_path = path.map(str::to_owned),
     }
-    let mut additions = directory_additions(directory);
-    additions.writable_paths = mounted_paths(container);
     let processes = config["readers"]["processes"].as_array();
-    additions.readers = u32::try_from(processes.map_or(0, Vec::len)).ok()?;
     let paths = match processes {
         Some(_) => &config["readers"]["paths"],
         None => &config["app"]["readOnlyPaths"],
     };
     let app = Application {
         state,
+        readers: u32::try_from(processes.map_or(0, Vec::len)).ok()?,
+        writable_paths: mounted_paths(container),
         read_only_paths: serde_json::from_value(paths.clone()).unwrap_or_default(),
         ..Application::new("")
     };
     let user = container["securityContext"]["runAsUser"].as_u64();
     Some(Rendered {
-        settings: Settings::of(&app, &additions),
-        additions,
-        read_only_paths: app.read_only_paths,
+        settings: Settings::of(&app),
+        app,
         has_launcher: config["launcher"].is_string(),
         user: user.and_then(|it| u32::try_from(it).ok()),
         confirmed_conversion: directory["confirmedConversion"].as_str().map(str::to_owned),
     })
-}
-
-/// Reconstructs the spec's additions from the `directory` section of a sidecar's configuration.
-fn directory_additions(directory: &Value) -> Additions {
-    let duration = |field: &str| directory[field].as_str().map(DurationText::new);
-    let mut additions = Additions::default();
-    additions.restart_at_most = directory["restartAtMost"].as_u64();
-    additions.crash_safe = directory["crashSafe"].as_bool();
-    additions.state_logs = serde_json::from_value(directory["logs"].clone()).unwrap_or_default();
-    additions.quiet_time = duration("quietTime");
-    additions.stop_grace = duration("stopGrace");
-    additions
 }
 
 /// Whether a member is still to be replaced or removed. It must not get to see the next secret.

@@ -16,7 +16,7 @@ const VOLUME: &str = "archive";
 
 /// Adds the archive to a replica's pod, if the service has one.
 pub(super) fn add(pod: &mut ReplicaPod, subject: Subject<'_>, ordinal: u32) {
-    let Some(archive) = subject.service.view().storage.ledger.archive else {
+    let Some(archive) = &subject.service.spec.storage.ledger.archive else {
         return;
     };
     let own = VolumeMount {

@@ -83,6 +83,6 @@ fn in_whole_bytes(size: &Quantity) -> String {
 }
 
 /// The size that a claim asks for, as text.
-pub fn size_of(claim: &Value) -> Option<&str> {
+pub(crate) fn size_of(claim: &Value) -> Option<&str> {
     claim.pointer("/spec/resources/requests/storage")?.as_str()
 }

@@ -23,7 +23,7 @@ pub(super) fn key(config: &str) -> String {
 
 /// The configuration of a new service's replicas, as YAML.
 pub fn sidecar_config(subject: Subject<'_>, http: &Http) -> String {
-    let connections = subject.service.view().app.connections;
+    let connections = subject.service.spec.app.connections;
     replica_config(subject, 0, Origins::new(subject, http), connections)
 }
 
@@ -46,8 +46,7 @@ pub(super) fn replica_config(
 ) -> String {
     let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
     let annotations = metadata.annotations.clone().unwrap_or_default();
-    let view = subject.service.view();
-    let mut file = spec.sidecar_config(&subject.service.additions(), origins.http, &annotations);
+    let mut file = spec.sidecar_config(origins.http, &annotations);
     let config = &mut file.config;
     config.connections = connections.into();
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
@@ -61,13 +60,18 @@ pub(super) fn replica_config(
         state_directory::configure(directory, base, subject.has_readers());
     }
     if let Some(section) = &mut config.readers {
-        section.processes = readers::processes(&spec.app, view.app.readers);
+        section.processes = readers::processes(&spec.app, spec.app.readers);
     }
     config.http.gateways.clone_from(&spec.service.gateways);
     config.membership = "/var/lib/byzantine/membership".into();
     config.keys = "/var/lib/byzantine/keys".into();
     config.data = "/var/lib/byzantine/data".into();
-    config.ledger.archive = view.storage.ledger.archive.map(|_| archive::MOUNT.into());
+    config.ledger.archive = spec
+        .storage
+        .ledger
+        .archive
+        .as_ref()
+        .map(|_| archive::MOUNT.into());
     let everywhere = |port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
     config.listen = Listen {
         http: everywhere(names::HTTP_PORT),
@@ -97,7 +101,7 @@ fn determinism(subject: Subject<'_>, start: i64) -> Option<byzantine_config::Det
 
 /// The `ConfigMap` with every configuration that a replica may still be made with, the newest one,
 /// and the authority of the enrolment server.
-pub fn config_map(subject: Subject<'_>, newest: &str, assigned: &[&str]) -> Object {
+pub(crate) fn config_map(subject: Subject<'_>, newest: &str, assigned: &[&str]) -> Object {
     let mut data = BTreeMap::from([
         (NEWEST.to_owned(), newest.to_owned()),
         ("ca.crt".to_owned(), subject.settings.authority.clone()),

@@ -13,7 +13,7 @@ use super::append;
 use crate::shared::containers::{self, APP};
 
 /// What else can change the app's responses, and so belongs to its version: parts of a pod template,
-/// and the settings that the released type of `spec.app` lacks.
+/// and `spec.app.connections`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Extras {

@@ -8,7 +8,7 @@ use crate::shared::object::Object;
 
 /// It has a cluster IP, so that a cached DNS answer stays valid when the pod is replaced. It includes
 /// an unready pod, which becomes ready only after its peers have reached it.
-pub fn peer_service(subject: Subject<'_>, ordinal: u32) -> Object {
+pub(crate) fn peer_service(subject: Subject<'_>, ordinal: u32) -> Object {
     let name = subject.name();
     let spec = ServiceSpec {
         ip_family_policy: Some(service::DUAL_STACK.to_owned()),

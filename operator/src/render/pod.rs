@@ -69,7 +69,7 @@ pub(super) fn template(
     let parts = Parts::of(spec);
     verbatim::add(&mut template["spec"], subject, app, &parts);
     let mut template = compact(template);
-    let count = subject.service.view().app.readers;
+    let count = subject.service.spec.app.readers;
     readers::add(&mut template["spec"], &spec.app, count);
     if let Some(seed) = &sources.seed {
         seed::add(&mut template, subject, seed);

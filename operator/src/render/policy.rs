@@ -13,12 +13,8 @@ use super::specs::{self, entry, ingress, matching};
 use crate::shared::names;
 use crate::shared::object::Object;
 
-/// One pod at a time may be evicted, and none while another is unwell.
-pub fn disruption_budget(subject: Subject<'_>) -> Object {
-    budget_for(subject, subject.service.spec.replica_count())
-}
-
-/// The budget of a membership with that many replicas.
+/// The budget of a membership with that many replicas. One pod at a time may be evicted, and none
+/// while another is unwell.
 pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
     // A single provider must not block a drain. Without a healthy pod, its budget would allow none.
     let unhealthy = match replicas {
@@ -41,7 +37,7 @@ pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
 
 /// The gateway for anyone, peers for members, the administration for the operator and for namespaces
 /// that are marked for it, the app for nobody. An ambient mesh authorizes its own tunnel.
-pub fn network_policy(subject: Subject<'_>) -> Object {
+pub(crate) fn network_policy(subject: Subject<'_>) -> Object {
     let members = names::selector(&subject.name());
     let monitoring = NetworkPolicyPeer {
         namespace_selector: Some(matching(entry(names::MONITORING_LABEL, "true"))),

@@ -88,7 +88,7 @@ impl Revision {
     fn extend_termination(&mut self, subject: Subject<'_>) {
         let spec = &subject.service.spec;
         if spec.app.state.kind == StateType::Directory {
-            let grace = (subject.service.view().app.state.stop_grace)
+            let grace = (spec.app.state.stop_grace.as_ref())
                 .and_then(|it| it.duration())
                 .unwrap_or(StateDirectory::default().stop_grace);
             let needed = STOP_SECONDS + grace.as_secs() + u64::from(grace.subsec_nanos() > 0);
@@ -137,7 +137,7 @@ impl Revision {
     }
 
     /// The pod template, with the annotation that names this revision.
-    pub fn marked_template(&self) -> Value {
+    pub(crate) fn marked_template(&self) -> Value {
         let mut template = self.template.clone();
         template["metadata"]["annotations"][names::REVISION_ANNOTATION] = json!(self.digest());
         template
@@ -169,11 +169,13 @@ impl Revision {
     }
 }
 
-/// What decides request identities and leaves; which pages may call does not.
+/// What decides request identities and leaves; which pages may call, and which paths
+/// only read, do not.
 pub(crate) fn agreed(http: &Http) -> Http {
     Http {
         cors: Cors::default(),
         behavior: None,
+        read_paths: Vec::new(),
         ..http.clone()
     }
 }

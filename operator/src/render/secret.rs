@@ -22,15 +22,12 @@ use crate::shared::object::Object;
 /// ledgers: with another one, an app that is fed its history would answer otherwise.
 pub fn secret(subject: Subject<'_>) -> Object {
     let spec = &subject.service.spec;
-    let image = Some(subject.settings.sidecar_image.as_str());
-    let behavior = spec.first_behavior(image);
+    let behavior = spec.first_behavior();
     let mut data = BTreeMap::from([
         (BEHAVIOR_KEY.to_owned(), format!("{behavior}\n")),
         (START_KEY.to_owned(), format!("{}\n", created(subject))),
     ]);
-    // An unknown sidecar image may not know the record.
-    let record = spec.restart_record(&subject.service.additions(), behavior);
-    let record = record.filter(|_| spec.known_behavior(image).is_some());
+    let record = spec.restart_record(behavior);
     data.extend(record.map(|(name, text)| (name.to_owned(), text)));
     if spec.http.public_ledger {
         // Auditors must draw the app's random numbers again.
@@ -93,7 +90,7 @@ pub(crate) fn created(subject: Subject<'_>) -> i64 {
 pub(super) const DIRECTORY: &str = "/var/run/secrets/byzantine-randomness";
 
 /// Its key, and so the file's name.
-pub const KEY: &str = "secret";
+pub(crate) const KEY: &str = "secret";
 
 /// The key of the behavior version. The sidecar reads this file beside the secret.
 const BEHAVIOR_KEY: &str = "behavior";

@@ -13,7 +13,7 @@ use crate::shared::object::Object;
 pub(super) const DUAL_STACK: &str = "PreferDualStack";
 
 /// How clients reach the gateways: all that are ready.
-pub fn client_service(subject: Subject<'_>) -> Object {
+pub(crate) fn client_service(subject: Subject<'_>) -> Object {
     let exposure = &subject.service.spec.service;
     let mut metadata = subject.metadata();
     metadata.annotations = Some(exposure.annotations.clone());

@@ -13,7 +13,7 @@ use crate::shared::object::{Kind, Object};
 
 /// The `StatefulSet` that keeps a replica's pod alive. Its template says what the *next* pod is,
 /// so it changes only when the pod is about to be replaced.
-pub fn stateful_set(subject: Subject<'_>, ordinal: u32, template: &Value) -> Object {
+pub(crate) fn stateful_set(subject: Subject<'_>, ordinal: u32, template: &Value) -> Object {
     let name = names::replica(&subject.name(), ordinal);
     let selector = names::replica_selector(&subject.name(), ordinal);
     let metadata = subject.replica_metadata(ordinal);

@@ -28,7 +28,7 @@ const USER_CAPABILITIES: [&str; 7] = [
 /// Makes the listed paths writable, so that a replay finds nothing there that it is about to write.
 pub(super) fn add_paths(pod: &mut ReplicaPod, subject: Subject<'_>) {
     let app = &subject.service.spec.app;
-    let paths = subject.service.view().app.writable_paths;
+    let paths = &subject.service.spec.app.writable_paths;
     let is_emptied = app.scratch_directory().is_some();
     if !is_emptied && app.state.kind != StateType::None {
         // An `emptyDir` would survive a restart of the container. Its own files do not.

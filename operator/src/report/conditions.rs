@@ -1,6 +1,7 @@
 //! The status conditions. Each submodule computes the condition that it is named after, and
 //! [`Conditions`] assembles them and keeps their transition times.
 
+pub(super) mod current;
 pub(super) mod degraded;
 pub(super) mod directories_agree;
 pub(super) mod faults_independent;
@@ -43,8 +44,11 @@ pub(super) const RESTARTABLE: &str = "Restartable";
 /// Present while requests outside the log can use up the app's random numbers.
 pub(super) const REPLAYS_ISOLATED: &str = "ReplaysIsolated";
 
-/// Present while a service has an early behavior version that its spec does not name.
-pub(super) const BEHAVIOR_CURRENT: &str = "BehaviorCurrent";
+/// Present while a setting has a form that a field has replaced.
+pub(super) const FIELDS_CURRENT: &str = "FieldsCurrent";
+
+/// Present while the sidecars are too old to link with those of this release.
+pub(super) const SIDECARS_CURRENT: &str = "SidecarsCurrent";
 
 /// Builds the conditions of a new status from those of the previous one.
 pub(super) struct Conditions<'a> {
@@ -98,8 +102,9 @@ impl<'a> Conditions<'a> {
                 STALLED,
                 RESTARTABLE,
                 REPLAYS_ISOLATED,
-                BEHAVIOR_CURRENT,
                 TICKET_CONDITION,
+                // Release 0.4.0 may have left it in the status.
+                "BehaviorCurrent",
             ]
             .contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::conditions::quorum_available::is_brief_silence;
-use super::conditions::{BEHAVIOR_CURRENT, RECONCILING, REPLAYS_ISOLATED, STALLED};
+use super::conditions::{FIELDS_CURRENT, RECONCILING, REPLAYS_ISOLATED, SIDECARS_CURRENT, STALLED};
 use super::{PruningReason, Reason};
 use crate::action::Note;
 use crate::crd::Status;
@@ -93,8 +93,14 @@ fn add_convictions(old: &Status, new: &Status, notes: &mut Vec<Note>) {
 
 fn is_notable(old: &Status, new: &Status, condition: &Condition) -> bool {
     let Some(before) = old.condition(&condition.type_) else {
-        return ["Ready", STALLED, REPLAYS_ISOLATED, BEHAVIOR_CURRENT]
-            .contains(&condition.type_.as_str());
+        return [
+            "Ready",
+            STALLED,
+            REPLAYS_ISOLATED,
+            FIELDS_CURRENT,
+            SIDECARS_CURRENT,
+        ]
+        .contains(&condition.type_.as_str());
     };
     let has_other_subject = match condition.type_.as_str() {
         STALLED => before.observed_generation != condition.observed_generation,
@@ -135,6 +141,6 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
 }
 
 /// Truncates a text to the length of an Event's message.
-pub fn shortened(text: &str) -> String {
+pub(crate) fn shortened(text: &str) -> String {
     text[..text.floor_char_boundary(MAX_MESSAGE)].to_owned()
 }

@@ -72,10 +72,6 @@ pub(super) fn held(inputs: &Inputs<'_>, obstacle: &Obstacle) -> Option<Verdict> 
             "the members run in several clusters, whose operators coordinate no operation".into(),
             "change the data through requests",
         ),
-        Obstacle::OldSidecar(ordinal) => (
-            format!("the sidecar of replica {ordinal} is too old for it"),
-            "upgrade or remove spec.sidecar.image",
-        ),
         Obstacle::Accompanied => (
             "the spec also has another version of the app, and a purge accompanies none".into(),
             "revert that change",

@@ -12,7 +12,7 @@ use crate::observe::observed::Observed;
 
 /// Returns the status that lists the spec's first problems. The operator changes none of the
 /// service's objects meanwhile.
-pub fn refused(observed: &Observed, problems: &[Problem]) -> Status {
+pub(crate) fn refused(observed: &Observed, problems: &[Problem]) -> Status {
     let mut status = observed.status();
     let listed: Vec<String> = problems.iter().take(3).map(one_line).collect();
     let mut conditions = Conditions::new(observed, &status);

@@ -5,7 +5,7 @@ use crate::crd::Status;
 use crate::crd::status::Phase;
 
 /// Whether the service is unhealthy or changing, so that its status is likely to change soon.
-pub fn is_unsettled(status: &Status) -> bool {
+pub(crate) fn is_unsettled(status: &Status) -> bool {
     let well = status.phase == Some(Phase::Ready) || status.phase == Some(Phase::Paused);
     !well || status.ready_replicas < status.replicas || status.successor().is_some()
 }

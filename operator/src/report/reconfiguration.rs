@@ -71,7 +71,6 @@ pub(super) fn summary(inputs: &Inputs<'_>) -> String {
     match (intent, next) {
         _ if losses::quorum(inputs.situation).is_some() => "Held back".to_owned(),
         (_, Err(Blocker::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
-        (_, Err(Blocker::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
         (_, Err(_)) => "Held back".to_owned(),
         _ if remote::approvals(inputs.situation).is_some() => "Waiting for approvals".to_owned(),
         (Intent::Replace(ordinal), _) => format!("r{ordinal} is catching up"),
@@ -122,7 +121,7 @@ pub(super) fn progressing(inputs: &Inputs<'_>) -> Option<Verdict> {
 
 /// The warning about the first schedule whose meaning may surprise.
 fn surprising_schedule(inputs: &Inputs<'_>) -> Option<String> {
-    let schedules = inputs.situation.observed.service.view().schedules;
+    let schedules = &inputs.situation.observed.service.spec.schedules;
     let warning = schedules.iter().find_map(Schedule::warning)?;
     Some(wording::one_line(&warning))
 }
@@ -152,10 +151,9 @@ pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
     let waits = |why: &str| Verdict::yes(Reason::Reconfiguring, format!("{what}: {why}"));
     let stalled = |why: &str| Verdict::no(Reason::Stalled, format!("{what} is held back: {why}"));
     match blocker {
-        Blocker::OldSidecar(ordinal) => stalled(&format!(
-            "the sidecar of replica {ordinal} cannot reconfigure. Next: upgrade the sidecar image, \
-             or revert the change"
-        )),
+        Blocker::OldSidecars => stalled(
+            "the sidecars are older than 0.4.0. Next: upgrade the sidecar image, or revert the change",
+        ),
         Blocker::Unknown => stalled(
             "fewer than f+1 sidecars report the current configuration. Next: check status.members \
              and restore the unhealthy replicas",

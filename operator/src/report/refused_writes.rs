@@ -10,7 +10,7 @@ use crate::apply::refusals::{Refusal, Refusals};
 use crate::crd::Status;
 
 /// Returns the status to write after a plan has been applied with these `refusals`.
-pub fn after(statement: &Statement, refusals: &Refusals) -> Status {
+pub(crate) fn after(statement: &Statement, refusals: &Refusals) -> Status {
     let mut status = statement.status.clone();
     let was_refused = status.condition(STALLED);
     let was_refused = was_refused.is_some_and(|it| Reason::WriteRefused.is(&it.reason));

@@ -144,14 +144,6 @@ pub(super) fn held(inputs: &Inputs<'_>) -> Option<Verdict> {
 
 fn unsealed(inputs: &Inputs<'_>, why: Unsealed) -> Verdict {
     match why {
-        Unsealed::OldSidecar(ordinal) => {
-            let message = format!(
-                "the new app version is held back: the sidecar of replica {ordinal} is too old to \
-                 switch the secret, the state type, the restart rule or the readers. Next: \
-                 upgrade or remove spec.sidecar.image"
-            );
-            Verdict::no(Reason::Stalled, message)
-        }
         Unsealed::Removal => Verdict::yes(
             Reason::Switching,
             "the secret will be rotated once the members that are to leave are gone",

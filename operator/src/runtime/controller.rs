@@ -33,11 +33,8 @@ use crate::shared::settings::Settings;
 
 use reconcile::observe_and_act;
 
-pub use readiness::track_readiness;
+pub(crate) use readiness::track_readiness;
 pub use reconcile::carry_out;
-
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::controller";
 
 /// Changes within this time cause one reconcile.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -59,17 +56,17 @@ type Metadata = PartialObjectMeta<DynamicObject>;
 
 /// The refusals and failures of a service, which are kept between reconciles for backoff.
 #[derive(Default, PartialEq)]
-pub struct Memory {
+pub(crate) struct Memory {
     refusals: Refusals,
     /// Reconciles in a row that failed.
     failures: u32,
 }
 
 /// The [`Memory`] of each service that has one.
-pub type Memories = HashMap<ObjectRef<Watched>, Memory>;
+pub(crate) type Memories = HashMap<ObjectRef<Watched>, Memory>;
 
 /// What every reconcile needs.
-pub struct Context {
+pub(crate) struct Context {
     /// The API server and the sidecars.
     pub cluster: Cluster,
     /// Writes the Events of the enrolment server.
@@ -121,7 +118,7 @@ impl Context {
 
 /// Reconciles the services of one namespace, or of all, until `stop` completes. Running reconciles
 /// finish first.
-pub async fn run(
+pub(crate) async fn run(
     client: &Client,
     namespace: Option<&str>,
     context: Arc<Context>,
@@ -182,11 +179,11 @@ fn handle_error(error: &ControllerError<OperatorError, watcher::Error>, context:
             // An expired resource version is routine: the watch lists again.
             if !matches!(error, watcher::Error::WatchError(status) if status.code == 410) {
                 context.metrics.watch_failed();
-                tracing::warn!(target: LOG_TARGET, %error, "a watch failed; retrying");
+                tracing::warn!(%error, "a watch failed; retrying");
             }
         }
         ControllerError::RunnerError(error) => {
-            tracing::error!(target: LOG_TARGET, %error, "the controller failed");
+            tracing::error!(%error, "the controller failed");
         }
         // `after_failure` has logged it.
         ControllerError::ReconcilerFailed(..) => {}
@@ -241,11 +238,11 @@ fn failure(error: &OperatorError) -> Note {
 )]
 fn after_failure(service: Arc<Watched>, error: &OperatorError, context: Arc<Context>) -> Again {
     if error.is_conflict() {
-        tracing::debug!(target: LOG_TARGET, service = %service.name_any(), %error, "an object changed concurrently; \
+        tracing::debug!(service = %service.name_any(), %error, "an object changed concurrently; \
             retrying");
         return Again::requeue(AFTER_CONFLICT);
     }
-    tracing::warn!(target: LOG_TARGET, service = %service.name_any(), %error, "reconciliation failed; retrying");
+    tracing::warn!(service = %service.name_any(), %error, "reconciliation failed; retrying");
     let memories = lock(&context.memories);
     let memory = memories.get(&ObjectRef::from_obj(service.as_ref()));
     Again::requeue(pause(memory.map_or(1, |memory| memory.failures)))

@@ -28,7 +28,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The state that the health port serves.
 #[derive(Clone)]
-pub struct Health {
+pub(crate) struct Health {
     /// The operator's metrics.
     pub metrics: Metrics,
     /// Whether sidecars can enrol and services can be listed.
@@ -36,7 +36,7 @@ pub struct Health {
 }
 
 /// Serves `/healthz`, `/readyz` and `/metrics` until it is dropped.
-pub async fn serve(health: Health, listener: TcpListener) {
+pub(crate) async fn serve(health: Health, listener: TcpListener) {
     let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let Ok(place) = Arc::clone(&places).acquire_owned().await else {

@@ -156,7 +156,7 @@ impl Metrics {
     }
 
     /// Counts a failure of a watch.
-    pub fn watch_failed(&self) {
+    pub(crate) fn watch_failed(&self) {
         self.watch_errors.inc();
     }
 
@@ -208,6 +208,7 @@ mod tests {
             objects: BTreeMap::new(),
             reports: BTreeMap::new(),
             zones: BTreeMap::new(),
+            architectures: None,
             settings: Settings {
                 sidecar_image: String::new(),
                 sidecar_pull_secrets: Vec::new(),

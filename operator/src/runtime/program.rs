@@ -22,9 +22,6 @@ use crate::error::{OperatorError, failed};
 use crate::observe::cluster::Cluster;
 use crate::shared::names;
 
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::program";
-
 /// The port for metrics and health.
 const HEALTH_PORT: u16 = 8080;
 
@@ -99,7 +96,7 @@ async fn authority(client: &Client, environment: &Environment) -> Result<Authori
         let loaded = Authority::load_or_create(client.clone(), namespace, name, names.clone());
         match loaded.await {
             Err(error @ AuthorityError::Cluster { .. }) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot start yet; retrying");
+                tracing::warn!(%error, "cannot start yet; retrying");
             }
             loaded => return Ok(loaded?),
         }
@@ -116,6 +113,6 @@ fn shutdown_signal() -> Result<impl Future<Output = ()> + Send, OperatorError> {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        tracing::info!(target: LOG_TARGET, "shutting down after the running reconciliations");
+        tracing::info!("shutting down after the running reconciliations");
     })
 }

@@ -22,9 +22,6 @@ use crate::error::{OperatorError, failed};
 pub use super::upgrade_policy::UpgradePolicy;
 pub use turns::turns;
 
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::fleet";
-
 /// The interval between reviews of the queue while a service is not upgraded.
 const BUSY: Duration = Duration::from_secs(3);
 
@@ -41,7 +38,7 @@ pub(crate) async fn run(client: Client, context: Arc<Context>) {
         if let Err(error) = &reviewed
             && !error.is_conflict()
         {
-            tracing::warn!(target: LOG_TARGET, %error, "cannot review the upgrade queue; retrying");
+            tracing::warn!(%error, "cannot review the upgrade queue; retrying");
         }
         let is_done = reviewed.unwrap_or(false);
         tokio::time::sleep(if is_done { IDLE } else { BUSY }).await;
@@ -60,7 +57,7 @@ async fn review(client: &Client, context: &Context) -> Result<bool, OperatorErro
         let version = service.resource_version().unwrap_or_default();
         let target = context.cluster.service(&namespace, &name);
         target.write_status(&status, &version).await?;
-        tracing::info!(target: LOG_TARGET, service = %name, %namespace, ?stage, "the upgrade queue has moved");
+        tracing::info!(service = %name, %namespace, ?stage, "the upgrade queue has moved");
     }
     let mut statuses = services.iter().filter_map(|it| it.status.as_ref());
     Ok(statuses.all(|status| {

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 const DIGITS: usize = 10;
 
 /// The first digits of the SHA-256 of a value.
-pub fn short(value: &Value) -> String {
+pub(crate) fn short(value: &Value) -> String {
     let mut digest = hex::encode(Sha256::digest(value.to_string()));
     digest.truncate(DIGITS);
     digest

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// The field manager of all the operator's writes.
-pub const FIELD_MANAGER: &str = "byzantine-operator";
+pub(crate) const FIELD_MANAGER: &str = "byzantine-operator";
 
 /// Which service an object belongs to.
 pub const SERVICE_LABEL: &str = "byzantine.dev/service";
@@ -12,13 +12,13 @@ pub const SERVICE_LABEL: &str = "byzantine.dev/service";
 pub const REPLICA_LABEL: &str = "byzantine.dev/replica";
 
 /// Marks the namespaces that may read metrics, where network policies are enforced.
-pub const MONITORING_LABEL: &str = "byzantine.dev/monitoring";
+pub(crate) const MONITORING_LABEL: &str = "byzantine.dev/monitoring";
 
 /// The template revision that a pod was made from.
 pub const REVISION_ANNOTATION: &str = "byzantine.dev/revision";
 
 /// On a `ControllerRevision`: why the revision failed. A failed revision is not tried again.
-pub const FAILED_ANNOTATION: &str = "byzantine.dev/failed";
+pub(crate) const FAILED_ANNOTATION: &str = "byzantine.dev/failed";
 
 /// The incarnation for which a ledger volume was made.
 pub const INCARNATION_ANNOTATION: &str = "byzantine.dev/incarnation";
@@ -35,25 +35,25 @@ pub(crate) fn avoid_node_annotation(ordinal: u32) -> String {
 pub(crate) const ARCHITECTURE_LABEL: &str = "kubernetes.io/arch";
 
 /// The gateway's port.
-pub const HTTP_PORT: u16 = 15080;
+pub(crate) const HTTP_PORT: u16 = 15080;
 
 /// The port for the other replicas.
-pub const PEER_PORT: u16 = 15081;
+pub(crate) const PEER_PORT: u16 = 15081;
 
 /// The port for metrics, health and status.
-pub const ADMIN_PORT: u16 = 15082;
+pub(crate) const ADMIN_PORT: u16 = 15082;
 
 /// The port on which Istio's ambient mode delivers all traffic from within the mesh (HBONE).
 pub(crate) const MESH_TUNNEL_PORT: u16 = 15008;
 
 /// The enrolment server's port.
-pub const ENROLMENT_PORT: u16 = 8443;
+pub(crate) const ENROLMENT_PORT: u16 = 8443;
 
 /// The audience of the tokens with which sidecars enrol.
-pub const TOKEN_AUDIENCE: &str = "byzantine-operator";
+pub(crate) const TOKEN_AUDIENCE: &str = "byzantine-operator";
 
 /// `ConfigMap` with the sidecars' configuration and the CA of the enrolment server.
-pub fn config_map(service: &str) -> String {
+pub(crate) fn config_map(service: &str) -> String {
     format!("{service}-byzantine")
 }
 
@@ -94,7 +94,7 @@ pub fn replica(service: &str, ordinal: u32) -> String {
 }
 
 /// The Service through which replicas that run elsewhere reach this one.
-pub fn external_peer(service: &str, ordinal: u32) -> String {
+pub(crate) fn external_peer(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-peer")
 }
 
@@ -125,13 +125,8 @@ pub fn ledger_claim(service: &str, ordinal: u32) -> String {
 }
 
 /// The app claim of the replica's first incarnation.
-pub fn app_claim(service: &str, ordinal: u32) -> String {
+pub(crate) fn app_claim(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-app")
-}
-
-/// The claim of one version of the app, in the replica's first incarnation.
-pub fn versioned_claim(service: &str, ordinal: u32, version: &str) -> String {
-    with_version(app_claim(service, ordinal), version)
 }
 
 /// The name of an app claim for one app version. Version labels contain no dash, so the replica's
@@ -160,14 +155,14 @@ pub fn labels(service: &str) -> BTreeMap<String, String> {
 }
 
 /// The labels of one replica's objects.
-pub fn replica_labels(service: &str, ordinal: u32) -> BTreeMap<String, String> {
+pub(crate) fn replica_labels(service: &str, ordinal: u32) -> BTreeMap<String, String> {
     let mut labels = labels(service);
     labels.insert(REPLICA_LABEL.to_owned(), ordinal.to_string());
     labels
 }
 
 /// The labels of the objects that may outlive the resource.
-pub fn lasting_labels(service: &str) -> BTreeMap<String, String> {
+pub(crate) fn lasting_labels(service: &str) -> BTreeMap<String, String> {
     let mut labels = labels(service);
     labels.remove(INSTANCE_LABEL);
     labels
@@ -186,7 +181,7 @@ pub fn selector(service: &str) -> BTreeMap<String, String> {
 }
 
 /// Selects the replica's pod.
-pub fn replica_selector(service: &str, ordinal: u32) -> BTreeMap<String, String> {
+pub(crate) fn replica_selector(service: &str, ordinal: u32) -> BTreeMap<String, String> {
     let mut selector = selector(service);
     selector.insert(REPLICA_LABEL.to_owned(), ordinal.to_string());
     selector

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::digest;
 
 /// Holds the digest of the last applied object, so that the removal of a field counts as a change.
-pub const APPLIED_ANNOTATION: &str = "byzantine.dev/applied";
+pub(crate) const APPLIED_ANNOTATION: &str = "byzantine.dev/applied";
 
 /// The kinds of objects that belong to a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
@@ -40,7 +40,7 @@ pub enum Kind {
 
 impl Kind {
     /// The kinds that the operator applies; pods are made by `StatefulSet`s.
-    pub const APPLIED: [Self; 7] = [
+    pub(crate) const APPLIED: [Self; 7] = [
         Self::ConfigMap,
         Self::ControllerRevision,
         Self::Service,
@@ -120,7 +120,7 @@ impl Object {
 
     /// Whether `existing` already has every field of this object. Fields that others added are
     /// ignored.
-    pub fn is_in(&self, existing: &Value) -> bool {
+    pub(crate) fn is_in(&self, existing: &Value) -> bool {
         contains(existing, &self.body)
     }
 }
@@ -249,7 +249,7 @@ impl Existing {
 }
 
 /// A JSON object without the fields that are null.
-pub fn compact(value: Value) -> Value {
+pub(crate) fn compact(value: Value) -> Value {
     match value {
         Value::Object(map) => {
             let kept = map.into_iter().filter(|(_, value)| !value.is_null());

@@ -27,7 +27,7 @@ impl Settings {
     }
 
     /// Where sidecars enrol.
-    pub fn enrolment_url(&self) -> String {
+    pub(crate) fn enrolment_url(&self) -> String {
         let (operator, namespace) = (&self.operator, &self.namespace);
         let port = names::ENROLMENT_PORT;
         format!("https://{operator}.{namespace}.svc:{port}")

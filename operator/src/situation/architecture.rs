@@ -18,7 +18,7 @@ impl Situation<'_> {
     /// The architecture of the replicas whose node selector names none.
     pub(crate) fn architecture(&self) -> Option<String> {
         let service = &self.observed.service;
-        if service.view().template.mixed_architectures {
+        if service.spec.template.mixed_architectures {
             return None;
         }
         if self.is_choosing_architecture() {
@@ -40,7 +40,7 @@ impl Situation<'_> {
 
     /// The architecture that the first pod should prefer, so that the others find nodes of their own.
     pub(crate) fn preferred_architecture(&self) -> Option<String> {
-        let commonest = self.observed.architectures()?.commonest;
+        let commonest = self.observed.architectures.as_ref()?.commonest.clone();
         commonest.filter(|_| self.is_choosing_architecture())
     }
 
@@ -59,14 +59,13 @@ impl Situation<'_> {
 
     fn is_choosing_architecture(&self) -> bool {
         let service = &self.observed.service;
-        let image = Some(self.observed.settings.sidecar_image.as_str());
         // An earlier operator has created all replicas at once.
         let mut later = self.unselected().skip(1);
         self.pinned.record.is_none()
             && !later.any(|it| self.selected_by_set(it) == Some(None))
-            && self.observed.architectures().is_some()
-            && Feature::OneArchitecture.is_in(service.spec.first_behavior(image))
-            && !service.view().template.mixed_architectures
+            && self.observed.architectures.is_some()
+            && Feature::OneArchitecture.is_in(service.spec.first_behavior())
+            && !service.spec.template.mixed_architectures
     }
 
     /// The local replicas whose node selector names no architecture.
@@ -94,7 +93,7 @@ impl Situation<'_> {
 
     /// The architecture that the nodes of all these replicas are known to have.
     fn common_architecture(&self, replicas: impl Iterator<Item = u32>) -> Option<String> {
-        let known = self.observed.architectures()?.nodes;
+        let known = &self.observed.architectures.as_ref()?.nodes;
         let all = replicas.map(|it| known.get(self.node(it)?));
         let mut all: BTreeSet<_> = all.collect::<Option<_>>()?;
         all.pop_first().filter(|_| all.is_empty()).cloned()

@@ -103,8 +103,8 @@ pub(crate) enum Intent {
 /// Why no successor can be approved yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Blocker {
-    /// This replica's sidecar cannot reconfigure.
-    OldSidecar(u32),
+    /// The sidecars are too old for this operator to switch their app.
+    OldSidecars,
     /// Too few sidecars report the current configuration.
     Unknown,
     /// `spec.paused` is set.
@@ -160,8 +160,6 @@ pub(crate) enum Hold {
 /// Why a new version has no label yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unsealed {
-    /// This replica's sidecar would not check a seal, or knows no readers.
-    OldSidecar(u32),
     /// A member that is to leave would learn the next secret.
     Removal,
     /// Not all replicas report the same next secret.
@@ -179,8 +177,6 @@ pub(crate) enum Obstacle {
     Terms(byzantine_switch::Hold),
     /// Some replicas run elsewhere.
     Distributed,
-    /// This replica's sidecar does not know operations, and would perform an ordinary switch.
-    OldSidecar(u32),
     /// The operation is a purge, and the spec also has a new app version.
     Accompanied,
     /// The operation is a purge, and this replica reports this reason against it.

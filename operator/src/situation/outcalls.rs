@@ -7,7 +7,7 @@ use super::Situation;
 impl Situation<'_> {
     /// The outcall settings that the spec asks for. The spec must be valid.
     pub(crate) fn wanted_outcalls(&self) -> Option<Outcalls> {
-        let outbound = self.observed.service.view().outbound;
+        let outbound = &self.observed.service.spec.outbound;
         outbound.agreed(outbound.relay.as_ref()?.key()?).ok()?
     }
 

@@ -34,8 +34,15 @@ impl<'a> Situation<'a> {
     }
 
     /// Whether a replica runs elsewhere.
-    pub fn is_remote(&self, ordinal: u32) -> bool {
+    pub(crate) fn is_remote(&self, ordinal: u32) -> bool {
         self.spec().remote(ordinal).is_some()
+    }
+
+    /// Whether the first Secret must be copied from another member. A listed fingerprint shows that
+    /// it exists. A new one could name another behavior version, which the replicas would keep.
+    pub(crate) fn copies_secret(&self) -> bool {
+        let mut members = self.spec().members.iter();
+        self.is_remote(0) || members.any(|it| !it.fingerprint.is_empty())
     }
 
     /// The members that run elsewhere.

@@ -1,6 +1,6 @@
 //! Names, types and labels of the metrics are an interface; `BYZANTINE_REWRITE=1` rewrites it.
 
-use byzantine_operator::metrics::{Metrics, ServiceFigures};
+use byzantine_operator::runtime::metrics::{Metrics, ServiceFigures};
 
 #[test]
 fn the_metrics_are_those_of_the_golden_file() {

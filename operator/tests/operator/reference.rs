@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use byzantine_operator::crd::schema;
 use byzantine_resource::format::{DurationRange, Format};
-use byzantine_resource::{Application, MAX_FAULTS, Spec, WholeSpec};
+use byzantine_resource::{Application, MAX_FAULTS, Spec};
 use serde_json::Value;
 
 use changes::Restrictions;
@@ -227,7 +227,7 @@ fn page() -> String {
     let generator = settings
         .with(|it| it.inline_subschemas = true)
         .into_generator();
-    let source = generator.into_root_schema_for::<WholeSpec>().to_value();
+    let source = generator.into_root_schema_for::<Spec>().to_value();
     let mut page = TEMPLATE
         .replace("{sizes}\n", &sizes())
         .replace("{changes}\n", &restrictions.table(&root["spec"]))

@@ -8,10 +8,10 @@ use std::path::PathBuf;
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::{ByzantineService, ByzantineServiceSpec, Status};
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::{Desired, HeldBack, Situation, plan};
-use byzantine_operator::settings::Settings;
+use byzantine_operator::shared::object::{Existing, Kind};
+use byzantine_operator::shared::settings::Settings;
 
 /// A service that the API server has just been given.
 fn observed(manifest: &str) -> Observed {
@@ -22,8 +22,15 @@ fn observed(manifest: &str) -> Observed {
     let resource = byzantine_resource::read(&text).unwrap();
     let mut service =
         ByzantineService::new(&resource.metadata.name, ByzantineServiceSpec(resource.spec));
-    // That release has no such setting, and its revisions must stay as they are without it.
-    service.spec.0.app.read_only_paths.clear();
+    // That release has no such settings, and its revisions must stay as they are without them.
+    let spec = &mut service.spec.0;
+    spec.app.read_only_paths.clear();
+    spec.app.connections = byzantine_resource::Connections::PerCall;
+    spec.storage.ledger.history = byzantine_resource::History::Keep;
+    // With a fingerprint, the Secret would not be among the objects.
+    spec.members
+        .iter_mut()
+        .for_each(|it| it.fingerprint.clear());
     service.metadata.namespace = Some("bank".to_owned());
     service.metadata.uid = Some("11111111-2222-3333-4444-555555555555".to_owned());
     service.metadata.resource_version = Some("1".to_owned());
@@ -33,6 +40,7 @@ fn observed(manifest: &str) -> Observed {
         objects: BTreeMap::new(),
         reports: BTreeMap::new(),
         zones: BTreeMap::new(),
+        architectures: None,
         settings: Settings {
             sidecar_image: "byzantine/sidecar:dev".to_owned(),
             sidecar_pull_secrets: Vec::new(),
@@ -52,7 +60,7 @@ fn rendered(manifest: &str) -> String {
     if let [Action::Apply { object, .. }] = actions.as_slice() {
         let mut body = object.body.clone();
         body["metadata"]["uid"] = serde_json::json!("the-second-owner");
-        let existing = byzantine_operator::object::Existing { body };
+        let existing = byzantine_operator::shared::object::Existing { body };
         observed
             .objects
             .insert((object.kind, object.name.clone()), existing);

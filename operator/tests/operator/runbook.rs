@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use byzantine_operator::assess::Reason;
+use byzantine_operator::crd::reason::Reason;
 use byzantine_operator::enrolment;
 
 /// The sections of the runbook that are Conditions.
@@ -23,7 +23,8 @@ const CONDITIONS: &[&str] = &[
     "LedgerBounded",
     "SelfContained",
     "ReplaysIsolated",
-    "BehaviorCurrent",
+    "FieldsCurrent",
+    "SidecarsCurrent",
     "Ticket",
 ];
 
@@ -47,15 +48,15 @@ fn entries(runbook: &str) -> BTreeSet<&str> {
 fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let runbook = runbook();
     let reasons = Reason::ALL.iter().map(|reason| format!("{reason:?}"));
-    let pruning = byzantine_operator::assess::PruningReason::ALL.iter();
+    let pruning = byzantine_operator::crd::reason::PruningReason::ALL.iter();
     let reasons = reasons.chain(pruning.map(|reason| format!("{reason:?}")));
-    let outbound = byzantine_operator::assess::OutboundReason::ALL.iter();
+    let outbound = byzantine_operator::crd::reason::OutboundReason::ALL.iter();
     let reasons = reasons.chain(outbound.map(|reason| format!("{reason:?}")));
-    let isolation = byzantine_operator::assess::IsolationReason::ALL.iter();
+    let isolation = byzantine_operator::crd::reason::IsolationReason::ALL.iter();
     let reasons = reasons.chain(isolation.map(|reason| format!("{reason:?}")));
-    let behavior = byzantine_operator::assess::BehaviorReason::ALL.iter();
-    let reasons = reasons.chain(behavior.map(|reason| format!("{reason:?}")));
-    let ticket = byzantine_operator::assess::TicketReason::ALL.iter();
+    let current = byzantine_operator::crd::reason::CurrentReason::ALL.iter();
+    let reasons = reasons.chain(current.map(|reason| format!("{reason:?}")));
+    let ticket = byzantine_operator::crd::reason::TicketReason::ALL.iter();
     let reasons = reasons.chain(ticket.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());

@@ -43,6 +43,7 @@ impl BareApp {
         let failed = |source| CliError::Runtime { source };
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
+        OptOuts::refuse_variables()?;
         let command = serving.command.with(OptOuts::recorded(&directory)?);
         let variables = serving.variables;
         let scratch = Scratch::create()?;

@@ -23,12 +23,7 @@ const HTTP_ERROR: u8 = 22;
 pub(super) struct ReportOptions {
     /// Also print the certified status and headers, and the proof; `byz verify` accepts the result.
     /// Not with --unordered-reads
-    #[arg(
-        short,
-        long,
-        alias = "show-headers",
-        conflicts_with = "unordered_reads"
-    )]
+    #[arg(short, long, conflicts_with = "unordered_reads")]
     include: bool,
     /// Write the response to a file instead of standard output
     #[arg(short, long, value_name = "FILE")]

@@ -13,7 +13,6 @@ use crate::host::app::opt_outs::OptOuts;
 use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
 use crate::local::manifest;
 use crate::local::settings::get;
-use crate::local::timing::TimingOption;
 
 /// The parts of the manifest that no option of the doctor represents.
 #[derive(Debug)]
@@ -32,8 +31,9 @@ pub(super) struct GivenManifest {
 impl GivenManifest {
     /// Reads the manifest in `path`, and completes the `arguments` from it.
     pub(super) fn apply(path: &Path, arguments: &mut DoctorArguments) -> Result<Self, CliError> {
-        let service = manifest::read(path, arguments.name.as_deref())?;
-        let (spec, has_command) = (service.view(), arguments.command.is_empty());
+        let (service, forms) = manifest::read_with_earlier_forms(path, arguments.name.as_deref())?;
+        manifest::report_earlier_forms(path, forms, false)?;
+        let (spec, has_command) = (&service.spec, arguments.command.is_empty());
         let (app, http, mut taken) = (&spec.app, &spec.http, Vec::new());
         if has_command {
             arguments.command = manifest::local_command(&service, path)?;
@@ -47,8 +47,7 @@ impl GivenManifest {
             None => None,
         });
         arguments.crash_safe |= app.state.crash_safe == Some(true);
-        arguments.timing.agreed_timing |=
-            app.agreed_timing == Some(true) || app.env.contains(&TimingOption::variable());
+        arguments.timing.agreed_timing |= app.agreed_timing == Some(true);
         let reuse = (app.connections == Connections::Reuse).then_some(ConnectionsOption::Reuse);
         arguments.connections = arguments.connections.or(reuse);
         arguments.health_path = arguments.health_path.take().or(app.health_path.clone());

@@ -334,7 +334,7 @@ impl ChangeArguments {
 
 fn change_of_outcalls(file: &Path) -> Result<Change, CliError> {
     let service = manifest::read(file, None)?;
-    let outbound = &service.additions().outbound;
+    let outbound = &service.spec.outbound;
     let lacks = |what, next| CliError::Usage {
         problem: format!("{} has no spec.outbound.{what}", file.display()),
         next,

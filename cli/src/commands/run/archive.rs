@@ -108,9 +108,7 @@ pub(super) fn mark(plan: &Plan) -> Result<(), CliError> {
 pub(super) fn prepare(plan: &Plan, replica: usize) -> Result<Option<PathBuf>, CliError> {
     let parent = match given(plan) {
         Some(directory) => directory.to_owned(),
-        None if plan.service.view().storage.ledger.archive.is_some() => {
-            plan.directory.join(DEFAULT)
-        }
+        None if plan.service.spec.storage.ledger.archive.is_some() => plan.directory.join(DEFAULT),
         None => return Ok(None),
     };
     let own = ReplicaDirectory::of(&parent, replica).0;
@@ -121,6 +119,6 @@ pub(super) fn prepare(plan: &Plan, replica: usize) -> Result<Option<PathBuf>, Cl
 
 /// `--archive`, while entries are deleted.
 fn given(plan: &Plan) -> Option<&Path> {
-    let is_bounded = plan.service.view().storage.ledger.history == History::Bounded;
+    let is_bounded = plan.service.spec.storage.ledger.history == History::Bounded;
     plan.archive.as_deref().filter(|_| is_bounded)
 }

@@ -106,6 +106,7 @@ impl Changes {
         *http = Http {
             cors: http.cors.clone(),
             unordered_paths: http.unordered_paths.clone(),
+            read_paths: http.read_paths.clone(),
             ..recorded_http(&self.record)
         };
         plan
@@ -151,6 +152,15 @@ pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpS
     update!(max_body_bytes, key_retention_ms, hosts, client_signatures);
     update!(drop_request_headers, drop_response_headers);
     next
+}
+
+/// `spec.http` as a service's record has it. A change of `readPaths` needs no reconfiguration.
+pub(super) fn http_record(http: &Http) -> String {
+    let recorded = Http {
+        read_paths: Vec::new(),
+        ..http.clone()
+    };
+    serde_json::to_string(&recorded).unwrap_or_default()
 }
 
 /// `spec.http` of the last run.

@@ -66,11 +66,7 @@ fn local(port: u16) -> SocketAddr {
 
 fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16) -> ConfigFile {
     let (home, spec) = (run.replica(replica), &plan.service.spec);
-    let mut file = spec.sidecar_config(
-        plan.service.additions(),
-        &spec.http,
-        &plan.service.metadata.annotations,
-    );
+    let mut file = spec.sidecar_config(&spec.http, &plan.service.metadata.annotations);
     let config = &mut file.config;
     config.app.address = local(app_port).to_string();
     config.app.instance_file = Some(home.instance());

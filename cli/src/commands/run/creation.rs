@@ -65,10 +65,7 @@ pub(super) fn record(
             let behavior = first_behavior(&service.spec.http);
             // First, so that a start that is cut short is repeated from here.
             files::remove_all(&directory.join(StateDirectory::AT_MOST_RECORD))?;
-            if let Some((name, text)) = service
-                .spec
-                .restart_record(service.additions(), behavior.number())
-            {
+            if let Some((name, text)) = service.spec.restart_record(behavior.number()) {
                 files::write_atomically(&directory.join(name), text.as_bytes())?;
             }
             behavior.write(directory)?;

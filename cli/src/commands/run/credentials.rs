@@ -19,7 +19,7 @@ pub(super) fn locate(
     service: &ByzantineService,
     manifest: Option<&Path>,
 ) -> Result<Option<Outbound>, CliError> {
-    let mut outbound = service.additions().outbound.clone();
+    let mut outbound = service.spec.outbound.clone();
     let beside = manifest.and_then(Path::parent).unwrap_or(Path::new(""));
     for upstream in &mut outbound.upstreams {
         let Some(credential) = &mut upstream.credential else {

@@ -135,8 +135,8 @@ impl Claim {
         super::archive::mark(plan)?;
         let scan = creation::record(&plan.service, &plan.project, &path)?;
         record.write(&path)?;
-        let (additions, archive) = (plan.service.additions(), plan.archive.as_deref());
-        super::last_run::LastRun::write(&path, additions, archive, plan.no_schedules)?;
+        let (spec, archive) = (&plan.service.spec, plan.archive.as_deref());
+        super::last_run::LastRun::write(&path, spec, archive, plan.no_schedules)?;
         for replica in 0..plan.replicas() {
             let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;
@@ -325,7 +325,7 @@ impl Library {
 }
 
 fn identity(plan: &Plan) -> Identity {
-    let (service, spec) = (&plan.service, plan.service.view());
+    let (service, spec) = (&plan.service, &plan.service.spec);
     Identity {
         name: service.metadata.name.clone(),
         namespace: service.proof_namespace().to_owned(),
@@ -340,7 +340,7 @@ fn identity(plan: &Plan) -> Identity {
         connections: spec.app.connections,
         reader_paths: crate::local::versions::reader_paths(&plan.settings()),
         determinism: spec.app.determinism(),
-        http: serde_json::to_string(&*spec.http).unwrap_or_default(),
+        http: super::changes::http_record(&spec.http),
         command: plan.command.words().to_vec(),
     }
 }

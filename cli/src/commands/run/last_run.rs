@@ -2,20 +2,22 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_resource::{Additions, ByzantineService, History};
+use byzantine_resource::{ByzantineService, History, Spec};
 use serde::{Deserialize, Serialize};
 
 use super::options::ServiceOptions;
 use crate::error::CliError;
 use crate::files::paths::LAST_RUN_FILE;
+use crate::local::stored_fields::StoredFields;
 use crate::{files, output};
 
 /// What the last run used.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct LastRun {
-    pub(super) additions: Additions,
+    #[serde(rename = "additions")]
+    pub(super) fields: StoredFields,
     archive: Option<PathBuf>,
-    /// Whether the schedules in `additions` have yet to be put into effect.
+    /// Whether the schedules in `fields` have yet to be put into effect.
     #[serde(default, rename = "schedulesPending")]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) schedules_pending: bool,
@@ -41,9 +43,9 @@ impl LastRun {
         options: &ServiceOptions,
         service: &ByzantineService,
     ) -> Result<Option<PathBuf>, CliError> {
-        let is_bounded = service.view().storage.ledger.history == History::Bounded;
-        if self.additions.history == History::Bounded && options.history.is_none() && !is_bounded {
-            let next = if self.additions.archive.is_some() {
+        let is_bounded = service.spec.storage.ledger.history == History::Bounded;
+        if self.fields.history == History::Bounded && options.history.is_none() && !is_bounded {
+            let next = if self.fields.archive.is_some() {
                 "add --history bounded --archive DIR, or name a manifest that sets both"
             } else {
                 "add --history bounded, or set spec.storage.ledger.history"
@@ -79,23 +81,20 @@ impl LastRun {
     /// restart does not undo `byz reconfigure`.
     pub(super) fn write(
         directory: &Path,
-        additions: &Additions,
+        spec: &Spec,
         archive: Option<&Path>,
         no_schedules: bool,
     ) -> Result<(), CliError> {
-        // They are for the operator, and a command may hold personal data.
-        let mut additions = additions.clone();
-        (additions.exec, additions.purge) = (None, None);
+        let fields = StoredFields::of(spec);
         let before = Self::read(directory, false)?;
-        let schedules_pending = no_schedules
-            || before.schedules_pending
-            || before.additions.schedules != additions.schedules;
-        let is_empty = additions.is_empty() && archive.is_none() && !schedules_pending;
+        let schedules_pending =
+            no_schedules || before.schedules_pending || before.fields.schedules != fields.schedules;
+        let is_empty = fields.is_empty() && archive.is_none() && !schedules_pending;
         if is_empty && !directory.join(LAST_RUN_FILE).exists() {
             return Ok(());
         }
         let last = Self {
-            additions,
+            fields,
             archive: archive.map(Path::to_owned),
             schedules_pending,
         };
@@ -109,7 +108,7 @@ impl LastRun {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_resource::Schedule;
+    use byzantine_resource::{Application, Schedule};
 
     use super::*;
 
@@ -117,15 +116,16 @@ mod tests {
     #[test]
     fn a_change_of_schedules_is_pending_until_a_run_has_completed_it() {
         let directory = tempfile::tempdir().unwrap();
-        let run = |additions: &Additions, no_schedules| {
-            LastRun::write(directory.path(), additions, None, no_schedules).unwrap();
+        let run = |spec: &Spec, no_schedules| {
+            LastRun::write(directory.path(), spec, None, no_schedules).unwrap();
             LastRun::read(directory.path(), false).unwrap()
         };
-        let (none, mut one) = (Additions::default(), Additions::default());
+        let none = Spec::new(Application::new("a"));
+        let mut one = none.clone();
         one.schedules.push(Schedule::new("a", "0 3 * * *", "/a"));
         assert!(!run(&none, false).schedules_pending);
-        for additions in [&one, &one, &none, &none] {
-            assert!(run(additions, false).schedules_pending);
+        for spec in [&one, &one, &none, &none] {
+            assert!(run(spec, false).schedules_pending);
         }
         LastRun::default().store(directory.path()).unwrap();
         assert!(!run(&none, false).schedules_pending);

@@ -208,8 +208,6 @@ impl RunArguments {
 
     /// Sets the fields for which an option was given.
     pub(super) fn apply(&self, service: &mut ByzantineService) {
-        service.move_directory_annotations();
-        self.service.timing.replace_variable(&mut service.spec.app);
         self.service.adapt_size(&mut service.spec);
         let options = self.options();
         for setting in SETTINGS {

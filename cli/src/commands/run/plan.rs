@@ -66,9 +66,14 @@ impl Plan {
         let manifest = given
             .file
             .as_ref()
-            .map(|file| manifest::read(file, name))
+            .map(|file| manifest::read_with_earlier_forms(file, name))
             .transpose()?;
+        let (manifest, earlier_forms) = manifest.unzip();
         let directory = data_directory(given, manifest.as_ref())?;
+        if let Some((file, forms)) = given.file.as_ref().zip(earlier_forms) {
+            let exists = !given.fresh && creation::behavior(&directory)?.is_some();
+            manifest::report_earlier_forms(file, forms, exists)?;
+        }
         restart::warn_of_second_service(given, &directory);
         let last = LastRun::read(&directory, given.fresh)?;
         let remembered = Remembered::read(given, &directory, &last);
@@ -77,7 +82,7 @@ impl Plan {
         remembered.complete(&mut service);
         let mut timing = given.service.timing;
         if given.file.is_none() {
-            timing.agreed_timing = service.view().app.agreed_timing.is_some();
+            timing.agreed_timing = service.spec.app.agreed_timing.is_some();
             // Locally the app's own directory takes the place of a volume.
             let state = &mut service.spec.app.state;
             state.mount_path = (state.kind == StateType::Durable).then(|| "/data".to_owned());
@@ -87,10 +92,10 @@ impl Plan {
         let archive = last.next_archive(&given.service, &service)?;
         flags::check(&service, given.file.is_some())?;
         timing::add_variable(&mut service, &directory);
-        OptOuts::of(&service.view().app.local).check()?;
+        OptOuts::refuse_variables()?;
         remembered.keep_others(&mut service);
         given.project.check()?;
-        if let Some(relay) = service.additions_mut().outbound.relay.take() {
+        if let Some(relay) = service.spec.outbound.relay.take() {
             output::note(format_args!(
                 "this run has its own relay, and does not use the one at {}",
                 relay.address
@@ -100,7 +105,7 @@ impl Plan {
         let beside = executable::directory();
         let command = Template::in_project(&words, &beside, given.project.directory())?;
         let plan = Self {
-            command: command.with(OptOuts::of(&service.view().app.local)),
+            command: command.with(OptOuts::of(&service.spec.app.local)),
             archive,
             no_schedules: given.service.no_schedules,
             directory: std::path::absolute(&directory).unwrap_or(directory),
@@ -142,7 +147,7 @@ impl Plan {
     /// The number of readers of each replica.
     pub(super) fn readers(&self) -> usize {
         // At most 16 by the manifest's rules.
-        self.service.view().app.readers as usize
+        self.service.spec.app.readers as usize
     }
 
     /// Whether the sidecars start the apps, and take snapshots of their files.
@@ -151,12 +156,12 @@ impl Plan {
     }
 
     pub(super) fn outbound(&self) -> &Outbound {
-        &self.service.additions().outbound
+        &self.service.spec.outbound
     }
 
     /// The settings that belong to the app's version.
     pub(super) fn settings(&self) -> Settings {
-        Settings::of(&self.service.spec.app, self.service.additions())
+        Settings::of(&self.service.spec.app)
     }
 
     /// The gateway's port of a replica; +1 is its peers', +2 its administration's.
@@ -174,7 +179,7 @@ impl Plan {
                  stall or return wrong responses"
             ));
         }
-        let spec = self.service.view();
+        let spec = &self.service.spec;
         let app = &spec.app;
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
             warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());

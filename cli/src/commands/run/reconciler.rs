@@ -173,7 +173,7 @@ impl Reconciler {
         if settings != *current.http() {
             self.order(&current, Change::Http(settings)).await?;
         }
-        let text = serde_json::to_string(now).unwrap_or_default();
+        let text = changes::http_record(now);
         self.update_record(|record| record.identity.http = text)
     }
 
@@ -182,7 +182,7 @@ impl Reconciler {
         if !last.schedules_pending {
             return Ok(());
         }
-        let change = reconfiguration::change_of_schedules(&last.additions.schedules)?;
+        let change = reconfiguration::change_of_schedules(&last.fields.schedules)?;
         let mut current = self.settled().await?;
         // Another change may take the number for which this one was approved.
         while Change::Schedules(current.schedules().clone()) != change {

@@ -73,7 +73,7 @@ impl Relay {
             .proofs
             .domain
             .clone_from(&service.spec.proofs.domain);
-        let outbound = &mut own.additions_mut().outbound;
+        let outbound = &mut own.spec.outbound;
         outbound.clone_from(&self.outbound);
         outbound.relay = Some(byzantine_resource::Relay::new(
             &*self.address,

@@ -3,18 +3,21 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_resource::{Application, ByzantineService, Determinism, History, State, StateType};
+use byzantine_resource::{
+    Application, ByzantineService, Determinism, History, Http, State, StateType,
+};
 use clap::ValueEnum as _;
 use serde_json::{Value, json};
 
 use super::last_run::LastRun;
 use super::options::{LOCAL_IMAGE, with};
-use super::{RunArguments, creation};
+use super::{RunArguments, changes, creation};
 use crate::files::paths::{DEFAULT_PARENT, SERVICE_FILE, SERVING_FILE};
 use crate::host::app::opt_outs;
 use crate::host::app::options::StateOption;
 use crate::host::app::outbound::ReplaysOption;
 use crate::local::settings::{self, Condition, Form, Restart, SETTINGS};
+use crate::local::stored_fields::StoredFields;
 use crate::local::timing::TimingOption;
 use crate::local::versions::Description;
 use crate::output;
@@ -33,10 +36,13 @@ impl<'a> Remembered<'a> {
     /// An unreadable record gives nothing here, and is reported when the directory is claimed.
     pub(super) fn read(given: &'a RunArguments, directory: &Path, last: &LastRun) -> Self {
         let mut recorded = ByzantineService::new("", Application::new(LOCAL_IMAGE));
-        recorded.additions_mut().clone_from(&last.additions);
+        last.fields.clone().put(&mut recorded.spec);
         let mut is_described = false;
         if let Some(record) = ServiceRecord::read(directory).ok().filter(|_| !given.fresh) {
-            recorded.spec.http = serde_json::from_str(&record.identity.http).unwrap_or_default();
+            recorded.spec.http = Http {
+                read_paths: recorded.spec.http.read_paths,
+                ..changes::recorded_http(&record)
+            };
             if let Some(serving) = described_by_options(given, directory) {
                 add_serving(&mut recorded, &record, serving);
                 is_described = true;
@@ -124,7 +130,7 @@ impl<'a> Remembered<'a> {
     }
 
     fn holds(&self, condition: Condition, service: &ByzantineService) -> bool {
-        let (given, recorded) = (&self.given.service, self.recorded.view());
+        let (given, recorded) = (&self.given.service, &self.recorded.spec);
         let (state, earlier) = (service.spec.app.state.kind, recorded.app.state.kind);
         let is_replayed = |it| matches!(it, StateType::Memory | StateType::Directory);
         match condition {
@@ -207,19 +213,21 @@ fn add_serving(recorded: &mut ByzantineService, record: &ServiceRecord, serving:
     let identity = &record.identity;
     recorded.metadata.name.clone_from(&identity.name);
 
-    let additions = recorded.additions_mut();
-    additions.restart_at_most = identity.restart_at_most;
-    additions.secret_generation = identity.secret_generation;
-    additions.connections = identity.connections;
-    (additions.readers, additions.crash_safe) = (serving.readers, Some(serving.readers > 0));
-    additions.agreed_timing = Some(serving.app.env.contains(&TimingOption::variable()));
-    if additions.archive.is_some() {
+    let ledger = &mut recorded.spec.storage.ledger;
+    if ledger.archive.is_some() {
         // Without its manifest, a service must not delete what that manifest archives.
-        additions.history = History::Keep;
+        ledger.history = History::Keep;
     }
 
     let app = &mut recorded.spec.app;
+    let of_last_run = StoredFields::take(app);
     *app = serving.app;
+    of_last_run.put_app(app);
+    app.state.restart_at_most = identity.restart_at_most;
+    app.secret_generation = identity.secret_generation;
+    app.connections = identity.connections;
+    (app.readers, app.state.crash_safe) = (serving.readers, Some(serving.readers > 0));
+    app.agreed_timing = Some(app.env.contains(&TimingOption::variable()));
     let state = StateOption::from_str(&identity.state, true);
     app.state.kind = state.map_or(StateType::Memory, Into::into);
     app.state.restart_every = identity

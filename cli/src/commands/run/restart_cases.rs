@@ -34,22 +34,19 @@ const TEST: &str = "commands::run::restart_cases::each_option_is_remembered_as_r
 /// Names the cases in a second process of this test, whose standard error the first one reads.
 const CASES_VARIABLE: &str = "BYZANTINE_RESTART_CASES";
 
-/// Each file, its annotations and its spec.
-const MANIFESTS: [[&str; 3]; 5] = [
-    ["plain.yaml", "", "app: {image: local}"],
+/// Each file and its spec.
+const MANIFESTS: [[&str; 2]; 5] = [
+    ["plain.yaml", "app: {image: local}"],
     [
         "env.yaml",
-        "",
-        "app: {image: local, env: [{name: BYZANTINE_AGREED_TIMING, value: '0'}]}",
+        "app: {image: local, env: [{name: A, value: a}], agreedTiming: false}",
     ],
     [
         "archive.yaml",
-        "",
         "app: {image: local}, storage: {ledger: {history: Bounded, archive: {claimName: old}}}",
     ],
     [
         "memory.yaml",
-        "",
         "faultTolerance: 2, replicas: 8, consensus: {replyQuorum: 6}, app: {image: local, \
          agreedTiming: true, local: {ownPorts: false, ownPids: true}, state: {snapshotPath: /all}}, \
          http: {maxBodyBytes: 900, hosts: [m.example], readPaths: [/m]}, \
@@ -58,9 +55,8 @@ const MANIFESTS: [[&str; 3]; 5] = [
     ],
     [
         "directory.yaml",
-        "byzantine.dev/state-logs: '*.m', byzantine.dev/stop-grace: 3s",
-        "app: {image: local, state: {type: Directory, exclude: ['*.tmp'], restartEvery: 20}}, \
-         outbound: {replays: Block}",
+        "app: {image: local, state: {type: Directory, exclude: ['*.tmp'], restartEvery: 20, \
+         logs: ['*.m'], stopGrace: 3s}}, outbound: {replays: Block}",
     ],
 ];
 
@@ -96,10 +92,10 @@ fn each_option_is_remembered_as_recorded() {
 }
 
 fn play(cases: &str) {
-    for [file, annotations, spec] in MANIFESTS {
+    for [file, spec] in MANIFESTS {
         let text = format!(
             "{{apiVersion: byzantine.dev/v1alpha1, kind: ByzantineService, \
-             metadata: {{name: sh, annotations: {{{annotations}}}}}, spec: {{{spec}}}}}"
+             metadata: {{name: sh}}, spec: {{{spec}}}}}"
         );
         fs::write(file, text).unwrap();
     }

@@ -39,7 +39,7 @@ pub(super) fn check_generation(plan: &Plan, current: u64) -> Result<(), CliError
 /// Refuses settings that no switch can give to a version with the `old` ones.
 pub(super) fn check(plan: &Plan, old: &Settings) -> Result<(), CliError> {
     let new = plan.settings();
-    let terms = Terms::between(old, &new, &plan.service.spec, plan.service.additions());
+    let terms = Terms::between(old, &new, &plan.service.spec);
     match terms.allowing_replay().handover() {
         Ok(_) => Ok(()),
         Err(hold) => Err(CliError::Usage {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use byzantine_config::Operation;
 use byzantine_proof::{Configuration, INITIAL_VERSION};
-use byzantine_resource::{Additions, StateType};
+use byzantine_resource::{Application, StateType};
 use byzantine_sidecar::storage::directory_snapshots::Listing;
 use byzantine_switch::Terms;
 
@@ -23,6 +23,7 @@ use crate::host::executable;
 use crate::host::project::{self, Base, Scan, Stage};
 use crate::local::operation::Request;
 use crate::local::reconfiguration::Local;
+use crate::local::stored_fields::StoredFields;
 use crate::local::versions::{Description, discard_next};
 use crate::output::summary;
 use crate::{files, output};
@@ -191,7 +192,7 @@ impl Version {
             self.plan.settings(),
             &self.plan.service,
         );
-        let terms = Terms::between(&old, &new, &service.spec, service.additions());
+        let terms = Terms::between(&old, &new, &service.spec);
         Operation::of_label(&self.label).map_or(terms, |it| terms.for_operation(it, &service.spec))
     }
 
@@ -253,13 +254,15 @@ fn awaits_command(plan: &Plan, scan: &Scan) -> Result<bool, CliError> {
 
 impl Description {
     fn of(plan: &Plan, label: &str) -> Self {
-        let (app, mut directory) = (plan.service.view().app, Additions::default());
-        directory.copy_directory_settings(plan.service.additions());
+        let app = &plan.service.spec.app;
+        let (mut rest, mut directory) = (app.clone(), Application::new(""));
+        StoredFields::take(&mut rest);
+        directory.state.copy_directory_settings(&app.state);
         Self {
             label: label.to_owned(),
             command: plan.command.words().to_vec(),
             program: plan.command.program().display().to_string(),
-            app: plan.service.spec.app.clone(),
+            app: rest,
             overrides: plan.service.spec.overrides.clone(),
             in_copy: plan.project.wants_copy(),
             restart_at_most: app.state.restart_at_most,
@@ -268,7 +271,7 @@ impl Description {
             connections: app.connections,
             upstreams: plan.outbound().upstreams.clone(),
             removed_upstreams: plan.removed_upstreams.clone(),
-            directory,
+            directory: StoredFields::take(&mut directory),
             annotations: BTreeMap::new(),
         }
     }
@@ -294,7 +297,7 @@ impl Description {
         if plan.readers() > 0 || !identity.reader_paths.is_empty() {
             let paths = &mut plan.service.spec.app.read_only_paths;
             paths.clone_from(&identity.reader_paths);
-            plan.service.additions_mut().readers = u32::from(!identity.reader_paths.is_empty());
+            plan.service.spec.app.readers = u32::from(!identity.reader_paths.is_empty());
         }
         let state = &mut plan.service.spec.app.state;
         state.restart_every = identity.restart_every;
@@ -338,20 +341,12 @@ impl Description {
         stage: Option<Stage>,
     ) -> Result<Version, CliError> {
         let mut plan = plan.clone();
-        self.add_to(plan.service.additions_mut());
-        plan.service.additions_mut().outbound.upstreams = self.upstreams;
+        let spec = &mut plan.service.spec;
+        spec.app = self.whole_app(&spec.app);
+        (spec.overrides, spec.outbound.upstreams) = (self.overrides, self.upstreams);
         plan.removed_upstreams = self.removed_upstreams;
-        if self.app.state.kind != plan.service.spec.app.state.kind {
-            let own = self.directory.or_annotations(&self.annotations);
-            plan.service.additions_mut().copy_directory_settings(&own);
-        }
-        if self.readers > 0 {
-            // The version that follows it need not declare that.
-            plan.service.additions_mut().crash_safe = Some(true);
-        }
         let opt_outs = plan.command.opt_outs();
         plan.command = Template::recorded(PathBuf::from(self.program), self.command).with(opt_outs);
-        (plan.service.spec.app, plan.service.spec.overrides) = (self.app, self.overrides);
         let base =
             stage.map(|stage| Base::open(stage, &plan.project, run.path(), plan.command.layout()));
         Ok(Version {

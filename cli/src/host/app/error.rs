@@ -22,10 +22,10 @@ pub(crate) enum AppError {
     )]
     NothingToRun,
     #[error(
-        "{field} ({flag}) is false, but the variable {variable} turns it on\n  next: unset the \
-         variable, which the option replaces"
+        "the option {flag} has replaced the variable {variable}\n  next: unset the variable, and \
+         give {flag} to `byz run`, `byz doctor` and `byz audit`, or set {field} to true"
     )]
-    ContradictingVariable {
+    ReplacedVariable {
         field: &'static str,
         flag: &'static str,
         variable: &'static str,
@@ -66,9 +66,9 @@ pub(crate) enum AppError {
     ReaderView { source: io::Error },
     #[error(
         "the app has stored ~/{} in its private home directory, which it would not get now\n  next: \
-         run it as before: with HOME set, where namespaces are allowed, without --view copy or \
-         BYZANTINE_SHARED_HOME, and with --shared-home=false. If the app needs nothing there, remove `home` and `home.used` from each \
-         replica's directory",
+         run it as before: with HOME set, where namespaces are allowed, without --view copy, and with \
+         --shared-home=false. If the app needs nothing there, remove `home` and `home.used` from \
+         each replica's directory",
         .file.display()
     )]
     HomeUnavailable { file: PathBuf },
@@ -101,7 +101,7 @@ impl AppError {
             Self::File(error) => error.exit_code(),
             Self::Project(error) => error.exit_code(),
             Self::NothingToRun
-            | Self::ContradictingVariable { .. }
+            | Self::ReplacedVariable { .. }
             | Self::NoProgram { .. }
             | Self::ShellSyntax { .. }
             | Self::NotExecutable { .. }

@@ -3,14 +3,14 @@
 
 use std::path::Path;
 
-use byzantine_resource::{Additions, LocalApp};
+use byzantine_resource::LocalApp;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use super::AppError;
 use crate::files::{self, FileError, paths::LAST_RUN_FILE};
 
-/// Each flag, its field, and the variable that stands for it in one command if neither is given.
+/// Each flag, its field, and the variable that they have replaced.
 const NAMES: [[&str; 3]; 3] = [
     [
         "--own-ports",
@@ -49,7 +49,13 @@ pub(crate) struct OptOuts {
 /// The part of a service's recorded options that has these.
 #[derive(Deserialize)]
 struct Recorded {
-    additions: Additions,
+    additions: RecordedFields,
+}
+
+#[derive(Deserialize)]
+struct RecordedFields {
+    #[serde(default, rename = "app.local")]
+    local: LocalApp,
 }
 
 impl OptOuts {
@@ -94,13 +100,12 @@ impl OptOuts {
         all.filter_map(|([_, field, _], value)| value?.then_some(field))
     }
 
-    /// Refuses one that is turned off while its variable turns it on.
-    pub(crate) fn check(self) -> Result<(), AppError> {
-        let mut all = NAMES.into_iter().zip(self.values());
-        let conflict =
-            all.find(|([.., variable], value)| *value == Some(false) && is_set(variable));
-        conflict.map_or(Ok(()), |([flag, field, variable], _)| {
-            Err(AppError::ContradictingVariable {
+    /// Refuses the variables that the options have replaced.
+    pub(crate) fn refuse_variables() -> Result<(), AppError> {
+        let mut all = NAMES.into_iter();
+        let set = all.find(|[.., variable]| std::env::var_os(variable).is_some());
+        set.map_or(Ok(()), |[flag, field, variable]| {
+            Err(AppError::ReplacedVariable {
                 field,
                 flag,
                 variable,
@@ -109,20 +114,15 @@ impl OptOuts {
     }
 
     pub(super) fn has_own_ports(self) -> bool {
-        self.is_on(0)
+        self.own_ports == Some(true)
     }
 
     pub(super) fn has_own_pids(self) -> bool {
-        self.is_on(1)
+        self.own_pids == Some(true)
     }
 
     pub(super) fn shares_home(self) -> bool {
-        self.is_on(2)
-    }
-
-    fn is_on(self, index: usize) -> bool {
-        let [.., variable] = NAMES[index];
-        self.values()[index].unwrap_or_else(|| is_set(variable))
+        self.shared_home == Some(true)
     }
 
     /// In the order of [`NAMES`].
@@ -144,8 +144,4 @@ pub(crate) fn note_recorded(flag: &str) {
     crate::output::note(format_args!(
         "using the service's recorded {flag} ({flag}=false ends that)"
     ));
-}
-
-fn is_set(variable: &str) -> bool {
-    std::env::var_os(variable).is_some()
 }

@@ -15,13 +15,14 @@ use crate::output;
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// Adapts the resource to `namespace`. In a new namespace, the service keeps signing with the name
-/// of the original one.
+/// Adapts a saved resource to this release and to `namespace`. In a new namespace, the service keeps
+/// signing with the name of the original one.
 pub(crate) fn relocated(
     mut resource: Value,
     catalog: &Catalog,
     namespace: &str,
 ) -> Result<Value, CliError> {
+    move_annotations(&mut resource);
     if namespace == catalog.namespace {
         return Ok(resource);
     }
@@ -39,6 +40,22 @@ pub(crate) fn relocated(
         *signed = json!(catalog.namespace);
     }
     Ok(resource)
+}
+
+/// Replaces annotations by their fields. A resource of the wrong shape is left for the API server to
+/// refuse.
+fn move_annotations(resource: &mut Value) {
+    let mut app = resource["spec"]["app"].clone();
+    let is_section = |it: &Value| it.is_object() || it.is_null();
+    if let Ok(mut annotations) = serde_json::from_value(resource["metadata"]["annotations"].clone())
+        && [&app, &app["local"], &app["state"]]
+            .into_iter()
+            .all(is_section)
+        && !byzantine_resource::move_annotations(&mut annotations, &mut app).is_empty()
+    {
+        resource["metadata"]["annotations"] = json!(annotations);
+        resource["spec"]["app"] = app;
+    }
 }
 
 pub(crate) struct Restore<'a> {
@@ -227,5 +244,30 @@ impl<'a> Restore<'a> {
                  -l {SERVICE_LABEL}={name} {STOPPED}-"
             ),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_annotations_of_a_saved_resource_become_fields() {
+        let saved = |app: Value| {
+            let annotations = json!({"byzantine.dev/stop-grace": "1min", "team": "bank"});
+            let mut resource =
+                json!({"metadata": {"annotations": annotations}, "spec": {"app": app}});
+            move_annotations(&mut resource);
+            resource
+        };
+        let moved = json!({
+            "metadata": {"annotations": {"team": "bank"}},
+            "spec": {"app": {"state": {"type": "Directory", "stopGrace": "1m"}}},
+        });
+        assert_eq!(saved(json!({"state": {"type": "Directory"}})), moved);
+        assert_eq!(
+            saved(json!({"state": 7}))["spec"]["app"],
+            json!({"state": 7})
+        );
     }
 }

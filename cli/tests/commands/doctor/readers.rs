@@ -54,7 +54,7 @@ fn exclusions_and_an_open_wal_pass_and_reach_the_recommendation() {
     let flags = "--readers 2 --read-only-path '!/visit' --read-only-path '!/cached'";
     assert!(report["command"].as_str().unwrap().contains(flags));
     let service = byzantine_resource::read(report["manifest"].as_str().unwrap()).unwrap();
-    assert_eq!(service.additions().readers, 2);
+    assert_eq!(service.spec.app.readers, 2);
 }
 
 #[test]

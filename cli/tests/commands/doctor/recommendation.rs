@@ -76,8 +76,8 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     let service = byzantine_resource::read(manifest).unwrap();
     assert_eq!(service.spec.app.state.kind, StateType::Directory);
     assert_eq!(service.spec.app.state.path.as_deref(), Some("/data"));
-    assert_eq!(service.additions().state_logs, ["/a.log"]);
-    assert_eq!(service.additions().local.command, app);
+    assert_eq!(service.spec.app.state.logs, ["/a.log"]);
+    assert_eq!(service.spec.app.local.command, app);
     paste(&project, line.unwrap());
 }
 

@@ -5,27 +5,29 @@
 
 use std::cmp::Reverse;
 
-use crate::application::{Application, Determinism, EnvironmentVariable};
-use crate::problem::{Problem, excerpt};
-use crate::whole_spec::Additions;
+use crate::application::{Application, EnvironmentVariable};
+use crate::problem::Problem;
 
 const NAME: &str = "BYZANTINE_AGREED_TIMING";
 
-impl Additions {
-    /// The variables of an app whose spec lists `given`, with the one that `agreedTiming` stands for.
+impl Application {
+    /// The app's variables, with the one that `agreedTiming` stands for.
     ///
     /// Several lists mean the same. The result is the one for which `uses` is highest, which should
     /// count the replicas that run with it. Among equals, a variable that is needed comes last.
     pub fn environment(
         &self,
-        given: &[EnvironmentVariable],
         mut uses: impl FnMut(&[EnvironmentVariable]) -> usize,
     ) -> Vec<EnvironmentVariable> {
-        let is_listed = given.iter().any(|it| it.name == NAME);
+        let listed = self.env.iter().find(|it| it.name == NAME);
+        if self.agreed_timing.is_none() || self.agreed_timing == listed.and_then(meaning) {
+            return self.env.clone();
+        }
+        let mut given = self.env.clone();
+        given.retain(|it| it.name != NAME);
         let (mut lists, values): (_, &[Option<&str>]) = match self.agreed_timing {
-            Some(true) if !is_listed => (Vec::new(), &[Some("1")]),
-            Some(false) if !is_listed => (vec![given.to_vec()], &[Some("0"), Some(""), None]),
-            _ => return given.to_vec(),
+            Some(true) => (Vec::new(), &[Some("1")]),
+            _ => (vec![given.clone()], &[Some("0"), Some(""), None]),
         };
         for index in (0..=given.len()).rev() {
             for value in values {
@@ -42,30 +44,27 @@ impl Additions {
     }
 }
 
-/// A variable that is invalid, or that contradicts the field.
-pub(crate) fn problem(app: &Application, additions: &Additions) -> Option<Problem> {
+/// The edit that replaces the variable, if the app lists it. It stays in its place until then.
+pub(super) fn variable(app: &Application) -> Option<Problem> {
     let mut variables = app.env.iter().enumerate();
-    let (i, variable) = variables.find(|(_, it)| it.name == NAME)?;
-    let value = variable.value.as_deref().unwrap_or_default();
-    if let Some(field) = additions.agreed_timing {
-        let says = match variable.value_from {
-            Some(_) => Some("takes its value from elsewhere".to_owned()),
-            None => (field != (value == "1")).then(|| format!("says \"{}\"", excerpt(value))),
-        };
-        if let Some(says) = says {
-            let why = format!("{NAME} in spec.app.env[{i}] is the same setting, and {says}");
-            let next = "remove the variable, which the field replaces";
-            return Some(Problem::new("spec.app.agreedTiming", field, why, next));
-        }
-    }
-    let (why, next) = match (value, app.determinism()) {
-        ("" | "0", _) | ("1", Determinism::Provided) => return None,
-        ("1", Determinism::Own) => (
-            "agreed timing needs Provided determinism",
-            "set `determinism: Provided`, or remove the variable",
-        ),
-        _ => ("agreed timing is either on or off", "write \"1\" or \"0\""),
+    let (index, variable) = variables.find(|(_, it)| it.name == NAME)?;
+    let next = if app.agreed_timing.is_some() {
+        "remove the variable, which has no effect while the field is set".to_owned()
+    } else {
+        let value = meaning(variable).map_or("true or false".to_owned(), |it| it.to_string());
+        format!("set spec.app.agreedTiming to {value}, and remove the variable")
     };
-    let path = format!("spec.app.env[{i}].value");
-    Some(Problem::new(path, format!("{value:?}"), why, next))
+    let why = "the field spec.app.agreedTiming has replaced this variable";
+    Some(Problem::new(
+        format!("spec.app.env[{index}].name"),
+        NAME,
+        why,
+        next,
+    ))
+}
+
+/// Whether the variable turns agreed timing on, unless its value comes from elsewhere.
+fn meaning(variable: &EnvironmentVariable) -> Option<bool> {
+    let is_on = variable.value.as_deref() == Some("1");
+    variable.value_from.is_none().then_some(is_on)
 }

@@ -4,18 +4,16 @@ use std::collections::BTreeSet;
 
 use super::{Findings, well_formed};
 use crate::application::{Application, Determinism, EnvironmentVariable, Replay, State, StateType};
-use crate::legacy;
 use crate::outbound::{Outbound, OutboundReplays};
 use crate::service::OWN_PORTS;
 use crate::spec::Spec;
 use crate::state_logs::{self, MAX_PATTERNS};
 use crate::text::DurationText;
-use crate::whole_spec::Additions;
 
 const OWN_DETERMINISM: &str =
     "remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers";
 
-pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions) {
+pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let app = &spec.app;
     source(findings, spec);
     environment(findings, "spec.app.env", &app.env);
@@ -39,10 +37,7 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
         findings.add("spec.app.port", app.port, why, next);
     }
     one_at_a_time(findings, app);
-    findings
-        .problems
-        .extend(legacy::timing::problem(app, additions));
-    if additions.readers == 0 {
+    if spec.app.readers == 0 {
         read_only(findings, spec);
     }
     tentative(findings, app);
@@ -54,8 +49,8 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
 }
 
 /// Only the preloaded library can hide a replica's speed.
-pub(super) fn check_timing(findings: &mut Findings, spec: &Spec, additions: &Additions) {
-    if additions.agreed_timing == Some(true) && spec.app.determinism() == Determinism::Own {
+pub(super) fn check_timing(findings: &mut Findings, spec: &Spec) {
+    if spec.app.agreed_timing == Some(true) && spec.app.determinism() == Determinism::Own {
         let why = "agreed timing needs Provided determinism";
         let next = "set `determinism: Provided`, or remove it";
         findings.add("spec.app.agreedTiming", true, why, next);
@@ -63,13 +58,13 @@ pub(super) fn check_timing(findings: &mut Findings, spec: &Spec, additions: &Add
 }
 
 /// How the app is stopped, and what its snapshots hold.
-pub(super) fn check_snapshots(findings: &mut Findings, state: &State, additions: &Additions) {
-    let logs = well_formed(&additions.state_logs, "pattern", MAX_PATTERNS);
-    let problem = state_logs::problem(&path("logs"), &logs, state.kind);
+pub(super) fn check_snapshots(findings: &mut Findings, state: &State) {
+    let logs = well_formed(&state.logs, "pattern", MAX_PATTERNS);
+    let problem = state_logs::problem(&logs, state.kind);
     findings.problems.extend(problem);
     let is_directory = state.kind == StateType::Directory;
-    let crash_safe = (additions.crash_safe == Some(true)).then_some("true");
-    let [quiet_time, stop_grace] = [&additions.quiet_time, &additions.stop_grace];
+    let crash_safe = (state.crash_safe == Some(true)).then_some("true");
+    let [quiet_time, stop_grace] = [&state.quiet_time, &state.stop_grace];
     for (field, given) in [
         ("crashSafe", crash_safe),
         ("quietTime", quiet_time.as_ref().map(DurationText::as_str)),
@@ -81,7 +76,7 @@ pub(super) fn check_snapshots(findings: &mut Findings, state: &State, additions:
         }
     }
     let due = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
-    if let Some(most) = additions.restart_at_most {
+    if let Some(most) = state.restart_at_most {
         let field = "restartAtMost";
         if !is_directory {
             does_not_apply(findings, state, field, &most.to_string(), "Directory");
@@ -90,7 +85,7 @@ pub(super) fn check_snapshots(findings: &mut Findings, state: &State, additions:
             findings.add(path(field), most, why, format!("choose at least {due}"));
         }
     }
-    if additions.exact_snapshots && state.snapshot_path.is_none() {
+    if state.exact_snapshots && state.snapshot_path.is_none() {
         let why = "it describes the snapshots at app.state.snapshotPath, which is not set";
         let next = "remove it, or set spec.app.state.snapshotPath in a manifest";
         findings.add("spec.app.state.exactSnapshots", true, why, next);

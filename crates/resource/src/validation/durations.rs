@@ -1,11 +1,8 @@
 //! Durations: their range, and spellings that only `byz run` accepts.
 
-use std::sync::LazyLock;
-
-use regex_lite::Regex;
-
 use super::Findings;
 use crate::format::DurationRange;
+use crate::text::DurationText;
 
 pub(super) fn check(findings: &mut Findings, path: &str, range: &DurationRange<'_>, text: &str) {
     let DurationRange { shortest, longest } = range;
@@ -22,22 +19,9 @@ pub(super) fn check(findings: &mut Findings, path: &str, range: &DurationRange<'
         findings.add(path, text, "it is too short", next);
     } else if parse(longest).is_ok_and(|longest| given > longest) {
         findings.add(path, text, format!("it is too long{months}"), next);
-    } else if !is_portable(text) {
+    } else if let Some(respelled) = DurationText::new(text).respelled() {
         let why = format!("Kubernetes accepts only whole numbers of ms, s, m and h{months}");
-        let millis = given.as_millis();
-        let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
-        let unit = units.into_iter().find(|(size, _)| millis % size == 0);
-        let (size, unit) = unit.unwrap_or((1, "ms"));
-        let next = format!(
-            "it is read as {}{unit} here; write that if it is what you mean",
-            millis / size
-        );
+        let next = format!("it is read as {respelled} here; write that if it is what you mean");
         findings.warn(path, text, why, next);
     }
-}
-
-fn is_portable(text: &str) -> bool {
-    static PATTERN: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(DurationRange::PATTERN).expect("it is constant"));
-    PATTERN.is_match(text)
 }

@@ -3,10 +3,9 @@
 use super::Findings;
 use crate::application::StateType;
 use crate::spec::Spec;
-use crate::whole_spec::Additions;
 
-pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions) {
-    let path = match (&additions.exec, &additions.purge) {
+pub(super) fn check(findings: &mut Findings, spec: &Spec) {
+    let path = match (&spec.exec, &spec.purge) {
         (None, None) => return,
         (Some(_), None) => "spec.exec",
         (None, Some(_)) => "spec.purge",
@@ -19,7 +18,7 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
         let why = "only the data of a Directory app can be changed by a command, or purged";
         findings.add(path, "set", why, "remove it");
     }
-    if let Some(Err(error)) = additions.exec.as_ref().map(|it| it.salted(String::new())) {
+    if let Some(Err(error)) = spec.exec.as_ref().map(|it| it.salted(String::new())) {
         findings.add(path, "set", error.to_string(), "correct it, or remove it");
     }
 }

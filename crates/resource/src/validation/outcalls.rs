@@ -93,19 +93,9 @@ pub(super) fn check_values(findings: &mut Findings, outbound: &Outbound) {
     }
 }
 
-/// Only `byz run` has a relay of its own, and always this release's sidecars.
-pub(super) fn check_pods(findings: &mut Findings, spec: &Spec, outbound: &Outbound) {
-    if outbound.upstreams.is_empty() {
-        return;
-    }
-    let known = spec.known_behavior(None);
-    let is_earlier = known.is_some_and(|it| !Feature::Outcalls.is_in(it));
-    if let Some(image) = spec.sidecar.image.as_ref().filter(|_| is_earlier) {
-        let why = "the sidecars of that release cannot make outcalls";
-        let next = "upgrade that image first, or remove outbound.upstreams";
-        findings.add("spec.sidecar.image", image, why, next);
-    }
-    if outbound.relay.is_none() {
+/// Only `byz run` has a relay of its own.
+pub(super) fn check_pods(findings: &mut Findings, outbound: &Outbound) {
+    if !outbound.upstreams.is_empty() && outbound.relay.is_none() {
         let why = "outcalls need a relay, which the operator does not deploy";
         let next = "deploy one as in examples/kubernetes/relay.yaml, and set its address and \
                     publicKey";
@@ -228,15 +218,6 @@ mod tests {
     }
 
     #[test]
-    fn a_sidecar_of_an_earlier_release_is_refused() {
-        let mut service = service("/app/port", json!(8080));
-        service.spec.sidecar.image = Some("registry.example/sidecar:0.3.0".to_owned());
-        assert_eq!(service.pod_problems()[0].path, "spec.sidecar.image");
-        service.spec.sidecar.image = Some("registry.example/sidecar:own".to_owned());
-        assert_eq!(service.pod_problems(), []);
-    }
-
-    #[test]
     fn a_credential_over_plain_http_gets_a_warning_unless_it_stays_on_the_host() {
         for (url, warnings) in [
             ("https://pay.example", 0),
@@ -247,7 +228,7 @@ mod tests {
             ("http://10.0.0.1", 1),
         ] {
             let service = service("/outbound/upstreams/1/url", json!(url));
-            let found = service.additions().outbound.exposed_credentials();
+            let found = service.spec.outbound.exposed_credentials();
             assert_eq!(found.len(), warnings, "{url}");
         }
     }

@@ -6,10 +6,9 @@ use super::{Findings, well_formed};
 use crate::application::{Application, StateType};
 use crate::format::MAX_PATHS;
 use crate::spec::Spec;
-use crate::whole_spec::Additions;
 use crate::writable_paths;
 
-pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions) {
+pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let app = &spec.app;
     if app.uses_launcher() && app.command.is_empty() && !spec.has_pod_template() {
         let why = "the launcher replaces the image's entrypoint and must know what to start";
@@ -29,8 +28,8 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
         let why = format!("the launcher empties {directory} before each start");
         no_files_in(findings, app, directory, &why);
     }
-    let paths = well_formed(&additions.writable_paths, "directory", MAX_PATHS);
-    let problem = writable_paths::problem("spec.app.writablePaths", &paths, app);
+    let paths = well_formed(&spec.app.writable_paths, "directory", MAX_PATHS);
+    let problem = writable_paths::problem(&paths, app);
     findings.problems.extend(problem);
 }
 

@@ -42,7 +42,7 @@ mod tests {
         let mut service = ByzantineService::new("a".to_owned(), Application::new("a"));
         let mut all = ["a", "b"].map(|name| Schedule::new(name, "0 3 * * *", "/jobs/a"));
         edit(&mut all[1]);
-        service.additions_mut().schedules = all.into();
+        service.spec.schedules = all.into();
         service.problems().into_iter().map(|it| it.path).collect()
     }
 

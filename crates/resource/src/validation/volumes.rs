@@ -4,15 +4,14 @@ use super::Findings;
 use crate::spec::Spec;
 use crate::storage::History;
 use crate::text::Quantity;
-use crate::whole_spec::Additions;
 
 /// The smallest volume: a ledger of few requests needs some of this for its own structure.
 const SMALLEST_VOLUME: u64 = 64 << 20;
 
 const UNITS: &str = "k, M, G, T, Ki, Mi, Gi or Ti";
 
-pub(super) fn check_history(findings: &mut Findings, spec: &Spec, additions: &Additions) {
-    match (additions.history, &additions.archive) {
+pub(super) fn check_history(findings: &mut Findings, spec: &Spec) {
+    match (spec.storage.ledger.history, &spec.storage.ledger.archive) {
         (History::Bounded, _) if spec.http.public_ledger => {
             let why = "a public ledger serves every entry from the first";
             let next = "remove it, or create a service without http.publicLedger";

@@ -244,25 +244,6 @@ fn an_edited_manifest_is_valid_only_if_it_is_also_read() {
     assert!(valid > 10, "only {valid} edits were harmless");
 }
 
-/// Adoption: which version an earlier image can run.
-#[test]
-fn a_sidecar_image_of_an_unknown_release_is_a_warning_until_a_version_is_named() {
-    let manifest = |image, http| {
-        with_spec(&format!(
-            "  app: {{image: a}}\n  sidecar: {{image: '{image}'}}\n  http: {{{http}}}"
-        ))
-    };
-    let unknown = manifest("sidecar:latest", "");
-    assert_eq!(found(&unknown), ["6:13 Warning spec.sidecar.image"]);
-    let advice = &check(&unknown).findings[0].next_step;
-    assert!(advice.contains("spec.http.behavior"), "{advice}");
-    assert_eq!(found(&manifest("sidecar:latest", "behavior: 7")), [""; 0]);
-    assert_eq!(found(&manifest("byzantine/sidecar:0.3.0", "")), [""; 0]);
-    assert_eq!(found(&manifest("sidecar:0.2.0", "behavior: 3")), [""; 0]);
-    let too_late = manifest("sidecar:0.2.0", "behavior: 4");
-    assert_eq!(found(&too_late), ["7:10 Warning spec.http.behavior"]);
-}
-
 /// The severity and the path of each finding about a `spec` on one line.
 fn found_in(spec: &str) -> Vec<String> {
     let findings = check(&with_spec(&format!("  {{{spec}}}"))).findings;

@@ -50,7 +50,10 @@ fn all_that_the_page_shows_is_read() {
     let spec = &service.spec;
     assert_eq!((spec.replica_count(), spec.reply_quorum()), (9, 5));
     assert_eq!(spec.proofs.transport, Transport::Link);
-    assert_eq!(service.local_command(), Some("wallet --port {port}"));
+    assert_eq!(
+        service.spec.app.local.command,
+        ["wallet", "--port", "{port}"]
+    );
     assert_eq!(spec.overrides[0].incarnation, 1);
     let written = serde_yaml::to_string(&service).unwrap();
     let again = read(&written).unwrap();

@@ -37,7 +37,7 @@ fn a_flag_and_a_manifest_name_the_mistake() {
         let error = flag(cron).unwrap_err();
         assert!(error.contains(cause), "{error}");
         let mut service = ByzantineService::new("a", Application::new("a"));
-        service.additions_mut().schedules = vec![Schedule::new("job", cron, "/job")];
+        service.spec.schedules = vec![Schedule::new("job", cron, "/job")];
         let problems = service.problems();
         assert!(problems[0].why.contains(cause), "{problems:?}");
     }

@@ -23,7 +23,7 @@ const MAX_SERVICES: usize = 10_000;
 
 /// Listings by namespace and service name.
 #[derive(Default)]
-pub struct Listings(Mutex<Entries>);
+pub(crate) struct Listings(Mutex<Entries>);
 
 #[derive(Default)]
 struct Entries {
@@ -43,14 +43,14 @@ struct Listing {
 
 impl Listings {
     /// Whether the next observation of a service may use a listing.
-    pub fn has(&self, namespace: &str, name: &str) -> bool {
+    pub(crate) fn has(&self, namespace: &str, name: &str) -> bool {
         let entries = lock(&self.0);
         let listing = entries.by_service.get(&key(namespace, name));
         listing.is_some_and(|it| it.objects.is_some())
     }
 
     /// Discards a service's listing, including one whose requests are still running.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         let mut entries = lock(&self.0);
         if let Some(listing) = entries.by_service.remove(&key(namespace, name)) {
             entries.bytes -= listing.bytes();
@@ -58,7 +58,7 @@ impl Listings {
     }
 
     /// Discards all listings.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         *lock(&self.0) = Entries::default();
     }
 

@@ -12,9 +12,6 @@ use crate::observe::observed::{Architectures, Observed};
 use crate::shared::lock::lock;
 use crate::shared::names::ARCHITECTURE_LABEL;
 
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::cluster::nodes";
-
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
 /// The most pods whose nodes are remembered.
@@ -67,7 +64,7 @@ impl Nodes {
                 Err(kube::Error::Api(status)) if status.code == 403 => can_tell = false,
                 // The next reconcile asks again.
                 Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, %error, node, "cannot read a replica's node");
+                    tracing::warn!(%error, node, "cannot read a replica's node");
                 }
             }
         }
@@ -75,7 +72,7 @@ impl Nodes {
             let selector = &observed.service.spec.template.node_selector;
             architectures.commonest = commonest(client, selector).await;
         }
-        observed.set_architectures(can_tell.then_some(&architectures));
+        observed.architectures = can_tell.then_some(architectures);
         let zones: BTreeSet<_> = observed.zones.values().cloned().collect();
         if let (Some(zone), 1) = (zones.first(), zones.len()) {
             let other = self.outside(client, zone, observed.now).await;
@@ -98,7 +95,7 @@ impl Nodes {
                 Some((node.name_any(), zone.clone()))
             }),
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot list the nodes of other zones");
+                tracing::warn!(%error, "cannot list the nodes of other zones");
                 last.and_then(|it| it.found)
             }
         };

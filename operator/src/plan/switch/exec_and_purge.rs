@@ -33,13 +33,7 @@ impl Situation<'_> {
         if let Err(hold) = self.terms(Some(request)).handover() {
             return Some(Obstacle::Terms(hold));
         }
-        if request.operation() == Operation::Purge && self.desired.held_back.app {
-            return Some(Obstacle::Accompanied);
-        }
-        let (observed, members) = (self.observed, ..self.sizes.replicas);
-        let mut reports = observed.reports.range(members);
-        let old =
-            reports.find(|(it, own)| own.enrolment.is_none() && observed.held_data(**it).is_none());
-        old.map(|(ordinal, _)| Obstacle::OldSidecar(*ordinal))
+        let is_accompanied = request.operation() == Operation::Purge && self.desired.held_back.app;
+        is_accompanied.then_some(Obstacle::Accompanied)
     }
 }

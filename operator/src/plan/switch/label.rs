@@ -9,12 +9,9 @@ use byzantine_config::{Operation, Seal, SecretName};
 use byzantine_proof::Configuration;
 
 use crate::observe::pod::PodView;
-use crate::observe::sidecar_status::Report;
 use crate::situation::{Situation, Unsealed};
 
 /// The parts of a sidecar's fingerprint that are used here.
-const SEAL: &str = "seal";
-const READERS: &str = "readers";
 const SECRET: &str = "secret";
 const NEXT_SECRET: &str = "nextSecret";
 
@@ -34,9 +31,6 @@ impl Situation<'_> {
         if let Some(seal) = Seal::of_label(current.app()).filter(|_| is_purge) {
             return Ok(seal.label(name, SecretName::of_label(current.app())));
         }
-        if let Some(ordinal) = self.sidecar_without_seals() {
-            return Err(Unsealed::OldSidecar(ordinal));
-        }
         let (secret, fingerprint) = if change.new.rotates(&change.old) {
             let next = change.next_secret.filter(|_| self.leaving.is_empty());
             let next = next.ok_or(Unsealed::Removal)?;
@@ -53,17 +47,9 @@ impl Situation<'_> {
     pub(crate) fn lacking_secret(&self) -> Option<SecretName> {
         let is_outdated = |(it, pod): (&u32, &PodView)| pod.revision != self.desired.digest(*it);
         let is_there = self.agreed(NEXT_SECRET).is_some() && !self.pods.iter().any(is_outdated);
-        let waits = self.is_changing_versions() || self.sidecar_without_seals().is_some();
+        let waits = self.is_changing_versions();
         let next = self.desired.settings.next_secret;
         next.filter(|_| !is_there && !waits)
-    }
-
-    fn sidecar_without_seals(&self) -> Option<u32> {
-        let has_readers = self.desired.settings.new.reader_paths.is_some();
-        let part = if has_readers { READERS } else { SEAL };
-        let lacks = |it: &Report| !it.fingerprint.contains_key(part);
-        let mut local = self.local();
-        local.find(|it| self.observed.reports.get(it).is_some_and(lacks))
     }
 
     /// A part of the fingerprint that all local replicas report alike.

@@ -145,14 +145,15 @@ fn lacking_entries(situation: &Situation<'_>) -> Vec<u32> {
 /// Secrets, but no sidecar starts without this one.
 fn may_lack_secret(situation: &Situation<'_>) -> bool {
     let is_new = situation.pinned.keys.is_empty() && situation.observed.reports.is_empty();
-    situation.is_remote(0) && is_new
+    situation.copies_secret() && is_new
 }
 
 fn missing_secret(situation: &Situation<'_>) -> Verdict {
     let secret = names::secret(&situation.subject().name());
     let message = format!(
         "no local replica has started. They need the Secret {secret}, which only the operator of \
-         replica 0 creates. Next: copy it into this namespace; if it exists, see status.members"
+         replica 0 creates, and only while spec.members has no fingerprint. Next: copy it into \
+         this namespace; if it exists, see status.members"
     );
     Verdict::no(Reason::WaitingForSecret, message)
 }

@@ -97,6 +97,6 @@ fn unready_replica(inputs: &Inputs<'_>) -> Option<Verdict> {
 }
 
 /// Whether the service is starting normally and has never served.
-pub fn is_first_start(status: &Status) -> bool {
+pub(crate) fn is_first_start(status: &Status) -> bool {
     status.app.revision.is_empty() && status.condition(STALLED).is_none()
 }

@@ -9,9 +9,6 @@ use kube::{Api, Client};
 
 use crate::crd::ByzantineService;
 
-/// The module path of earlier releases, so that log output stays the same.
-const LOG_TARGET: &str = "byzantine_operator::controller::readiness";
-
 /// The interval between checks while the operator is not ready.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -19,7 +16,11 @@ const RETRY: Duration = Duration::from_secs(1);
 const PERIOD: Duration = Duration::from_secs(30);
 
 /// Keeps `ready` up to date, and never returns. `None` stands for all namespaces.
-pub async fn track_readiness(client: &Client, namespaces: &[Option<&str>], ready: &AtomicBool) {
+pub(crate) async fn track_readiness(
+    client: &Client,
+    namespaces: &[Option<&str>],
+    ready: &AtomicBool,
+) {
     let mut logged = None;
     loop {
         match check(client, namespaces).await {
@@ -31,12 +32,12 @@ pub async fn track_readiness(client: &Client, namespaces: &[Option<&str>], ready
                 ready.store(false, Ordering::Release);
                 if logged.replace(status.code) != Some(status.code) {
                     let next = next_step(status.code);
-                    tracing::error!(target: LOG_TARGET, error = %status.message, "cannot list ByzantineServices; {next}");
+                    tracing::error!(error = %status.message, "cannot list ByzantineServices; {next}");
                 }
             }
             // An outage of the API server says nothing about this installation.
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot list ByzantineServices; retrying");
+                tracing::warn!(%error, "cannot list ByzantineServices; retrying");
             }
         }
         let is_ready = ready.load(Ordering::Acquire);

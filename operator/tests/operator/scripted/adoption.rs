@@ -5,11 +5,11 @@ use std::sync::LazyLock;
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::adoption::AdoptionStage as Stage;
-use byzantine_operator::metrics::ServiceFigures;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
+use byzantine_operator::observe::sidecar_status::{Report, VersionPhase, VersionReport};
 use byzantine_operator::plan::plan;
-use byzantine_operator::report::{Report, VersionPhase, VersionReport};
+use byzantine_operator::runtime::metrics::ServiceFigures;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{Configuration, Digest};
 use serde_json::{Value, json};
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::ByzantineService;
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::{Architectures, Observed};
 use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::Spec;
-use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::kubelet::{self, NAME, REPLICAS};
@@ -26,19 +25,16 @@ fn nodes() -> BTreeMap<String, String> {
     of("amd64").chain(of("arm64")).collect()
 }
 
-const KNOWN: &str = "byzantine.dev/architectures";
-
 /// Adds what the operator learns by reading the nodes.
 pub(crate) fn describe_nodes(observed: &mut Observed, commonest: Option<&str>) {
-    let known = json!({"nodes": nodes(), "commonest": commonest}).to_string();
-    observed
-        .service
-        .annotations_mut()
-        .insert(KNOWN.to_owned(), known);
+    observed.architectures = Some(Architectures {
+        nodes: nodes(),
+        commonest: commonest.map(str::to_owned),
+    });
 }
 
 pub(crate) fn has_nodes(observed: &Observed) -> bool {
-    observed.service.annotations().contains_key(KNOWN)
+    observed.architectures.is_some()
 }
 
 /// The architecture in the record of a ledger claim.
@@ -92,9 +88,7 @@ fn select(spec: &mut Spec, architecture: &str) {
 }
 
 fn allow_mixing(service: &mut ByzantineService) {
-    let mut additions = service.additions();
-    additions.mixed_architectures = true;
-    service.set_additions(&additions);
+    service.spec.0.template.mixed_architectures = true;
 }
 
 #[test]
@@ -146,7 +140,7 @@ fn the_others_wait_for_the_first_node_unless_nodes_cannot_be_read() {
     let mut named = observed.clone();
     select(&mut named.service.spec.0, "amd64");
     assert!(sets(&named) >= 3);
-    observed.service.annotations_mut().remove(KNOWN);
+    observed.architectures = None;
     assert_eq!(sets(&observed), 3);
 }
 

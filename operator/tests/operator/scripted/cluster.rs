@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use byzantine_operator::action::Action;
+use byzantine_operator::apply::Target;
 use byzantine_operator::crd::{ByzantineService, Status};
 use byzantine_operator::error::OperatorError;
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind, Object};
-use byzantine_operator::reconcile::Target;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind, Object};
 use serde_json::{Value, json};
 
 /// What a write says that never happened.

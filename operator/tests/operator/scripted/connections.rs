@@ -9,7 +9,7 @@ use super::sealing::{add, as_directory, assert_held, config};
 use super::switch::{switch_to, wallet};
 
 fn set(world: &mut World, connections: Connections) {
-    add(&mut world.observed, |it| it.connections = connections);
+    add(&mut world.observed, |it| it.app.connections = connections);
 }
 
 #[track_caller]

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
-use byzantine_operator::plan::plan;
-use byzantine_operator::report::{
+use byzantine_operator::observe::observed::Observed;
+use byzantine_operator::observe::sidecar_status::{
     ConfigurationReport, EnrolmentReport, PeerReport, Report, VersionPhase, VersionReport,
 };
+use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, ReplicaId, SecretKey,
 };
@@ -332,7 +332,7 @@ impl Site {
         };
         let secret = self.secret.as_deref().unwrap();
         let mut parts = json!({"secret": secret, "start": "7", "state": "a", "http": "b"});
-        let is_rotating = self.observed.service.additions().secret_generation > 0;
+        let is_rotating = self.observed.service.spec.app.secret_generation > 0;
         let version = is_rotating.then(|| self.version(replica, &mut parts));
         let others = linked.iter().filter(|it| **it != replica);
         Report {
@@ -350,6 +350,7 @@ impl Site {
             }),
             fingerprint: serde_json::from_value(parts).unwrap(),
             app_version: version,
+            held_data: Some(byzantine_status::HeldData::default()),
             ..Report::default()
         }
     }

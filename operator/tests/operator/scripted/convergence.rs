@@ -1,12 +1,12 @@
 //! The conditions and Events that deployment tools and people read, from pods' statuses over time.
 
 use byzantine_operator::action::{Action, Note};
-use byzantine_operator::assess::notes;
 use byzantine_operator::crd::Status;
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
+use byzantine_operator::report::notes;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::{AppRollout, Quantity};
 use byzantine_status::Cause;
 use byzantine_test_support::causes::{Sample, Wording, merge, samples};
@@ -262,47 +262,37 @@ fn an_invalid_spec_stalls() {
 }
 
 /// The plan for a scene whose app has become a `Directory` app, as text.
-fn directory_plan(mut observed: Observed, exclude: &str, grace: &str) -> String {
+fn directory_plan(mut observed: Observed, field: &str, value: serde_json::Value) -> String {
     let app = &mut observed.service.spec.0.app;
-    let state = json!({"type": "Directory", "path": "/data", "exclude": [exclude]});
+    let mut state = json!({"type": "Directory", "path": "/data"});
+    state[field] = value;
     app.state = serde_json::from_value(state).unwrap();
     app.command = serde_json::from_value(json!(["/app"])).unwrap();
-    let annotations = observed
-        .service
-        .metadata
-        .annotations
-        .get_or_insert_default();
-    annotations.insert("byzantine.dev/stop-grace".to_owned(), grace.to_owned());
     format!("{:?}", plan(&observed))
 }
 
 #[test]
 fn only_a_new_service_is_refused_for_excluding_a_write_ahead_log() {
-    let new = directory_plan(Story::new(0).observe(false), "*.log", "30s");
+    let new = directory_plan(Story::new(0).observe(false), "exclude", json!(["*.log"]));
     assert!(new.contains("000003.log"), "{new}");
-    let existing = directory_plan(Scene::serving().observed, "*.log", "30s");
+    let existing = directory_plan(Scene::serving().observed, "exclude", json!(["*.log"]));
     assert!(!existing.contains("000003.log"), "{existing}");
 }
 
 #[test]
 fn the_grace_period_is_checked_and_reaches_the_sidecars() {
-    let valid = directory_plan(Story::new(0).observe(false), "*.pid", "30s");
+    let valid = directory_plan(Story::new(0).observe(false), "stopGrace", json!("30s"));
     assert!(valid.contains("stopGrace: 30s"), "{valid}");
-    let invalid = directory_plan(Story::new(0).observe(false), "*.pid", "soon");
+    let invalid = directory_plan(Story::new(0).observe(false), "stopGrace", json!("soon"));
     assert!(invalid.contains("from 100ms to 10m"), "{invalid}");
 }
 
 #[test]
 fn log_files_are_checked_and_reach_the_sidecars() {
-    let plan_with = |patterns: &str| {
-        let mut observed = Story::new(0).observe(false);
-        let logs = ("byzantine.dev/state-logs".to_owned(), patterns.to_owned());
-        observed.service.metadata.annotations = Some([logs].into());
-        directory_plan(observed, "*.pid", "30s")
-    };
-    let valid = plan_with("app.log, logs/");
+    let plan_with = |patterns| directory_plan(Story::new(0).observe(false), "logs", patterns);
+    let valid = plan_with(json!(["app.log", "logs/"]));
     assert!(valid.contains(r"logs:\n  - app.log\n  - logs/"), "{valid}");
-    let invalid = plan_with("../app.log");
+    let invalid = plan_with(json!(["../app.log"]));
     assert!(invalid.contains("inside the state directory"), "{invalid}");
 }
 

@@ -1,9 +1,9 @@
 //! Who is named as convicted, in the status and in Events.
 
-use byzantine_operator::assess::notes;
 use byzantine_operator::crd::status::MemberState;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
+use byzantine_operator::report::notes;
 use byzantine_status::Cause;
 use serde_json::json;
 

@@ -1,17 +1,16 @@
 //! `spec.exec` and `spec.purge`, with an operator that loses most of its writes.
 
 use byzantine_config::Operation;
-use byzantine_operator::assess::notes;
 use byzantine_operator::crd::switch::Stage;
-use byzantine_operator::object::Kind;
+use byzantine_operator::observe::sidecar_status::VersionPhase;
 use byzantine_operator::plan::plan;
-use byzantine_operator::report::VersionPhase;
+use byzantine_operator::report::notes;
+use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{Change, Configuration};
 use byzantine_resource::{AppRollout, Exec, Purge};
-use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
-use super::members::World;
+use super::members::{OLD, World};
 use super::reapply::{condition, delete_and_apply};
 use super::sealing::{add, config};
 use super::switch::{image, switch_to};
@@ -19,20 +18,17 @@ use super::switch::{image, switch_to};
 const COMMAND: &str = "forget alice";
 
 fn directory() -> World {
-    let mut world = World::new(|spec| {
+    World::new(|spec| {
         let state = json!({"type": "Directory", "path": "/data"});
         spec.app.state = serde_json::from_value(state).unwrap();
         spec.app.command = vec!["/app".to_owned()];
-    });
-    report(&mut world, [json!({}), json!({}), json!({}), json!({})]);
-    world
+    })
 }
 
 /// Sets what each sidecar reports as `heldData`.
-fn report(world: &mut World, [a, b, c, d]: [Value; 4]) {
-    let text = json!({"0": a, "1": b, "2": c, "3": d}).to_string();
-    let annotations = world.observed.service.annotations_mut();
-    annotations.insert("byzantine.dev/held-data".to_owned(), text);
+fn report(world: &mut World, all: [Value; 4]) {
+    let all = all.map(|it| serde_json::from_value(it).unwrap());
+    world.held_data = (0..).zip(all).collect();
 }
 
 fn exec(world: &World) -> Exec {
@@ -218,10 +214,9 @@ fn an_operation_says_what_holds_it_back() {
     switch_to(&mut world, "v:1");
     assert_held(&world, "replica 1 cannot be purged now: it is muted");
 
-    let annotations = world.observed.service.annotations_mut();
-    annotations.remove("byzantine.dev/held-data");
+    world.spec().sidecar.image = Some(OLD.to_owned());
     world.settle();
-    assert_held(&world, "the sidecar of replica 0 is too old");
+    assert_held(&world, "older than 0.4.0");
     assert_eq!(world.status().app.switch, None);
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_operator::action::Action;
-use byzantine_operator::object::Kind;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
-use byzantine_resource::{Additions, DurationText, EnvironmentVariable, State};
+use byzantine_operator::shared::object::Kind;
+use byzantine_resource::{AppRollout, DurationText, EnvironmentVariable, Spec, State};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
@@ -35,14 +35,14 @@ fn annotations() -> BTreeMap<String, String> {
         .into()
 }
 
-fn set_fields(additions: &mut Additions) {
-    additions.agreed_timing = Some(true);
-    additions.crash_safe = Some(true);
-    additions.local.command = strings(&["node", "an app.js"]);
-    additions.quiet_time = Some(DurationText::new("100ms"));
-    additions.state_logs = strings(&["*.log", "logs/"]);
-    additions.stop_grace = Some(DurationText::new("90s"));
-    additions.writable_paths = strings(&["/run", "/var/log"]);
+fn set_fields(spec: &mut Spec) {
+    spec.app.agreed_timing = Some(true);
+    spec.app.state.crash_safe = Some(true);
+    spec.app.local.command = strings(&["node", "an app.js"]);
+    spec.app.state.quiet_time = Some(DurationText::new("100ms"));
+    spec.app.state.logs = strings(&["*.log", "logs/"]);
+    spec.app.state.stop_grace = Some(DurationText::new("90s"));
+    spec.app.writable_paths = strings(&["/run", "/var/log"]);
 }
 
 /// Two other variables, and that of agreed timing at an index.
@@ -56,18 +56,16 @@ fn variables(timing: Option<(usize, Option<&str>)>) -> Vec<EnvironmentVariable> 
 
 /// A service that serves with the annotations, and with the variable first.
 fn annotated() -> World {
-    let mut world = World::new(|spec| {
-        as_directory(spec);
-        spec.app.env = variables(Some((0, Some("1"))));
-    });
-    world
-        .observed
-        .service
-        .annotations_mut()
-        .extend(annotations());
+    let mut world = World::new(as_directory);
+    add_earlier_forms(&mut world.observed);
     world.settle();
     world.deleted_pods.clear();
     world
+}
+
+fn add_earlier_forms(observed: &mut Observed) {
+    add(observed, |it| it.app.env = variables(Some((0, Some("1")))));
+    observed.service.annotations_mut().extend(annotations());
 }
 
 fn remove_earlier_forms(world: &mut World) {
@@ -93,62 +91,78 @@ fn assert_unchanged(world: &mut World, before: &Value) {
 }
 
 #[test]
-fn a_new_service_gets_the_same_objects_in_both_forms() {
-    let objects = |has_fields: bool| {
-        let mut observed = Story::new(1).observe(false);
-        as_directory(&mut observed.service.spec.0);
-        if has_fields {
-            observed.service.spec.0.app.env = variables(None);
-            add(&mut observed, set_fields);
-        } else {
-            observed.service.spec.0.app.env = variables(Some((2, Some("1"))));
-            observed.service.annotations_mut().extend(annotations());
-        }
-        let applied = plan(&observed)
-            .actions
-            .into_iter()
-            .filter_map(|it| match it {
-                Action::Apply { object, .. } if object.kind != Kind::Secret => Some(object.body),
-                _ => None,
-            });
-        applied.collect::<Value>()
-    };
-    let text = objects(true).to_string();
-    for part in [
-        TIMING,
-        "stopGrace: 90s",
-        "quietTime",
-        "crashSafe",
-        "logs/",
-        "/var/log",
+fn a_new_service_with_an_earlier_form_is_refused() {
+    let mut observed = Story::new(1).observe(false);
+    as_directory(&mut observed.service.spec.0);
+    add_earlier_forms(&mut observed);
+    let plan = plan(&observed);
+    assert_eq!(plan.actions, []);
+    let status = plan.statement.unwrap().status;
+    let stalled = status.condition("Stalled").unwrap();
+    assert_eq!(stalled.reason, "InvalidSpec");
+    let advice = "set spec.app.state.crashSafe to true";
+    assert!(stalled.message.contains(advice), "{}", stalled.message);
+    assert_eq!(status.condition("FieldsCurrent"), None);
+}
+
+#[test]
+fn a_running_service_keeps_its_earlier_forms_and_is_told_the_fields() {
+    let mut world = annotated();
+    let directory = config(&world.observed, 0)["directory"].take();
+    let rules = ["crashSafe", "logs", "quietTime", "stopGrace"].map(|it| &directory[it]);
+    assert_eq!(
+        json!(rules),
+        json!([true, ["*.log", "logs/"], "100ms", "90s"])
+    );
+    let pod = world.pod(0).to_string();
+    assert!(pod.contains(TIMING) && pod.contains("/var/log"), "{pod}");
+
+    let (reason, message) = condition(&world, "FieldsCurrent");
+    assert_eq!(reason, "EarlierForm");
+    for advice in [
+        "spec.app.agreedTiming to true",
+        r#"spec.app.local.command to ["node","an app.js"]"#,
+        r#"spec.app.state.stopGrace to "90s""#,
+        r#"spec.app.writablePaths to ["/run","/var/log"]"#,
     ] {
-        assert!(text.contains(part), "{part}");
+        assert!(message.contains(advice), "{message}");
     }
-    assert_eq!(objects(true), objects(false));
+
+    let before = rendered(&world);
+    world.remove(Kind::StatefulSet, "wallet-2");
+    world.remove(Kind::Pod, "wallet-2-0");
+    assert_unchanged(&mut world, &before);
+    assert_eq!(world.status().ready_replicas, 4);
+    assert_eq!(world.status().condition("Stalled"), None);
 }
 
 #[test]
 fn moving_to_the_fields_replaces_no_pod() {
     let mut world = annotated();
-    let name = "byzantine.dev/stop-grace".to_owned();
-    world
-        .observed
-        .service
-        .annotations_mut()
-        .insert(name, "1.5min".to_owned());
+    // Revisions of earlier releases have the spelling of the annotation.
+    world.spec().app.state.stop_grace = Some(DurationText::new("1s"));
+    world.settle();
+    world.spec().app.state.stop_grace = Some(DurationText::new("1.5min"));
     world.settle();
     world.deleted_pods.clear();
     let before = rendered(&world);
+    assert!(before.to_string().contains("stopGrace: 1.5min"));
+    world.spec().app.state.stop_grace = None;
+    let name = "byzantine.dev/stop-grace".to_owned();
+    let annotations = world.observed.service.annotations_mut();
+    annotations.insert(name, "1.5min".to_owned());
+    assert_unchanged(&mut world, &before);
 
     add(&mut world.observed, set_fields);
-    add(&mut world.observed, |it| it.writable_paths.reverse());
+    add(&mut world.observed, |it| it.app.writable_paths.reverse());
     assert_unchanged(&mut world, &before);
     remove_earlier_forms(&mut world);
     assert_unchanged(&mut world, &before);
+    assert_eq!(world.status().condition("FieldsCurrent"), None);
 
     // A change is still rolled out, under the same label.
     add(&mut world.observed, |it| {
-        it.stop_grace = Some(DurationText::new("2m"));
+        it.app.state.stop_grace = Some(DurationText::new("2m"));
     });
     world.settle();
     assert_eq!(config(&world.observed, 0)["directory"]["stopGrace"], "2m");
@@ -169,13 +183,16 @@ fn the_variable_moves_from_any_place_and_spelling_also_on_retained_volumes() {
         (Some((2, None)), false),
         (None, false),
     ] {
-        let mut world = World::new(|spec| spec.app.env = variables(timing));
+        let mut world = World::new(|spec| spec.rollout.app = AppRollout::Rolling);
         world.pin_genesis();
+        world.spec().app.env = variables(timing);
+        world.settle();
+        world.spec().rollout.app = AppRollout::Switch;
         world.settle();
         world.deleted_pods.clear();
         let (before, pod) = (rendered(&world), world.pod(0).clone());
         world.spec().app.env = variables(None);
-        add(&mut world.observed, |it| it.agreed_timing = Some(field));
+        add(&mut world.observed, |it| it.app.agreed_timing = Some(field));
         assert_unchanged(&mut world, &before);
 
         delete_and_apply(&mut world);
@@ -189,7 +206,7 @@ fn agreed_timing_changes_by_a_switch() {
     let mut world = World::new(as_directory);
     for is_on in [true, false] {
         let label = world.label(0);
-        add(&mut world.observed, |it| it.agreed_timing = Some(is_on));
+        add(&mut world.observed, |it| it.app.agreed_timing = Some(is_on));
         world.settle();
         assert_ne!(world.label(0), label);
         assert_eq!(world.pod(0).to_string().contains(TIMING), is_on);
@@ -197,44 +214,16 @@ fn agreed_timing_changes_by_a_switch() {
 }
 
 #[test]
-fn a_conflict_names_both_places_and_touches_no_pod() {
-    let mut world = annotated();
-    let before = rendered(&world);
-    add(&mut world.observed, |it| {
-        it.agreed_timing = Some(false);
-        it.crash_safe = Some(false);
-    });
-    world.settle();
-    let (reason, message) = condition(&world, "Stalled");
-    assert_eq!(reason, "InvalidSpec");
-    for place in [
-        "spec.app.agreedTiming",
-        TIMING,
-        "state.crashSafe",
-        "byzantine.dev/crash-safe",
-    ] {
-        assert!(message.contains(place), "{message}");
-    }
-
-    // The operator ignores `local`, and so its conflicts.
-    add(&mut world.observed, set_fields);
-    add(&mut world.observed, |it| {
-        it.local.command = strings(&["other"]);
-    });
-    assert_unchanged(&mut world, &before);
-}
-
-#[test]
 fn a_directory_version_keeps_its_fields_while_memory_is_asked_for() {
     let mut world = World::new(as_directory);
     add(&mut world.observed, |it| {
         set_fields(it);
-        it.state_logs = strings(&["a,b.log"]);
+        it.app.state.logs = strings(&["a,b.log"]);
     });
     world.settle();
     let before = config(&world.observed, 0);
     add(&mut world.observed, |it| {
-        it.copy_directory_settings(&Additions::default());
+        it.app.state.copy_directory_settings(&State::default());
     });
     world.spec().app.state = State::default();
     world.settle();

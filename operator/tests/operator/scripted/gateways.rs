@@ -1,6 +1,6 @@
 //! `spec.service.gateways`: a Service for each gateway, and the list that pages read.
 
-use byzantine_operator::object::{Existing, Kind};
+use byzantine_operator::shared::object::{Existing, Kind};
 use serde_json::{Value, json};
 
 use super::kubelet::NAME;

@@ -1,12 +1,12 @@
 //! Replicas that are replaced with new volumes, nodes that die, and quorums that are lost.
 
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use serde_json::{Value, json};
 
 use super::kubelet::NAME;
-use super::members::{RELEASED, World};
+use super::members::World;
 use super::reapply::{condition, delete_and_apply};
 use super::switch::{switch_to, wallet};
 
@@ -295,16 +295,6 @@ fn a_resource_that_is_applied_again_without_its_override_ends_the_replacement() 
     delete_and_apply(&mut world);
     world.settle();
     assert_full_strength(&world, 0);
-}
-
-#[test]
-fn no_working_volume_is_given_up_if_the_sidecars_cannot_admit_another() {
-    let mut world = World::new(|spec| spec.sidecar.image = Some(RELEASED.to_owned()));
-    world.pin_genesis();
-    raise(&mut world, 1);
-    world.settle();
-    assert_eq!(claims(&world, 1), ["ledger"]);
-    assert_eq!(world.status().ready_replicas, 4);
 }
 
 #[test]

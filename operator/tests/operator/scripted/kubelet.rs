@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_operator::facts::Facts;
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::report::{PeerReport, Report};
+use byzantine_operator::observe::facts::Facts;
+use byzantine_operator::observe::sidecar_status::{PeerReport, Report};
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, SecretKey, ServiceName};
 use serde_json::{Value, json};
 
@@ -195,6 +195,7 @@ pub(crate) fn reports(inner: &Inner) -> BTreeMap<u32, Report> {
                 executed_sequence: executed(peer),
             })
             .collect(),
+        held_data: Some(byzantine_status::HeldData::default()),
         ..Report::default()
     };
     running.map(|replica| (replica, report(replica))).collect()

@@ -2,10 +2,10 @@
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::StateType;
 use serde_json::json;
 

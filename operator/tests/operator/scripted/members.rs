@@ -1,31 +1,35 @@
 //! A cluster whose sidecars reconfigure: pods start at once, enrol the keys that are awaited, and
 //! order the approved successor. The operator is killed after a few writes in most reconciles.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
-use byzantine_operator::plan::plan;
-use byzantine_operator::report::{
+use byzantine_operator::observe::observed::Observed;
+use byzantine_operator::observe::sidecar_status::{
     ConfigurationReport, DirectoryReport, Divergence, Observation, PeerReport, Report,
     SuccessorReport,
 };
+use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
     ServiceName,
 };
 use byzantine_resource::{Http, Spec};
+use byzantine_status::HeldData;
 use serde_json::{Value, json};
 
 use super::kubelet::{self, NAME, REPLICAS};
 use super::random::Random;
 use super::story::Story;
 
-/// The sidecar image that cannot reconfigure.
-pub(crate) const RELEASED: &str = "sidecar:released";
+/// The sidecar image that cannot link with those of this release.
+pub(crate) const OLD: &str = "sidecar:0.3.0";
+
+/// A sidecar image that can link with both.
+pub(crate) const CURRENT: &str = "sidecar:0.4.0";
 
 /// An image of the app that responds differently from all others.
 pub(crate) const OUTVOTED: &str = "v:outvoted";
@@ -45,6 +49,8 @@ pub(crate) struct World {
     stranded: BTreeSet<String>,
     /// Whether the members admit a replica that has enrolled.
     pub(crate) admits: bool,
+    /// What the sidecars say about purges, unless it is nothing.
+    pub(crate) held_data: BTreeMap<u32, HeldData>,
     random: Random,
     made: u64,
 }
@@ -120,6 +126,7 @@ impl World {
             deleted_pods: Vec::new(),
             stranded: BTreeSet::new(),
             admits: true,
+            held_data: BTreeMap::new(),
             random: Random::new(7),
             made: 0,
         }
@@ -394,7 +401,7 @@ impl World {
 
     /// What a sidecar says about a conversion, which only a replica with paths to compare can be.
     fn conversion(&self, replica: u32) -> Option<DirectoryReport> {
-        if self.observed.service.additions().compare_paths.is_empty() {
+        if self.observed.service.spec.rollout.compare_paths.is_empty() {
             return None;
         }
         let file = super::sealing::config(&self.observed, replica);
@@ -404,7 +411,7 @@ impl World {
     }
 
     fn report(&self, replica: u32, running: &BTreeSet<u32>) -> Report {
-        let is_old = self.pod(replica)["initContainers"][0]["image"] == RELEASED;
+        let is_old = self.pod(replica)["initContainers"][0]["image"] == OLD;
         let peers = running.iter().filter(|it| self.votes(**it));
         let peer = |replica: &u32| PeerReport {
             replica: *replica,
@@ -435,7 +442,7 @@ impl World {
                 .map(divergence)
                 .collect(),
             observations: runs(OUTVOTED).map(charge).collect(),
-            configuration: (!is_old).then(|| ConfigurationReport {
+            configuration: Some(ConfigurationReport {
                 number: self.current().number(),
                 start: 90,
                 member: self.votes(replica),
@@ -445,7 +452,8 @@ impl World {
                 }),
                 text: self.current().to_text(),
             }),
-            app_version: (!is_old).then(|| super::switch::report(self, replica)),
+            app_version: Some(super::switch::report(self, replica)),
+            held_data: (!is_old).then(|| self.held_data.get(&replica).cloned().unwrap_or_default()),
             fingerprint: super::sealing::fingerprint(&self.observed, replica),
             directory: self.conversion(replica),
             ..Report::default()

@@ -1,9 +1,9 @@
 //! Restarts, upgrades to a new operator release, and the migration of headless Services.
 
 use byzantine_operator::crd::upgrade::{UpgradeStage, UpgradeStatus};
-use byzantine_operator::fleet::{UpgradePolicy, turns};
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
+use byzantine_operator::runtime::upgrade_queue::{UpgradePolicy, turns};
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use serde_json::{Value, json};
 
 use super::cluster::Inner;

@@ -1,6 +1,6 @@
 //! The pods of images that expect to be root or to write files, and where pods are placed.
 
-use byzantine_operator::object::Kind;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::{Quantity, Spec, StateType};
 use serde_json::{Value, json};
 
@@ -9,8 +9,7 @@ use super::reapply::condition;
 
 fn with_paths(paths: &str, edit: impl FnOnce(&mut Spec)) -> World {
     let mut world = World::new(edit);
-    let annotation = [("byzantine.dev/writable-paths".to_owned(), paths.to_owned())];
-    world.observed.service.metadata.annotations = Some(annotation.into());
+    world.spec().app.writable_paths = paths.split(", ").map(str::to_owned).collect();
     world.settle();
     world
 }
@@ -83,7 +82,7 @@ fn a_writable_path_that_would_hide_or_empty_the_state_is_refused() {
         let world = with_paths(path, directory);
         let (reason, message) = condition(&world, "Stalled");
         assert_eq!(reason, "InvalidSpec", "{path}");
-        assert!(message.contains("writable-paths"), "{message}");
+        assert!(message.contains("spec.app.writablePaths"), "{message}");
     }
 }
 

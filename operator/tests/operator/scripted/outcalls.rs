@@ -148,7 +148,7 @@ fn only_a_new_service_is_not_ready_before_it_can_make_outcalls() {
 fn readers_get_the_variables_and_leave_the_ports_of_upstreams_free() {
     let mut world = World::new(as_directory);
     add(&mut world.observed, |it| {
-        (it.readers, it.crash_safe) = (1, Some(true));
+        (it.app.readers, it.app.state.crash_safe) = (1, Some(true));
     });
     set(&mut world, &["pay"]);
     world.settle();

@@ -1,12 +1,11 @@
 //! Readers: their containers, and the switches that turn them on and off.
 
-use byzantine_resource::{CRASH_SAFE_ANNOTATION, Determinism, Spec};
-use kube::ResourceExt as _;
+use byzantine_resource::{Determinism, Spec};
 use serde_json::{Value, json};
 
-use super::members::World;
+use super::members::{CURRENT, OLD, World};
 use super::reapply::{condition, delete_and_apply};
-use super::sealing::{WITHOUT_READERS, add, as_directory, assert_held, config};
+use super::sealing::{add, as_directory, assert_held, config};
 use super::switch::switch_to;
 
 fn crash_safe(edit: impl FnOnce(&mut Spec)) -> World {
@@ -14,15 +13,14 @@ fn crash_safe(edit: impl FnOnce(&mut Spec)) -> World {
         as_directory(spec);
         edit(spec);
     });
-    let annotations = world.observed.service.annotations_mut();
-    annotations.insert(CRASH_SAFE_ANNOTATION.to_owned(), "true".to_owned());
+    world.spec().app.state.crash_safe = Some(true);
     world.settle();
     world
 }
 
 fn ask(world: &mut World, readers: u32, paths: &[&str], image: &str) {
     world.spec().app.read_only_paths = paths.iter().map(ToString::to_string).collect();
-    add(&mut world.observed, |it| it.readers = readers);
+    add(&mut world.observed, |it| it.app.readers = readers);
     switch_to(world, image);
 }
 
@@ -59,8 +57,7 @@ fn readers_and_their_paths_change_only_with_the_label() {
     let names = json!(["app", "reader-0", "reader-1", "reader-2"]);
     assert_eq!(all(&world.pod(0)["containers"], "name"), names);
 
-    let annotations = world.observed.service.annotations_mut();
-    annotations.remove(CRASH_SAFE_ANNOTATION);
+    world.spec().app.state.crash_safe = None;
     ask(&mut world, 0, &[], "ruin");
     assert_eq!(world.deleted_pods, ["wallet-3-0"; 2]);
     switch_to(&mut world, "v:1");
@@ -70,11 +67,11 @@ fn readers_and_their_paths_change_only_with_the_label() {
 
 #[test]
 fn readers_wait_for_newer_sidecars_and_bind_the_retained_volumes() {
-    let mut world = crash_safe(|spec| spec.sidecar.image = Some(WITHOUT_READERS.to_owned()));
+    let mut world = crash_safe(|spec| spec.sidecar.image = Some(OLD.to_owned()));
     let image = world.spec().app.image.clone();
     ask(&mut world, 1, &[], &image);
-    assert_held(&world, "sidecar of replica 0 is too old");
-    world.spec().sidecar.image = None;
+    assert_held(&world, "older than 0.4.0");
+    world.spec().sidecar.image = Some(CURRENT.to_owned());
     world.settle();
     assert_eq!(world.status().change, "Switched");
 

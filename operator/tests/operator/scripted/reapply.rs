@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use byzantine_operator::action::Action;
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
+use byzantine_operator::observe::record::RECORD_ANNOTATION;
 use byzantine_operator::plan::plan;
-use byzantine_operator::record::RECORD_ANNOTATION;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::{AppRollout, Determinism, Spec};
 use serde_json::{Value, json};
 

@@ -1,13 +1,13 @@
 //! Edits of the spec that the members have to order.
 
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
 use byzantine_operator::plan::plan;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{Change, Configuration, HttpSettings, Policy};
 use serde_json::json;
 
 use super::kubelet::NAME;
-use super::members::{RELEASED, World};
+use super::members::World;
 
 fn world() -> World {
     let mut world = World::new(|_| {});
@@ -104,34 +104,7 @@ fn several_edits_at_once_become_one_configuration_each() {
 }
 
 #[test]
-fn a_released_service_that_has_lost_a_replica_upgrades_and_then_replaces_it() {
-    let mut world = World::new(|spec| spec.sidecar.image = Some(RELEASED.to_owned()));
-    world.pin_genesis();
-    world.lose_volume(3);
-    world.spec().fault_tolerance = 2;
-    world.settle();
-    let (reason, message) = world.progress();
-    assert_eq!(reason, "Stalled");
-    assert!(message.contains("upgrade the sidecar"), "{message}");
-    assert!(!world.has(Kind::StatefulSet, &names::replica(NAME, 4)));
-
-    // Only the upgrade is worth a stop.
-    world.spec().fault_tolerance = 1;
-    world.spec().sidecar.log_level = "debug".to_owned();
-    world.settle();
-    assert_eq!(world.deleted_pods, ["wallet-3-0"]);
-
-    world.spec().sidecar.image = None;
-    world.settle();
-    assert_eq!(world.deleted_pods.len(), 5);
-    abandon(&mut world, 3);
-    world.settle();
-    assert_eq!(world.status().change, "Epoch 1");
-    assert_eq!(world.status().ready_replicas, 4);
-}
-
-#[test]
-fn one_old_sidecar_or_a_pause_holds_a_change_back() {
+fn a_pause_holds_a_change_back() {
     let mut world = world();
     world.spec().http.max_body_bytes = 4096;
     let successor = |world: &World| {
@@ -141,9 +114,6 @@ fn one_old_sidecar_or_a_pause_holds_a_change_back() {
     assert!(successor(&world).is_some());
     world.spec().paused = true;
     assert_eq!(successor(&world), None);
-    world.spec().paused = false;
-    super::safekeeping::make_old(&mut world, 2);
-    assert_eq!(successor(&world), None);
 }
 
 #[test]
@@ -151,9 +121,7 @@ fn schedules_are_added_and_removed_without_replacing_a_pod() {
     let mut world = world();
     let job = byzantine_resource::Schedule::new("job", "0 3 * * *", "/job");
     for (number, schedules) in [(1, vec![job]), (2, Vec::new())] {
-        let mut additions = world.observed.service.additions();
-        additions.schedules.clone_from(&schedules);
-        world.observed.service.set_additions(&additions);
+        world.spec().schedules.clone_from(&schedules);
         world.settle();
         assert_eq!(world.current().number(), number);
         assert_eq!(world.current().schedules().iter().count(), schedules.len());
@@ -164,12 +132,10 @@ fn schedules_are_added_and_removed_without_replacing_a_pod() {
 #[test]
 fn the_change_to_a_surprising_schedule_carries_a_warning() {
     let mut world = world();
-    let mut additions = world.observed.service.additions();
     let job = byzantine_resource::Schedule::new("job", "*/90 * * * *", "/job");
-    additions.schedules.push(job);
-    world.observed.service.set_additions(&additions);
+    world.spec().schedules.push(job);
     let status = plan(&world.observed).statement.unwrap().status;
-    let notes = byzantine_operator::assess::notes(&world.observed.status(), &status);
+    let notes = byzantine_operator::report::notes(&world.observed.status(), &status);
     let warning = "Warning: schedule job is */90 * * * *: in the minute";
     let is_told = notes.iter().any(|it| it.message.contains(warning));
     assert!(is_told, "{notes:?}");

@@ -1,7 +1,7 @@
 //! A user wants larger volumes, and the storage class cannot grow them.
 
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::json;

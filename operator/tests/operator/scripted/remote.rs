@@ -1,7 +1,7 @@
 //! Services with `spec.members`.
 
 use byzantine_operator::crd::status::MemberState;
-use byzantine_operator::object::Kind;
+use byzantine_operator::shared::object::Kind;
 use byzantine_resource::Spec;
 use serde_json::json;
 

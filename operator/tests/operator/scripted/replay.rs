@@ -3,11 +3,11 @@
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
 use byzantine_operator::crd::status::{MemberState, Phase};
-use byzantine_operator::names;
-use byzantine_operator::object::Kind;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_operator::render::{Subject, secret};
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::Kind;
 use byzantine_proof::HttpSettings;
 use byzantine_status::{Cause, RequestPosition};
 use serde_json::{Value, json};
@@ -373,26 +373,18 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
 }
 
 #[test]
-fn only_a_new_service_of_current_sidecars_gets_idle_restart_points_by_default() {
+fn only_a_new_service_gets_idle_restart_points_by_default() {
     use byzantine_resource::StateType::{Directory, Memory};
-    for (kind, every, image, behavior, recorded) in [
-        (Directory, None, None, None, Some("50000\n")),
-        (Memory, None, None, None, None),
-        (Directory, Some(5000), None, None, None),
-        (Directory, None, Some("sidecar:earlier"), Some(3), None),
-        (
-            Directory,
-            None,
-            Some("sidecar:0.3.0"),
-            None,
-            Some("50000\n"),
-        ),
-        (Directory, None, None, Some(2), None),
+    for (kind, every, behavior, recorded) in [
+        (Directory, None, None, Some("50000\n")),
+        (Memory, None, None, None),
+        (Directory, Some(5000), None, None),
+        (Directory, None, Some(2), None),
     ] {
         let mut observed = Story::new(1).observe(false);
         let spec = &mut observed.service.spec.0;
         (spec.app.state.kind, spec.app.state.restart_every) = (kind, every);
-        (spec.sidecar.image, spec.http.behavior) = (image.map(str::to_owned), behavior);
+        spec.http.behavior = behavior;
         let subject = Subject {
             service: &observed.service,
             settings: &observed.settings,

@@ -1,6 +1,6 @@
 //! When the replacement of a pod ends, if too few replicas run to confirm that it has caught up.
 
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
 use serde_json::json;
 

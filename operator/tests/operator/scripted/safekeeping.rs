@@ -1,15 +1,15 @@
 //! What the operator must not delete or overwrite when owners, records or reports mislead it.
 
 use byzantine_operator::action::Action;
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
+use byzantine_operator::observe::record::RECORD_ANNOTATION;
 use byzantine_operator::plan::plan;
-use byzantine_operator::record::RECORD_ANNOTATION;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_resource::{AppRollout, Retention};
 use serde_json::{Value, json};
 
 use super::kubelet::NAME;
-use super::members::{RELEASED, World};
+use super::members::World;
 use super::reapply::{condition, delete_and_apply, ledger_annotations};
 use super::switch::{image, switch_to, wallet};
 
@@ -220,38 +220,11 @@ fn lost_revisions_do_not_let_a_new_image_skip_its_switch() {
     assert_eq!(kinds, [Kind::ControllerRevision; 4]);
 }
 
-/// Makes a replica's sidecar report what one of an old release does.
-fn report_as_old(world: &mut World, ordinal: u32) {
-    let report = world.observed.reports.get_mut(&ordinal).unwrap();
-    report.configuration = None;
-}
-
-/// Gives a replica's pod the sidecar of an old release.
-pub(crate) fn make_old(world: &mut World, ordinal: u32) {
-    report_as_old(world, ordinal);
-    let pod = (Kind::Pod, names::pod(NAME, ordinal));
-    let pod = world.observed.objects.get_mut(&pod).unwrap();
-    pod.body["spec"]["initContainers"][0]["image"] = json!(RELEASED);
-}
-
-#[test]
-fn an_old_sidecar_deletes_no_joining_replica() {
-    let mut world = wallet();
-    world.spec().fault_tolerance = 2;
-    while !world.has(Kind::StatefulSet, &names::replica(NAME, 6)) {
-        world.step();
-    }
-    make_old(&mut world, 2);
-    let mut actions = plan(&world.observed).actions;
-    actions.retain(|it| matches!(it, Action::Delete { .. }));
-    assert_eq!(actions, []);
-}
-
 #[test]
 fn one_report_without_a_configuration_ends_no_switch() {
     let mut world = wallet();
     switch_to(&mut world, "silent");
-    report_as_old(&mut world, 1);
+    world.observed.reports.get_mut(&1).unwrap().configuration = None;
     let status = plan(&world.observed).statement.unwrap().status;
     assert_eq!(status.change, "Testing on r3");
 }

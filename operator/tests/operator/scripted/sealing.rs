@@ -2,25 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::Digest;
-use byzantine_resource::{Additions, AppRollout, CONFIRM_CONVERSION_ANNOTATION, Spec, State};
+use byzantine_resource::{AppRollout, CONFIRM_CONVERSION_ANNOTATION, Spec, State};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::consortium::Consortium;
 use super::kubelet::NAME;
-use super::members::World;
+use super::members::{CURRENT, OLD, World};
 use super::reapply::{condition, delete_and_apply};
 use super::switch::{switch_to, wallet};
-
-/// The sidecar image that can switch, but knows no seals.
-const UNSEALED: &str = "sidecar:unsealed";
-
-/// The sidecar image that knows seals, but no readers.
-pub(super) const WITHOUT_READERS: &str = "sidecar:0.2.0";
 
 const FIRST: &str = "wallet-randomness";
 
@@ -38,16 +32,9 @@ pub(crate) fn fingerprint(observed: &Observed, ordinal: u32) -> BTreeMap<String,
     let secrets = secrets(observed, ordinal);
     let own = secrets.iter().find(|(file, _)| file.starts_with("secret-"));
     let mut parts = BTreeMap::from([("secret".to_owned(), digest(own.map_or(FIRST, |it| it.1)))]);
-    let image = &pod(observed, ordinal)["initContainers"][0]["image"];
-    if image != UNSEALED {
-        if image != WITHOUT_READERS {
-            parts.insert("readers".to_owned(), String::new());
-        }
-        parts.insert("seal".to_owned(), String::new());
-        let next = secrets.get("next-secret");
-        let next = next.filter(|it| observed.object(Kind::Secret, it).is_some());
-        parts.extend(next.map(|it| ("nextSecret".to_owned(), digest(it))));
-    }
+    let next = secrets.get("next-secret");
+    let next = next.filter(|it| observed.object(Kind::Secret, it).is_some());
+    parts.extend(next.map(|it| ("nextSecret".to_owned(), digest(it))));
     parts
 }
 
@@ -72,16 +59,16 @@ fn secrets(observed: &Observed, ordinal: u32) -> BTreeMap<String, &str> {
     later.collect()
 }
 
-pub(super) fn add(observed: &mut Observed, edit: impl FnOnce(&mut Additions)) {
+pub(super) fn add(observed: &mut Observed, edit: impl FnOnce(&mut Spec)) {
     let service = &mut observed.service;
-    let mut additions = service.additions();
-    edit(&mut additions);
-    service.set_additions(&additions);
+    edit(&mut service.spec.0);
     service.metadata.generation = service.metadata.generation.map(|it| it + 1);
 }
 
 fn rotate(world: &mut World, generation: u64) {
-    add(&mut world.observed, |it| it.secret_generation = generation);
+    add(&mut world.observed, |it| {
+        it.app.secret_generation = generation
+    });
     world.settle();
 }
 
@@ -164,11 +151,11 @@ fn a_member_that_leaves_never_has_the_secret_that_is_switched_to() {
 #[test]
 fn a_rotation_waits_for_newer_sidecars_and_needs_snapshots() {
     let mut world = wallet();
-    world.spec().sidecar.image = Some(UNSEALED.to_owned());
+    world.spec().sidecar.image = Some(OLD.to_owned());
     world.settle();
     rotate(&mut world, 1);
-    assert_held(&world, "sidecar of replica 0 is too old");
-    world.spec().sidecar.image = None;
+    assert_held(&world, "older than 0.4.0");
+    world.spec().sidecar.image = Some(CURRENT.to_owned());
     world.settle();
     assert_eq!(world.status().change, "Switched");
 
@@ -182,7 +169,9 @@ fn a_rotation_waits_for_newer_sidecars_and_needs_snapshots() {
 fn the_restart_rule_changes_only_with_the_label() {
     let mut world = World::new(as_directory);
     world.spec().app.state.restart_every = Some(100);
-    add(&mut world.observed, |it| it.restart_at_most = Some(900));
+    add(&mut world.observed, |it| {
+        it.app.state.restart_at_most = Some(900)
+    });
     switch_to(&mut world, "ruin");
     assert_eq!(world.deleted_pods, ["wallet-3-0"; 2]);
     let rule = |world: &World| {
@@ -195,7 +184,9 @@ fn the_restart_rule_changes_only_with_the_label() {
     assert!(world.current().app().contains(".dir-100-900-s"));
     assert_eq!(rule(&world), json!([100, 900]));
 
-    add(&mut world.observed, |it| it.restart_at_most = None);
+    add(&mut world.observed, |it| {
+        it.app.state.restart_at_most = None
+    });
     delete_and_apply(&mut world);
     world.settle();
     let (_, message) = condition(&world, "Ready");
@@ -210,7 +201,7 @@ fn a_conversion_leaves_the_old_pods_alone_until_the_switch_and_can_be_undone() {
     world.settle();
     assert_held(&world, "spec.rollout.comparePaths");
     add(&mut world.observed, |it| {
-        it.compare_paths = vec!["/rows".to_owned()];
+        it.rollout.compare_paths = vec!["/rows".to_owned()];
     });
     world.settle();
     assert_held(&world, "set spec.rollout.replay");
@@ -251,7 +242,7 @@ fn a_conversion_needs_a_read_only_root_file_system() {
     });
     as_directory(world.spec());
     add(&mut world.observed, |it| {
-        it.compare_paths = vec!["/rows".to_owned()];
+        it.rollout.compare_paths = vec!["/rows".to_owned()];
     });
     world.settle();
     assert_held(&world, "readOnlyRootFilesystem to true");
@@ -334,7 +325,7 @@ fn several_clusters_rotate_once_a_quorum_has_copied_the_secret() {
             it.app.state.snapshot_path = Some("/s".to_owned());
         });
         add(&mut consortium.sites[site].observed, |it| {
-            it.secret_generation = 1;
+            it.app.secret_generation = 1;
         });
         consortium.settle();
     }

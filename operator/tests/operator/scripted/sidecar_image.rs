@@ -1,91 +1,114 @@
-//! The behavior version of a service that names its own sidecar image.
+//! Services that name their own sidecar image, and sidecars of earlier releases.
 
-use byzantine_operator::assess::notes;
-use byzantine_operator::observed::Observed;
+use byzantine_operator::action::Action;
 use byzantine_operator::plan::plan;
 use byzantine_operator::render::{Subject, secret};
+use byzantine_operator::report::notes;
+use byzantine_operator::shared::object::Kind;
 use byzantine_proof::HttpSettings;
 use serde_json::json;
 
+use super::consortium::Consortium;
+use super::members::{CURRENT, OLD, World};
+use super::reapply::condition;
 use super::story::Story;
 
-const LATEST: u32 = HttpSettings::LATEST_BEHAVIOR;
+fn images(world: &World) -> [&str; 4] {
+    [0, 1, 2, 3].map(|it| {
+        world.pod(it)["initContainers"][0]["image"]
+            .as_str()
+            .unwrap()
+    })
+}
 
-fn created_with(observed: &Observed) -> u32 {
-    let secret = secret(Subject {
-        service: &observed.service,
-        settings: &observed.settings,
-    });
-    let text = secret.body["stringData"]["behavior"].as_str().unwrap();
-    text.trim_end().parse().unwrap()
+/// Runs a service with that default image until the operator is upgraded, and it is the service's turn.
+fn upgraded_from(image: &str) -> World {
+    let mut world = World::new(|_| {});
+    image.clone_into(&mut world.observed.settings.sidecar_image);
+    world.spec().paused = false;
+    world.settle();
+    assert_eq!(images(&world), [image; 4]);
+    world.deleted_pods.clear();
+    "sidecar:new".clone_into(&mut world.observed.settings.sidecar_image);
+    world.spec().paused = false;
+    world
 }
 
 #[test]
-fn a_new_service_gets_the_latest_version_that_its_image_is_known_to_have() {
-    let current = format!("mirror.example/sidecar:{}", env!("CARGO_PKG_VERSION"));
-    for (default, image, named, expected) in [
-        ("sidecar:dev", None, None, LATEST),
-        ("sidecar:dev", None, Some(2), 2),
-        ("sidecar:dev", Some("sidecar:dev"), None, LATEST),
-        ("sidecar@sha256:1", Some("sidecar@sha256:1"), None, LATEST),
-        ("sidecar:dev", Some(&current), None, LATEST),
-        ("sidecar:dev", Some(&current), Some(3), 3),
-        (
-            "sidecar:dev",
-            Some("a:5000/sidecar:0.3.0@sha256:1"),
-            None,
-            7,
-        ),
-        ("sidecar:dev", Some("sidecar:0.2.0"), None, 3),
-        ("sidecar:0.2.0", Some("sidecar:0.2.0"), None, 3),
-        ("sidecar:0.1.0", Some("sidecar:0.1.0"), None, 2),
-        ("sidecar:dev", Some("mirror.example/sidecar:dev"), None, 2),
-        ("sidecar:dev", Some("sidecar:9.0.0"), None, 2),
-        ("sidecar:dev", Some("our-sidecar:0.3.0"), None, 2),
-        ("sidecar:dev", Some("sidecar:earlier"), Some(3), 3),
-    ] {
-        let mut observed = Story::new(1).observe(false);
-        observed.settings.sidecar_image = default.to_owned();
-        observed.service.spec.0.sidecar.image = image.map(str::to_owned);
-        observed.service.spec.0.http.behavior = named;
-        assert_eq!(created_with(&observed), expected, "{image:?}, {named:?}");
+fn the_image_does_not_decide_the_version_of_a_new_service() {
+    for image in [None, Some("mirror.example/own:1"), Some(OLD)] {
+        for members in [json!([]), json!([{"ordinal": 3, "address": "a:1"}])] {
+            let mut observed = Story::new(1).observe(false);
+            observed.service.spec.0.sidecar.image = image.map(str::to_owned);
+            observed.service.spec.0.members = serde_json::from_value(members).unwrap();
+            let secret = secret(Subject {
+                service: &observed.service,
+                settings: &observed.settings,
+            });
+            let latest = format!("{}\n", HttpSettings::LATEST_BEHAVIOR);
+            assert_eq!(secret.body["stringData"]["behavior"], latest, "{image:?}");
+        }
     }
 }
 
-/// Otherwise two operators could create one service with two versions.
+/// The Secret records the behavior version, which need not be the one that a new service gets.
 #[test]
-fn the_operators_of_several_clusters_decide_alike() {
-    for image in ["sidecar:1", "sidecar:0.3.0"] {
-        let mut observed = Story::new(1).observe(false);
-        let spec = &mut observed.service.spec.0;
-        spec.sidecar.image = Some(image.to_owned());
-        spec.members = serde_json::from_value(json!([{"ordinal": 3, "address": "a:1"}])).unwrap();
-        assert_eq!(created_with(&observed), 2, "{image}");
+fn a_cluster_that_is_created_anew_waits_for_the_secret_of_the_others() {
+    let mut consortium = Consortium::started([&[2, 3], &[0, 1]]);
+    for site in &mut consortium.sites {
+        site.observed.objects.clear();
+        site.observed.reports.clear();
+        site.observed.service.status = None;
+        let plan = plan(&site.observed);
+        assert!(plan.actions.iter().any(|it| it.kind() == Kind::StatefulSet));
+        assert!(
+            !plan
+                .actions
+                .iter()
+                .any(|it| matches!(it, Action::Conceal(_)))
+        );
+        let status = plan.statement.unwrap().status;
+        let reason = &status.condition("MembersAgree").unwrap().reason;
+        assert_eq!(reason, "WaitingForSecret");
     }
 }
 
 #[test]
-fn a_condition_and_one_event_warn_of_the_fallback_until_a_version_is_named() {
-    let mut observed = Story::new(1).observe(false);
-    let mut after = |image: Option<&str>, named, reported| {
-        let spec = &mut observed.service.spec.0;
-        (spec.sidecar.image, spec.http.behavior) = (image.map(str::to_owned), named);
-        let mut old = observed.status();
-        old.behavior = reported;
-        observed.service.status = Some(old.clone());
-        let new = plan(&observed).statement.unwrap().status;
-        let events = notes(&old, &new).into_iter();
-        let events = events.filter(|it| it.warning && it.reason == "FallbackBehavior");
-        let told = events.filter(|it| it.message.contains("spec.http.behavior"));
-        let seen = (new.condition("BehaviorCurrent").is_some(), told.count());
-        observed.service.status = Some(new);
-        seen
+fn old_sidecars_get_the_new_image_only_by_way_of_0_4_0() {
+    let mut world = upgraded_from(OLD);
+    world.settle();
+    assert_eq!((images(&world), world.deleted_pods.len()), ([OLD; 4], 0));
+    let (reason, message) = condition(&world, "SidecarsCurrent");
+    assert_eq!(reason, "OldSidecars");
+    assert!(message.contains("spec.sidecar.image to the sidecar of 0.4.0"));
+    let events = notes(&byzantine_operator::crd::Status::default(), &world.status());
+    assert!(events.iter().any(|it| it.warning && it.reason == reason));
+
+    // The hold outlasts a time without reports.
+    for ordinal in 0..4 {
+        world.remove(Kind::Pod, &format!("wallet-{ordinal}-0"));
+    }
+    world.observed.reports.clear();
+    let status = plan(&world.observed).statement.unwrap().status;
+    assert_eq!((status.replacing, status.sidecar_image), (None, OLD.into()));
+
+    world.spec().sidecar.image = Some(CURRENT.to_owned());
+    world.settle();
+    assert_eq!(images(&world), [CURRENT; 4]);
+    assert_eq!(world.status().condition("SidecarsCurrent"), None);
+    world.spec().sidecar.image = None;
+    world.settle();
+    assert_eq!(images(&world), ["sidecar:new"; 4]);
+}
+
+#[test]
+fn one_sidecar_that_poses_as_old_holds_no_rollout() {
+    let mut world = upgraded_from(CURRENT);
+    let mut rolls_after = |ordinal| {
+        world.observed.reports.get_mut(&ordinal).unwrap().held_data = None;
+        let status = plan(&world.observed).statement.unwrap().status;
+        status.replacing.is_some()
     };
-    let own = Some("sidecar:other");
-    assert_eq!(after(own, None, None), (false, 0));
-    assert_eq!(after(own, None, Some(LATEST)), (false, 0));
-    assert_eq!(after(own, None, Some(2)), (true, 1));
-    assert_eq!(after(own, None, Some(2)), (true, 0));
-    assert_eq!(after(own, Some(2), Some(2)), (false, 0));
-    assert_eq!(after(None, None, Some(2)), (false, 0));
+    assert!(rolls_after(0));
+    assert!(!rolls_after(1));
 }

@@ -1,6 +1,6 @@
 //! A single provider: one replica, which no other can vouch for.
 
-use byzantine_operator::object::Kind;
+use byzantine_operator::shared::object::Kind;
 use serde_json::json;
 
 use super::kubelet::NAME;

@@ -1,14 +1,14 @@
 //! One story: a service, its users, its cluster and its operators, all from one seed.
 
 use byzantine_operator::action::Plan;
+use byzantine_operator::apply::refusals::Refusals;
 use byzantine_operator::crd::{ByzantineService, ByzantineServiceSpec};
-use byzantine_operator::names;
-use byzantine_operator::object::{Existing, Kind};
-use byzantine_operator::observed::Observed;
+use byzantine_operator::observe::observed::Observed;
 use byzantine_operator::plan::plan;
-use byzantine_operator::reconcile::carry_out;
-use byzantine_operator::refusals::Refusals;
-use byzantine_operator::settings::Settings;
+use byzantine_operator::runtime::carry_out;
+use byzantine_operator::shared::names;
+use byzantine_operator::shared::object::{Existing, Kind};
+use byzantine_operator::shared::settings::Settings;
 use byzantine_resource::{
     AppRollout, Application, DurationText, Http, OnFailure, ReplicaOverride, Spec,
 };
@@ -200,6 +200,7 @@ impl Story {
                 objects: objects.into_iter().collect(),
                 reports: kubelet::reports(inner),
                 zones: std::collections::BTreeMap::new(),
+                architectures: None,
                 settings: Settings {
                     sidecar_pull_secrets: Vec::new(),
                     sidecar_image: self.sidecar_image.to_owned(),

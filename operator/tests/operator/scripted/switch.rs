@@ -1,7 +1,7 @@
 //! New versions of the app, with sidecars that react to the name of its image.
 
-use byzantine_operator::object::Kind;
-use byzantine_operator::report::{VersionPhase, VersionReport};
+use byzantine_operator::observe::sidecar_status::{VersionPhase, VersionReport};
+use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{Change, Configuration, Digest, Handover, Switch};
 use serde_json::json;
 

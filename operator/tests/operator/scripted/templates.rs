@@ -1,7 +1,7 @@
 //! Pod templates, and the content of `ConfigMap`s as a part of the app's version.
 
-use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::plan::plan;
+use byzantine_operator::shared::object::{Existing, Kind};
 use serde_json::{Value, json};
 
 use super::members::World;

@@ -1,7 +1,7 @@
 //! The warning about unordered paths of an app with provided determinism.
 
-use byzantine_operator::assess::notes;
 use byzantine_operator::plan::plan;
+use byzantine_operator::report::notes;
 use byzantine_resource::Determinism;
 
 use super::story::Story;

@@ -49,11 +49,11 @@ pub(crate) async fn start_with(spec: &str) -> Service {
     let home = tempfile::tempdir().expect("a temporary directory can be made");
     let manifest = home.path().join("service.yaml");
     let text = format!(
-        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata:\n  name: target\n  \
-         annotations: {{byzantine.dev/local-command: \"{}\"}}\nspec:\n  {spec}\n",
-        program("target").display()
+        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata:\n  name: target\n\
+         spec:\n  {spec}\n"
     );
     std::fs::write(&manifest, text).expect("a temporary file can be written");
-    let launch = Launch::command(&[]).with_options(&["-f", &manifest.display().to_string()]);
+    let launch = Launch::command(&[&program("target").display().to_string()]);
+    let launch = launch.with_options(&["-f", &manifest.display().to_string()]);
     launch.start().await
 }

@@ -69,14 +69,14 @@ impl Commands {
             if first.is_empty() {
                 first = manifest::local_command(&read, file)?;
             }
-            outbound.clone_from(&read.view().outbound);
-            opt_outs = opt_outs.or(OptOuts::of(&read.view().app.local));
-            let all = read.additions().environment(&read.spec.app.env, |_| 0);
+            outbound.clone_from(&read.spec.outbound);
+            opt_outs = opt_outs.or(OptOuts::of(&read.spec.app.local));
+            let all = read.spec.app.environment(|_| 0);
             variables.extend(all.into_iter().filter_map(|it| Some((it.name, it.value?))));
             service = Some(read.metadata.name);
         }
         variables.extend(arguments.timing.variables());
-        opt_outs.check()?;
+        OptOuts::refuse_variables()?;
         if first.is_empty() {
             return Err(CliError::Usage {
                 problem: "no app to replay the ledger against".to_owned(),

@@ -169,7 +169,7 @@ impl Settings {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
         arguments.readers.check()?;
-        arguments.opt_outs.check()?;
+        crate::host::app::opt_outs::OptOuts::refuse_variables()?;
         let is_crash_safe = arguments.crash_safe || arguments.readers.is_asked();
         let state = state(arguments, is_crash_safe)?;
         let manifest = arguments.given.as_ref();

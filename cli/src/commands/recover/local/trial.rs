@@ -47,6 +47,7 @@ async fn start(
     (replica, copy): (u8, &Path),
 ) -> Result<(Instance, Option<ProjectCopy>), CliError> {
     let command = Template::recorded(serving.program.clone().into(), serving.command.clone());
+    OptOuts::refuse_variables()?;
     let command = command.with(OptOuts::recorded(directory)?);
     let arguments = ProjectArguments::with_copy(serving.in_copy);
     let base = Base::serving(&arguments, directory, command.layout())?;

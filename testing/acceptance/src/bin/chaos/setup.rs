@@ -227,12 +227,12 @@ impl Setup {
             "metadata": {
                 "name": "chaos",
                 "namespace": "default",
-                "annotations": self.annotations(&command),
             },
             "spec": {
                 "app": {
                     "image": format!("registry.invalid/chaos:{version}"),
                     "command": ["chaos"],
+                    "local": {"command": command},
                     "port": 8080,
                     "state": self.state_fields(),
                     "timeout": timeout,
@@ -276,40 +276,28 @@ impl Setup {
         manifest
     }
 
-    fn command(&self, script: &Path) -> String {
+    fn command(&self, script: &Path) -> Vec<String> {
         let own = std::env::current_exe().expect("a running program has a path");
-        let mut command = format!(
-            "'{}' app {:?} {} '{}' {}",
-            own.display(),
-            self.state,
-            if self.has_project { "." } else { "{data}" },
-            script.display(),
-            self.version
-        );
-        command.extend(self.features.iter().map(|it| format!(" {it:?}")));
-        command.extend(self.habits.iter().map(|it| format!(" --habit {it:?}")));
+        let mut command = vec![
+            own.display().to_string(),
+            "app".to_owned(),
+            format!("{:?}", self.state),
+            if self.has_project { "." } else { "{data}" }.to_owned(),
+            script.display().to_string(),
+            self.version.to_string(),
+        ];
+        command.extend(self.features.iter().map(|it| format!("{it:?}")));
+        for habit in &self.habits {
+            command.extend(["--habit".to_owned(), format!("{habit:?}")]);
+        }
         if self.has_project {
-            command.push_str(" --in-project");
+            command.push("--in-project".to_owned());
         }
         // An app with read-only paths and no readers has promised that reads change nothing.
         if self.readers.is_some() && !self.has(Feature::UnorderedReads) {
-            command.push_str(" --counts-reads");
+            command.push("--counts-reads".to_owned());
         }
         command
-    }
-
-    fn annotations(&self, command: &str) -> Value {
-        let mut annotations = json!({"byzantine.dev/local-command": command});
-        if self.has(Feature::IdlePoints) {
-            annotations["byzantine.dev/quiet-time"] = json!("100ms");
-        }
-        if self.is_impolite() {
-            annotations["byzantine.dev/stop-grace"] = json!("3s");
-        }
-        if self.is_crash_safe {
-            annotations["byzantine.dev/crash-safe"] = json!("true");
-        }
-        annotations
     }
 
     fn state_fields(&self) -> Value {
@@ -324,6 +312,15 @@ impl Setup {
         }
         if self.state == State::Memory && self.has(Feature::Snapshots) && knows_exact_snapshots() {
             fields["exactSnapshots"] = json!(true);
+        }
+        if self.has(Feature::IdlePoints) {
+            fields["quietTime"] = json!("100ms");
+        }
+        if self.is_impolite() {
+            fields["stopGrace"] = json!("3s");
+        }
+        if self.is_crash_safe {
+            fields["crashSafe"] = json!(true);
         }
         fields
     }

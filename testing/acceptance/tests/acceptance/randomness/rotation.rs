@@ -79,8 +79,11 @@ fn launch(project: &Path) -> Launch {
     let manifest = json!({
         "apiVersion": "byzantine.dev/v1alpha1",
         "kind": "ByzantineService",
-        "metadata": {"name": "dice", "annotations": {"byzantine.dev/local-command": "node app.js"}},
-        "spec": {"app": {"image": "dice", "state": {"snapshotPath": "/snapshot"}}},
+        "metadata": {"name": "dice"},
+        "spec": {"app": {
+            "image": "dice", "local": {"command": ["node", "app.js"]},
+            "state": {"snapshotPath": "/snapshot"},
+        }},
     });
     fs::write(project.join("app.js"), APP).unwrap();
     fs::write(project.join("dice.json"), manifest.to_string()).unwrap();
