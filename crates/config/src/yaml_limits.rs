@@ -52,8 +52,8 @@ fn in_document(text: &str, elements: &mut usize) -> Option<(usize, String)> {
             }
         };
         match event {
-            Event::SequenceStart(..) | Event::MappingStart(..) => depth += 1,
-            Event::SequenceEnd | Event::MappingEnd => depth = depth.saturating_sub(1),
+            Event::SequenceStart { .. } | Event::MappingStart { .. } => depth += 1,
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => depth = depth.saturating_sub(1),
             _ => {}
         }
         *elements += 1;

@@ -125,12 +125,13 @@ struct Builder<I> {
 impl<'a, I: Iterator<Item = (Event<'a>, Position)>> Builder<I> {
     /// The next value, with its text if it is a scalar. There is none at the end of a collection.
     fn value(&mut self) -> Option<(String, Outline)> {
-        let is_end = |it: &Event<'_>| matches!(it, Event::SequenceEnd | Event::MappingEnd);
+        let is_end =
+            |it: &Event<'_>| matches!(it, Event::SequenceEnd { .. } | Event::MappingEnd { .. });
         let (event, position) = self.events.find(|(it, _)| it.is_node() || is_end(it))?;
         let (mut text, mut outline) = (String::new(), Outline::at(position));
         match &event {
-            Event::Alias(anchor) => {
-                let known = self.anchors.get(anchor).cloned();
+            Event::Alias { anchor_id, .. } => {
+                let known = self.anchors.get(anchor_id).cloned();
                 let (text, outline) = known.unwrap_or((text, outline));
                 return Some((
                     text,
@@ -140,12 +141,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Position)>> Builder<I> {
                     },
                 ));
             }
-            Event::Scalar(content, style, _, tag) => {
-                text.push_str(content);
-                outline.is_plain = *style == ScalarStyle::Plain && tag.is_none();
+            Event::Scalar {
+                value, style, tag, ..
+            } => {
+                text.push_str(value);
+                outline.is_plain = matches!(style, ScalarStyle::Plain { .. }) && tag.is_none();
             }
-            Event::SequenceStart(..) => outline.children = Rc::new(self.list()),
-            Event::MappingStart(..) => outline.children = Rc::new(self.mapping()),
+            Event::SequenceStart { .. } => outline.children = Rc::new(self.list()),
+            Event::MappingStart { .. } => outline.children = Rc::new(self.mapping()),
             _ => return None,
         }
         if let Some(anchor) = event.anchor_id() {
