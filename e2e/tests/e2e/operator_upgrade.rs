@@ -59,10 +59,9 @@ async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_n
     let tags = ["image.tag", "sidecar.image.tag"].map(|it| format!("{it}={EARLIER_TAG}"));
     chart::upgrade(&[&tags[0], &tags[1]]);
     wait_for_operator(|tag| tag == EARLIER_TAG);
-    let mut manifest = directory(namespace.name());
+    let mut manifest = annotated(namespace.name());
     // Sidecars of both builds pass restart points together, and each new one replays after one.
     manifest["spec"]["app"]["state"]["restartEvery"] = json!(64);
-    manifest["spec"]["app"]["state"]["crashSafe"] = json!(true);
     let service = Service::apply(namespace.cluster(), &manifest);
     service.full_strength();
     service.comes_to("Progressing", "UpToDate");
@@ -88,6 +87,8 @@ async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_n
     service.full_strength();
     payer.settle().await;
     all_agree(&service).await;
+    let advice = service.comes_to("FieldsCurrent", "EarlierForm").message;
+    assert!(advice.contains("spec.app.state.crashSafe"), "{advice}");
 }
 
 /// How many replicas are ready, and do not have the earlier sidecar.
