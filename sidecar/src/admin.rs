@@ -16,21 +16,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::driver::Snapshot;
 use crate::telemetry::Telemetry;
 
-use server::{Page, Pages, json, page, plain, serve};
+use server::{Page, Pages, json, page, plain};
 
 pub(crate) use current::ConfiguredAdmin;
-pub use excerpts::{EXCERPTS_FILE, Excerpts};
+pub(crate) use excerpts::Excerpts;
 pub(crate) use held_data::HeldDataReporter;
 pub(crate) use ledger::LedgerReporter;
 pub(crate) use opening::{serve_unready, while_opening};
-pub use report::Reporter;
-pub use waiting::WaitingAdmin;
+pub(crate) use report::Reporter;
+pub(crate) use waiting::WaitingAdmin;
 
 /// How long `/wait-for-drain` waits at most.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
@@ -39,7 +38,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 const HANGS: Duration = Duration::from_secs(30);
 
 /// The administration server.
-pub struct Admin {
+pub(crate) struct Admin {
     /// Where the status comes from.
     pub reporter: Reporter,
     /// Metrics and observations.
@@ -49,11 +48,6 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Serves until it is dropped.
-    pub async fn serve(self, listener: TcpListener) {
-        serve(Arc::new(self), &listener).await;
-    }
-
     fn metrics(&self) -> Page {
         if let Some(directory) = self.reporter.directory() {
             self.telemetry.metrics().set_directory(&directory);

@@ -14,7 +14,7 @@ mod source;
 mod unpack;
 
 pub use crate::storage::archive::export as pack;
-pub use age::{AgeError, Decryptor, Identities, Recipient};
+pub use age::{Decryptor, Identities, Recipient};
 pub use error::BackupError;
 pub use socket::connect;
 pub(crate) use socket::{MAX_REQUEST_BYTES, Server};

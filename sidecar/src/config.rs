@@ -5,9 +5,11 @@ pub(crate) mod limits;
 
 pub use behavior::Behavior;
 pub use byzantine_config::{
-    APP_VOLUME_VARIABLE, App, AppState, Config, ConfigError, Consensus, Determinism, Enrolment,
-    History, Http, Ledger, Listen, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs,
-    ReplayCheck, StateDirectory, StateKind, StateRoot, Storage,
+    APP_VOLUME_VARIABLE, App, AppState, Config, Enrolment, History, Ledger, MAX_BODY_LIMIT,
+    ProofTransport, ReplayCheck, StateDirectory, StateKind,
+};
+pub(crate) use byzantine_config::{
+    ConfigError, Determinism, Http, Listen, Log, LogFormat, StateRoot,
 };
 
 const _: () = assert!(MAX_BODY_LIMIT == byzantine_consensus::limits::BODY_BYTES);

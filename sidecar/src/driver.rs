@@ -24,14 +24,11 @@ mod status;
 mod witness;
 mod world;
 
-use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
-    Ask, Authority, Config, Event, Fallback, Frame, Members, Recipients, Record, Recovered,
-    Replica, Time, UnixMillis,
+    Ask, Config, Event, Fallback, Frame, Recipients, Record, Recovered, Replica, Time, UnixMillis,
 };
 use byzantine_evidence::Witness;
 use byzantine_proof::ReplicaId;
@@ -56,12 +53,12 @@ use world::DriverIo;
 pub(crate) use approval::{Proposal, Successor};
 use configuration::Backlog;
 pub(crate) use configuration::{ConfigurationParts, Inheritance, Offers};
-pub use history::CallHistory;
-pub use inbox::Inbox;
+pub(crate) use history::CallHistory;
+pub(crate) use inbox::Inbox;
 pub use journal::{JournalLog, Opening};
-pub use retention::{Replays, Retained};
-pub use status::Snapshot;
-pub use world::WorldParts;
+pub(crate) use retention::{Replays, Retained};
+pub(crate) use status::Snapshot;
+pub(crate) use world::WorldParts;
 
 /// How long a primary that shall stop stays to help the next view begin.
 const HANDOVER_TIMEOUT: Duration = Duration::from_millis(250);
@@ -73,11 +70,9 @@ const RETURN_TIMEOUT: Duration = Duration::from_secs(2);
 const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// What a driver is made of.
-pub struct DriverParts {
+pub(crate) struct DriverParts {
     /// The core's settings.
     pub config: Config,
-    /// The keys.
-    pub authority: Arc<dyn Authority>,
     /// What the journal held.
     pub records: Vec<Record>,
     /// What the replica acts on.
@@ -92,36 +87,15 @@ pub struct DriverParts {
     pub retained: Retained,
 }
 
-/// Starts the driver's thread; it ends when it is told to, or when its disk fails.
-///
-/// # Errors
-/// [`SidecarError::Thread`]
-pub fn spawn(parts: DriverParts) -> Result<JoinHandle<Result<(), SidecarError>>, SidecarError> {
-    let members = Members::new(&parts.config.membership, Arc::clone(&parts.authority));
-    spawn_with(parts, ConfigurationParts::permanent(members), |ended| {
-        ended.map(drop)
-    })
-}
-
 /// How a driver ended: `None` if it was told to stop, and else at a reconfiguration.
 type Ended = Result<Option<Inheritance>, SidecarError>;
 
 /// Starts the driver of one configuration.
-pub(crate) fn spawn_configured(
+pub(crate) fn spawn(
     parts: DriverParts,
     configuration: ConfigurationParts,
 ) -> Result<oneshot::Receiver<Ended>, SidecarError> {
     let (tell, ended) = oneshot::channel();
-    // Nobody waits any more when the sidecar itself was dropped.
-    spawn_with(parts, configuration, |result| drop(tell.send(result)))?;
-    Ok(ended)
-}
-
-fn spawn_with<T: Send + 'static>(
-    parts: DriverParts,
-    configuration: ConfigurationParts,
-    finish: impl FnOnce(Ended) -> T + Send + 'static,
-) -> Result<JoinHandle<T>, SidecarError> {
     let thread = |source| SidecarError::Thread { source };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_io()
@@ -132,10 +106,13 @@ fn spawn_with<T: Send + 'static>(
         // As a task, it is woken by the links' readers without a system call.
         let task = runtime.spawn(async { Driver::new(parts, configuration).run().await });
         let ended = runtime.block_on(task);
-        finish(ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic())))
+        let ended = ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+        // Nobody waits any more when the sidecar itself was dropped.
+        drop(tell.send(ended));
     };
     let builder = std::thread::Builder::new().name("driver".to_owned());
-    builder.spawn(run).map_err(thread)
+    builder.spawn(run).map_err(thread)?;
+    Ok(ended)
 }
 
 struct Driver {

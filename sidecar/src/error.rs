@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use byzantine_proof::ProofError;
 
-pub use byzantine_config::ConfigError;
+pub(crate) use byzantine_config::ConfigError;
 pub use keystore::KeystoreError;
 pub use ledger::LedgerError;
 pub use snapshot::SnapshotError;

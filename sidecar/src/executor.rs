@@ -59,14 +59,11 @@ use app::client::AppClient;
 use app::health::Health;
 use app::instance::Instances;
 pub(crate) use app::listening::listening_in_pod;
-#[doc(hidden)]
 pub use app::listening::listening_socket;
-#[doc(hidden)]
 pub use app::listening::sock_diag::listening as listening_sockets;
 use app::outcalls::Outcalls;
 use app::outcalls::log::{OutcallLog, Records};
 pub(crate) use app::outcalls::ports::Ports as UpstreamPorts;
-#[doc(hidden)]
 pub use app::output_marks::{NO_REQUEST_MARK, OUTPUT_PIPES_VARIABLE, REPLAY_MARK};
 use app::stamp::ordinal;
 use determinism::Inputs;
@@ -81,29 +78,22 @@ use snapshots::SnapshotSchedule;
 use unordered_reads::ReadQueue;
 
 pub use app::caller::LATE_TIMEOUT;
-#[doc(hidden)]
 pub use app::command::CommandFiles;
 pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
-#[doc(hidden)]
 pub use app::control::{COMMAND_ENDED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, RUN_COMMAND};
 pub(crate) use app::custody::Custody;
-pub use app::idleness::{Idleness, wait_until_idle};
+pub use app::idleness::Idleness;
 pub use audit::{HandedOver, Rerun};
-pub use byzantine_status::OUTVOTED_IN_MEMORY;
-#[doc(hidden)]
 pub use doctor::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
 pub(crate) use readers::ReaderParts;
 pub use rebuild::backoff::RebuildBackoff;
-#[doc(hidden)]
 pub use rebuild::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 pub(crate) use restart_points::{Placement, RestartPoints};
-pub use snapshots::SNAPSHOT_CHECKPOINTS;
 pub(crate) use switch::{Switching, has_own_keys};
 pub(crate) use tentative::Tentative;
 
 /// For the fuzzer: the response that the executor takes from these bytes without the HTTP library,
 /// and whether it keeps the connection.
-#[doc(hidden)]
 pub fn plain_response(bytes: &[u8], is_head: bool) -> Option<(AppResponse, bool)> {
     let plain = app::plain::response(bytes, is_head).ok()?;
     Some((plain.response, plain.is_open))
@@ -307,7 +297,6 @@ impl Executor {
 
     /// Lets the calls of a batch share a connection, if `connections` says so.
     #[must_use]
-    #[doc(hidden)]
     pub fn connecting(self, connections: Connections) -> Self {
         if connections == Connections::Reuse {
             let record = self.outcome_log.with_file_name(REUSE_ENDED);

@@ -22,7 +22,7 @@ mod origin_check;
 mod public_ledger;
 mod reads;
 mod relay;
-pub mod reply;
+pub(crate) mod reply;
 mod server;
 mod strict_http1;
 mod unordered;

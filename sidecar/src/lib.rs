@@ -14,18 +14,17 @@
     reason = "the error's type says it; what it does not say stands in the text"
 )]
 
-pub mod admin;
+mod admin;
 pub mod backup;
 pub mod config;
 pub mod driver;
 pub mod enrolment;
-pub mod error;
+mod error;
 pub mod executor;
 pub mod gateway;
 pub mod message;
 pub mod peers;
 pub mod recover;
-#[doc(hidden)]
 pub mod relay;
 pub mod runtime;
 pub mod sidecar;

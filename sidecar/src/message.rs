@@ -1,11 +1,9 @@
 //! Converts HTTP messages to the form that replicas agree on and certify. Performs no I/O.
 
 pub mod diff;
-#[doc(hidden)]
 pub mod git_packets;
-pub mod idempotency;
+pub(crate) mod idempotency;
 pub(crate) mod legacy;
-#[doc(hidden)]
 pub mod order;
 pub(crate) mod outcall;
 pub mod point_request;

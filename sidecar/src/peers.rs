@@ -78,7 +78,7 @@ pub enum PeerEvent {
 }
 
 /// The events of every other replica, each in a queue of its own.
-pub type PeerEvents = Vec<(ReplicaId, mpsc::Receiver<PeerEvent>)>;
+pub(crate) type PeerEvents = Vec<(ReplicaId, mpsc::Receiver<PeerEvent>)>;
 
 /// Which replica this is and where the others are.
 pub struct Neighbourhood {

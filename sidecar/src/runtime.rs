@@ -4,7 +4,7 @@ pub(crate) mod backoff;
 pub(crate) mod connection_limit;
 pub(crate) mod gate;
 pub mod interposer;
-pub mod listeners;
+pub(crate) mod listeners;
 pub(crate) mod process;
 pub(crate) mod progress;
 pub(crate) mod resolver;

@@ -169,7 +169,7 @@ async fn enrolled(
     }
     tokio::select! {
         credentials = enroller.run(), if foreign.is_none() => Ok(credentials),
-        () = admin.serve_with(fingerprint::configured(config)?, listener) => Err(SidecarError::AdministrationLost),
+        () = admin.serve(fingerprint::configured(config)?, listener) => Err(SidecarError::AdministrationLost),
     }
 }
 

@@ -33,6 +33,5 @@ pub(crate) mod versions;
 pub mod void_approval;
 pub(crate) mod void_log;
 
-#[doc(hidden)]
 pub use handed_over::handed_over;
 pub use serving_record::{StopRecord, has_served_files};

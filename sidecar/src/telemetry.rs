@@ -152,7 +152,6 @@ impl Telemetry {
     }
 
     /// Starts the series of these upstreams at zero, so that an alert sees their first failure.
-    #[doc(hidden)]
     pub fn expect_outcalls<'a>(&self, upstreams: impl IntoIterator<Item = &'a str>) {
         for upstream in upstreams {
             self.metrics.expect_outcalls(upstream);
@@ -270,7 +269,7 @@ impl Telemetry {
 }
 
 /// The wall clock, in milliseconds since 1970.
-pub fn unix_milliseconds() -> u64 {
+pub(crate) fn unix_milliseconds() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let milliseconds = since.unwrap_or_default().as_millis();
     u64::try_from(milliseconds).unwrap_or(u64::MAX)

@@ -42,7 +42,8 @@ use point_reports::PointReports;
 
 pub use directory::DirectoryMessage;
 pub(crate) use horizon::HorizonCommand;
-pub use message::{MAX_OFFERS, Message};
+pub(crate) use message::MAX_OFFERS;
+pub use message::Message;
 
 /// Between two checks of what is missing.
 const TICK: Duration = Duration::from_millis(250);
@@ -51,7 +52,7 @@ const TICK: Duration = Duration::from_millis(250);
 const QUEUE: usize = 256;
 
 /// A message of a peer, and its part of the peer's memory budget.
-pub type Delivered = (ReplicaId, Bytes, OwnedSemaphorePermit);
+pub(crate) type Delivered = (ReplicaId, Bytes, OwnedSemaphorePermit);
 
 /// What the driver is asked to do.
 #[derive(Debug)]
@@ -67,7 +68,7 @@ pub enum Command {
 }
 
 /// What a transfer is made of.
-pub struct TransferParts {
+pub(crate) struct TransferParts {
     /// The members.
     pub membership: Arc<Membership>,
     /// This replica.
@@ -81,7 +82,7 @@ pub struct TransferParts {
 }
 
 /// Carries state between replicas.
-pub struct Transfer {
+pub(crate) struct Transfer {
     parts: TransferParts,
     others: Vec<ReplicaId>,
     inbox: mpsc::Receiver<Delivered>,
@@ -115,7 +116,9 @@ enum Ended {
 
 impl Transfer {
     /// A transfer, where its messages come in, and where its commands come out.
-    pub fn new(parts: TransferParts) -> (Self, mpsc::Sender<Delivered>, mpsc::Receiver<Command>) {
+    pub(crate) fn new(
+        parts: TransferParts,
+    ) -> (Self, mpsc::Sender<Delivered>, mpsc::Receiver<Command>) {
         let (deliver, inbox) = mpsc::channel(QUEUE);
         let (commands, received) = mpsc::channel(QUEUE);
         let ids = parts.membership.ids();
@@ -141,7 +144,7 @@ impl Transfer {
     }
 
     /// Runs until the driver has stopped, or the ledger cannot be read.
-    pub async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         if let Err(ended @ Ended::Ledger(_)) = self.carry().await {
             tracing::error!(%ended, "state transfer stopped; restart this replica");
         }

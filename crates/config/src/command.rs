@@ -65,7 +65,7 @@ impl CommandResult {
 
 impl Command {
     /// The most words.
-    pub const MAX_WORDS: usize = 1024;
+    pub(crate) const MAX_WORDS: usize = 1024;
 
     /// The most bytes of all words together.
     pub const MAX_WORD_BYTES: usize = 64 << 10;

@@ -29,7 +29,7 @@ pub use app::{
     APP_VOLUME_VARIABLE, App, AppState, Connections, Determinism, ReplayCheck, StateKind,
 };
 pub use command::{Command, CommandError, CommandResult};
-pub use config::{Config, Listen, UNNUMBERED, read};
+pub use config::{Config, Listen, UNNUMBERED};
 pub use enrolment::Enrolment;
 pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
@@ -43,7 +43,5 @@ pub use sections::{
     Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,
 };
 pub use state_directory::{StateDirectory, StateRoot};
-#[doc(hidden)]
 pub use warnings::UNORDERED_PATHS_WARNING;
-#[doc(hidden)]
 pub use yaml_limits::yaml_excess;

@@ -69,7 +69,7 @@ impl Upstream {
 
 impl Outbound {
     /// The most entries of `database_ports`.
-    pub const MAX_DATABASE_PORTS: usize = 16;
+    pub(crate) const MAX_DATABASE_PORTS: usize = 16;
 
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()

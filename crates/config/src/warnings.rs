@@ -3,7 +3,6 @@
 use crate::config::Config;
 
 /// The warning about `http.unorderedPaths` for an app with provided determinism.
-#[doc(hidden)]
 pub const UNORDERED_PATHS_WARNING: &str = "any client can break the replay through \
     spec.http.unorderedPaths: such a request is in no log, but shares the app's provided random \
     numbers. If it draws one, later responses can differ, so that no replica restarts. Next: check \
@@ -12,7 +11,6 @@ pub const UNORDERED_PATHS_WARNING: &str = "any client can break the replay throu
 
 impl Config {
     /// Each risk, with its next step.
-    #[doc(hidden)]
     pub fn warnings(&self) -> Vec<&'static str> {
         let shares_randomness =
             self.app.determinism.is_some() && !self.http.unordered_paths.is_empty();

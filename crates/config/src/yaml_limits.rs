@@ -17,7 +17,6 @@ const MAX_ELEMENTS: usize = 250_000;
 const MAX_UNPARSED_BRACKETS: usize = 1000;
 
 /// The line, from 1, in which `text` exceeds a limit, and what it has there.
-#[doc(hidden)]
 pub fn yaml_excess(text: &str) -> Option<(usize, String)> {
     // These end a line for the library, which reads YAML 1.1.
     let text = text.replace("\r\n", "\n");

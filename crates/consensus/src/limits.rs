@@ -25,7 +25,7 @@ pub const EXTENDED_REQUEST_BYTES: usize = 84 << 10;
 /// The most header fields of an extended request, not counting its context.
 pub const EXTENDED_REQUEST_FIELDS: usize = 1024;
 /// The longest context of a request.
-pub const CONTEXT_BYTES: usize = 512;
+pub(crate) const CONTEXT_BYTES: usize = 512;
 /// The most bytes of response fields in an answer, where requests are extended.
 pub const EXTENDED_FIELD_BYTES: usize = 32 << 10;
 /// The most requests that a gateway has in flight.
@@ -42,7 +42,7 @@ pub const REQUEST_LIFETIME: Duration = Duration::from_mins(1);
 /// How long a key is remembered after its end, and a read or a refusal after it was judged.
 pub const KEY_GRACE: Duration = Duration::from_mins(10);
 /// How long a replica waits before it submits a tick again.
-pub const TICK_RETRY: Duration = Duration::from_secs(1);
+pub(crate) const TICK_RETRY: Duration = Duration::from_secs(1);
 /// The most ticks of one schedule that one gap in the agreed time counts as missed.
 pub const MISSED_TICKS: usize = 1440;
 
@@ -60,7 +60,7 @@ pub const BATCH_BLOB_BYTES: u64 = 1 << 20;
 /// How many batches may wait for the primary's app before it lets requests gather.
 pub const PIPELINE: u64 = 2;
 /// How long they gather at most.
-pub const BATCH_TIMEOUT: Duration = Duration::from_millis(20);
+pub(crate) const BATCH_TIMEOUT: Duration = Duration::from_millis(20);
 /// No requests are proposed while so many bytes of answers wait for their certificate.
 pub const UNCERTIFIED_BYTES: usize = 4 << 20;
 /// A backup agrees to none while so many do, whatever its primary proposes.
@@ -69,51 +69,51 @@ pub const UNCERTIFIED_BYTES_AT_MOST: usize = 4 * UNCERTIFIED_BYTES;
 /// What one PROMISE shows of leaves and fields, in bytes.
 pub const PROMISE_BYTES: usize = 5 << 10;
 /// The longest field block that a PROMISE shows.
-pub const PROMISED_FIELDS: usize = 4 << 10;
+pub(crate) const PROMISED_FIELDS: usize = 4 << 10;
 /// The default of `app.timeout`.
 pub(crate) const APP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a member counts as unreliable after it differed, or missed a long wait.
 pub(crate) const UNRELIABLE_FOR: Duration = Duration::from_mins(10);
 
 /// How often T doubles before it stays as it is.
-pub const TIMEOUT_DOUBLINGS: u32 = 3;
+pub(crate) const TIMEOUT_DOUBLINGS: u32 = 3;
 /// After how many times the first T a request that others overtake makes its primary suspect.
 pub const STARVATION: u32 = 10;
 /// Where there was no room, so many sequences must have overtaken it in the second half of that.
-pub const OVERTAKEN: u64 = 4;
+pub(crate) const OVERTAKEN: u64 = 4;
 /// How long the median delay of a primary may be at least, however fast others were.
-pub const SLOWNESS_FLOOR: Duration = Duration::from_millis(50);
+pub(crate) const SLOWNESS_FLOOR: Duration = Duration::from_millis(50);
 /// How many times as slow as the best of the last views a primary may be.
-pub const SLOWNESS: u32 = 4;
+pub(crate) const SLOWNESS: u32 = 4;
 /// The delays of a primary, and agreements, of which the median is taken.
-pub const RECENT_DELAYS: usize = 16;
+pub(crate) const RECENT_DELAYS: usize = 16;
 /// The fewest delays, and agreements, from which a primary is judged.
-pub const FEW_DELAYS: usize = 5;
+pub(crate) const FEW_DELAYS: usize = 5;
 /// Requests whose delay is measured at a time.
-pub const MEASURED_REQUESTS: usize = 64;
+pub(crate) const MEASURED_REQUESTS: usize = 64;
 /// How often a SUSPECT for slowness doubles the limit.
 pub const SLOWNESS_DOUBLINGS: u32 = 8;
 /// After what time one such doubling is undone.
-pub const SLOWNESS_DECAY: Duration = Duration::from_mins(10);
+pub(crate) const SLOWNESS_DECAY: Duration = Duration::from_mins(10);
 /// Windows of empty batches that a primary proposes for one abstaining member in a period.
 pub const EMPTY_WINDOWS: u64 = 16;
 /// That period.
-pub const EMPTY_PERIOD: Duration = Duration::from_hours(1);
+pub(crate) const EMPTY_PERIOD: Duration = Duration::from_hours(1);
 
 /// How often a STATUS goes out.
-pub const STATUS_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const STATUS_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a batch or a body may be missing before it is asked for.
-pub const ASK_SOON: Duration = Duration::from_millis(2);
+pub(crate) const ASK_SOON: Duration = Duration::from_millis(2);
 /// How long anything else may be.
 pub const ASK_AFTER: Duration = Duration::from_millis(20);
 /// The longest time between two questions for one thing.
-pub const ASK_AT_LEAST: Duration = Duration::from_secs(1);
+pub(crate) const ASK_AT_LEAST: Duration = Duration::from_secs(1);
 /// The most names in one ASK or WAITING.
 pub const NAMES: usize = 256;
 /// The most bytes in one GIVE, and what a member is given in [`ASK_AFTER`]; one item always goes.
 pub const GIVE_BYTES: usize = 1 << 20;
 /// What a question counts for at least, so that their number is bounded too.
-pub const QUESTION_BYTES: usize = 16 << 10;
+pub(crate) const QUESTION_BYTES: usize = 16 << 10;
 
 /// The most unordered reads that a replica holds for one gateway. Further ones are ordered.
 pub const GATEWAY_READS: usize = 64;
@@ -123,7 +123,7 @@ pub const READ_BYTES: usize = 16 << 10;
 pub const READ_RESPONSE_BYTES: usize = 256 << 10;
 
 /// The longest PREPARE, COMMIT, ATTEST, SUSPECT or STATUS.
-pub const VOTE_FRAME: usize = 256;
+pub(crate) const VOTE_FRAME: usize = 256;
 /// The longest RESULT, WAITING or ASK.
 pub const LIST_FRAME: usize = 11 << 10;
 /// The longest PROMISE.

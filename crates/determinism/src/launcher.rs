@@ -28,11 +28,11 @@ pub enum LauncherSupport {
     Unsupported(String),
 }
 
-/// Asks the installed launcher about a program, without running that program.
+/// Asks the installed launcher about a program under a behavior version, without running that program.
 ///
 /// # Errors
 /// The launcher cannot be executed, or fails.
-pub fn launcher_support_with(
+pub fn launcher_support(
     launcher: &Path,
     program: &Path,
     behavior: Behavior,

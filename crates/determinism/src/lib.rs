@@ -11,20 +11,16 @@ mod launcher;
 mod library;
 mod outbound;
 mod page;
-#[doc(hidden)]
 pub mod reader;
 mod secret;
-#[doc(hidden)]
 pub mod threaded_start;
 mod timing;
 mod upstreams;
-#[doc(hidden)]
 pub mod workers;
 
 pub use byzantine_behavior::LibraryVersion as Behavior;
-#[doc(hidden)]
 pub use drift::Drift;
-pub use launcher::{LauncherSupport, install_launcher, launcher_support_with};
+pub use launcher::{LauncherSupport, install_launcher, launcher_support};
 pub use library::{environment, install, is_static};
 pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
 pub use page::{Page, Start, expect_start, warning_record};

@@ -168,7 +168,6 @@ impl Page {
     ///
     /// # Errors
     /// What the system says.
-    #[doc(hidden)]
     pub fn finish(&self) -> io::Result<()> {
         if !self.behavior.has(Feature::AgreedMonotonic) {
             return Ok(());
@@ -180,7 +179,6 @@ impl Page {
     ///
     /// # Errors
     /// What the system says.
-    #[doc(hidden)]
     pub fn drift(&self) -> io::Result<Option<Drift>> {
         if !self.behavior.has(Feature::DriftCauses) {
             return Ok(None);

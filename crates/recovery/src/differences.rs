@@ -22,7 +22,7 @@ use byzantine_proof::Digest;
 use crate::restart_schedule::RestartPlace;
 use turns::Turns;
 
-pub use choice::{Choice, QUIET_WAIT_MS};
+pub use choice::Choice;
 pub use holdings::{Holding, Holdings};
 
 /// What has happened at a member. Calls are named by their ordinals.

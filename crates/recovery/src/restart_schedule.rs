@@ -134,7 +134,7 @@ impl RestartSchedule {
     }
 
     /// The first call whose batch [`Self::observe`] needs.
-    pub const fn first_needed_call(&self) -> u64 {
+    pub(crate) const fn first_needed_call(&self) -> u64 {
         if self.is_exact() {
             self.due().saturating_add(1)
         } else {

@@ -56,7 +56,6 @@ pub struct DirectoryDifference {
 
 impl DirectoryDifference {
     /// Whether all files are known to hold the same data, in another order or with another time.
-    #[doc(hidden)]
     pub fn has_equal_data(&self) -> bool {
         let equal = self.explained.iter().filter(|it| it.cause.has_equal_data());
         self.count > 0 && equal.count() == self.count

@@ -33,15 +33,12 @@ pub enum FileCause {
 }
 
 /// Why only the order of parts differs, as a clause in lower case.
-#[doc(hidden)]
 pub const ORDER_SOURCE: &str = "the likely source is a hash table or a set";
 
 /// What to do about that.
-#[doc(hidden)]
 pub const ORDER_ADVICE: &str = "make the app sort the entries before it writes them, or keep them \
     in an ordered map or a list";
 
-#[doc(hidden)]
 impl FileCause {
     /// The cause of a difference between two contents of equal length.
     pub const fn of_content(is_reordered: bool, is_of_threaded_start: bool) -> Option<Self> {
@@ -114,7 +111,6 @@ impl FileCause {
     }
 }
 
-#[doc(hidden)]
 impl ExplainedFile {
     /// Each cause with the list of its files, the most exact first.
     pub fn by_cause<'a>(files: impl IntoIterator<Item = &'a Self>) -> Vec<(FileCause, String)> {

@@ -37,11 +37,9 @@ pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use file_causes::{ExplainedFile, FileCause};
-#[doc(hidden)]
 pub use file_causes::{ORDER_ADVICE, ORDER_SOURCE};
 pub use held_data::{HeldCopy, HeldData, HeldKind, PurgeStatus};
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
-#[doc(hidden)]
 pub use message::inert;
 pub use message::without_advice;
 pub use outbound::{OutboundDestination, OutboundStatus};

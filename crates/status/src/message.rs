@@ -12,7 +12,6 @@ pub fn without_advice(detail: &str) -> &str {
 
 /// A client's or an app's text for use in a message, where it must not pass for a cause or for
 /// advice: the words that start those are put in lower case.
-#[doc(hidden)]
 pub fn inert(text: &str) -> String {
     let starts = ADVICE.into_iter().chain(["Likely cause"]).map(str::trim);
     starts.fold(text.to_owned(), |text, it| {

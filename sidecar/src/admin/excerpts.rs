@@ -8,18 +8,18 @@ use crate::runtime::tasks::lock;
 use crate::telemetry::status::Divergence;
 
 /// The file's name in a replica's data directory.
-pub const EXCERPTS_FILE: &str = byzantine_status::EXCERPTS_FILE;
+pub(crate) const EXCERPTS_FILE: &str = byzantine_status::EXCERPTS_FILE;
 
 /// The file, written when somebody asks for the status, since only such people read it.
 #[derive(Debug)]
-pub struct Excerpts {
+pub(crate) struct Excerpts {
     path: PathBuf,
     written: Mutex<Vec<Divergence>>,
 }
 
 impl Excerpts {
     /// Nothing is written yet.
-    pub fn new(directory: &Path) -> Self {
+    pub(crate) fn new(directory: &Path) -> Self {
         Self {
             path: directory.join(EXCERPTS_FILE),
             written: Mutex::default(),

@@ -38,7 +38,7 @@ const FETCHING_HASHES: &str = "fetching the hashes for old consistency proofs; w
 const TOLERATED_LEAD: Duration = Duration::from_mins(1);
 
 /// Knows what to say about one replica.
-pub struct Reporter {
+pub(crate) struct Reporter {
     /// The members.
     pub membership: Arc<Membership>,
     /// This replica.

@@ -10,7 +10,7 @@ use super::server::{Page, Pages, before_start, json, plain, serve};
 use crate::telemetry::status::{EnrolmentStatus, Fingerprint, Status};
 
 /// Speaks for a replica that is not a member yet.
-pub struct WaitingAdmin {
+pub(crate) struct WaitingAdmin {
     /// `<name>.<namespace>.<domain>`: what it wants to be a member of.
     pub service: String,
     /// As which replica.
@@ -21,12 +21,7 @@ pub struct WaitingAdmin {
 
 impl WaitingAdmin {
     /// Serves until it is dropped; the port stays open for what comes then.
-    pub async fn serve(self, listener: &TcpListener) {
-        serve(Arc::new(self), listener).await;
-    }
-
-    /// Like `serve`, with the replica's fingerprint in `/status`.
-    pub(crate) async fn serve_with(self, fingerprint: Fingerprint, listener: &TcpListener) {
+    pub(crate) async fn serve(self, fingerprint: Fingerprint, listener: &TcpListener) {
         serve(Arc::new((self, fingerprint)), listener).await;
     }
 

@@ -19,7 +19,6 @@ pub(super) use stream::Encryptor;
 
 /// Why a key or an encrypted file cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum AgeError {
     #[error("a recipient is not an X25519 recipient of age, or has a typing error")]
@@ -43,7 +42,7 @@ pub enum AgeError {
 
 impl AgeError {
     /// What the user can do.
-    pub const fn next_step(&self) -> &'static str {
+    pub(crate) const fn next_step(&self) -> &'static str {
         match self {
             Self::Recipient => "give the line age1... that `age-keygen -y IDENTITY` prints",
             Self::Identity => "give the file that age-keygen wrote, without a passphrase",

@@ -59,13 +59,11 @@ impl Behavior {
     }
 
     /// What the library and the launcher do in a service that was created with this version.
-    #[doc(hidden)]
     pub const fn determinism(self) -> byzantine_determinism::Behavior {
         Version::of(self.number()).library
     }
 
     /// Whether this version has a feature.
-    #[doc(hidden)]
     pub const fn has(self, feature: Feature) -> bool {
         feature.is_in(self.number())
     }

@@ -26,9 +26,6 @@ use crate::transfer::HorizonCommand;
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
 const LINGER: Duration = Duration::from_millis(10);
 
-/// The `app.timeout` of a driver that is started without settings.
-const PERMANENT_APP_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// The configuration of a driver.
 pub(crate) struct ConfigurationParts {
     pub(crate) members: Members,
@@ -88,31 +85,6 @@ impl Inheritance {
             outcomes,
             stop,
             backlog: Backlog::default(),
-        }
-    }
-}
-
-impl ConfigurationParts {
-    /// A configuration that nothing ends.
-    pub(super) fn permanent(members: Members) -> Self {
-        Self {
-            members,
-            proposal: watch::channel(Proposal::None).1,
-            approvals: watch::Sender::default(),
-            superseded: watch::channel(false).1,
-            health: watch::channel(AppHealth::default()).1,
-            data: None,
-            evidence: None,
-            reads: None,
-            horizon_commands: None,
-            backlog: Backlog::default(),
-            offers: None,
-            due_point: watch::channel(None).1,
-            conversion: None,
-            readers: None,
-            conduct: Arc::default(),
-            app_timeout: PERMANENT_APP_TIMEOUT,
-            outcalls: None,
         }
     }
 }

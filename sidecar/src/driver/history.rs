@@ -14,7 +14,7 @@ const MAX_FETCHED: usize = 4096;
 
 /// The calls of one replica's app, in order. The driver adds to it; its length is bounded by the
 /// core's window.
-pub struct CallHistory {
+pub(crate) struct CallHistory {
     ledger: Arc<Ledger>,
     /// Each change is a single push or pop.
     recent: Mutex<VecDeque<Execution>>,
@@ -31,7 +31,7 @@ struct Fetched {
 
 impl CallHistory {
     /// A history that begins with what is in the ledger.
-    pub fn new(ledger: Arc<Ledger>) -> Self {
+    pub(crate) fn new(ledger: Arc<Ledger>) -> Self {
         Self {
             ledger,
             recent: Mutex::default(),

@@ -23,7 +23,7 @@ const COMMAND_SHARE: usize = 16;
 const READ_SHARE: usize = 256;
 
 /// The sources.
-pub struct Inbox {
+pub(crate) struct Inbox {
     /// One queue of events for each peer.
     pub peers: PeerEvents,
     /// Requests of this gateway.

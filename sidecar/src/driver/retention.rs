@@ -25,7 +25,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Which bodies may be dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Replays {
+pub(crate) enum Replays {
     /// The app has no state: none is ever needed again.
     Never,
     /// The requests that the older of two snapshots covers are not needed again.
@@ -35,7 +35,7 @@ pub enum Replays {
 }
 
 /// What is kept, for whom and how long.
-pub struct Retained {
+pub(crate) struct Retained {
     /// Snapshots of the app's state.
     pub snapshots: Arc<Snapshots>,
     /// Which bodies may be dropped at all.

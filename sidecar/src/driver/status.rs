@@ -14,7 +14,7 @@ use crate::telemetry::status::{ScheduleStatus, SuccessorStatus};
 
 /// The replica at one moment.
 #[derive(Debug, Clone, Default)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// The core's own account; `None` before it has recovered.
     pub standing: Option<Standing>,
     /// The other replicas.
@@ -46,7 +46,7 @@ impl Snapshot {
 
 /// Another replica as seen from here.
 #[derive(Debug, Clone, Copy)]
-pub struct Neighbour {
+pub(crate) struct Neighbour {
     /// Which one.
     pub replica: ReplicaId,
     /// Whether frames reach it.

@@ -44,7 +44,7 @@ use blob_exchange::Lacking;
 use reads::Reads;
 
 /// What a replica acts on.
-pub struct WorldParts {
+pub(crate) struct WorldParts {
     /// The open journal.
     pub journal: JournalLog,
     /// The ledger.

@@ -108,7 +108,6 @@ impl Rerun {
 
     /// Sets the records from which the outcalls of the next call are answered. Their large bodies must
     /// be at [`Rerun::place_of`].
-    #[doc(hidden)]
     pub fn set_records(&mut self, records: Vec<ExecutionItem>) {
         if let Some(outcalls) = self.app.outcalls() {
             outcalls.set_log(given(records, &self.blobs));
@@ -117,7 +116,6 @@ impl Rerun {
 
     /// Lets the calls of a batch share a connection, if `connections` says so.
     #[must_use]
-    #[doc(hidden)]
     pub fn connecting(self, connections: Connections) -> Self {
         if connections == Connections::Reuse {
             self.app.client().reuse().declare(None);

@@ -20,7 +20,7 @@ use crate::storage::snapshots::{Manifest, SnapshotWriter, Snapshots};
 
 /// The checkpoint intervals between two snapshots. A snapshot costs much more than a journal
 /// compaction, and replaying a few intervals is cheap.
-pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
+pub(crate) const SNAPSHOT_CHECKPOINTS: u64 = 16;
 
 /// Decides when the snapshots of a `Memory` or `Durable` app are taken.
 pub(super) struct SnapshotSchedule {

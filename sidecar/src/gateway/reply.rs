@@ -14,7 +14,7 @@ use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::submission::Proved;
 
 /// A response with its whole body.
-pub type Reply = Response<Bytes>;
+pub(crate) type Reply = Response<Bytes>;
 
 /// What a certified reply depends on besides the answer.
 #[derive(Debug, Clone)]
@@ -48,7 +48,7 @@ pub(super) fn document(content: impl Into<Bytes>, media_type: &'static str) -> R
 }
 
 /// A problem document; it is not certified.
-pub fn problem(problem: &Problem) -> Reply {
+pub(crate) fn problem(problem: &Problem) -> Reply {
     let mut reply = document(problem.to_json(), PROBLEM_MEDIA_TYPE);
     *reply.status_mut() = problem.kind.status();
     if problem.kind == ProblemKind::InvalidSignature {
@@ -65,7 +65,7 @@ pub fn problem(problem: &Problem) -> Reply {
 }
 
 /// Tells the client the key under which its request is known, so that it can send it again.
-pub fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
+pub(crate) fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
     if let Ok(value) = HeaderValue::from_str(&key.to_string()) {
         headers.entry(KEY_HEADER).or_insert(value);
     }
@@ -95,7 +95,7 @@ pub(super) fn certified(
 }
 
 /// The certified status and fields, and nothing else.
-pub fn head(leaf: &ResponseLeaf, fields: &[Field]) -> Reply {
+pub(crate) fn head(leaf: &ResponseLeaf, fields: &[Field]) -> Reply {
     let mut reply = empty(StatusCode::from_u16(leaf.status).unwrap_or(StatusCode::BAD_GATEWAY));
     for field in fields {
         let name = HeaderName::from_bytes(field.name.as_bytes());

@@ -50,7 +50,6 @@ pub fn differences(ours: &Answer, theirs: &Answer) -> Vec<Differs> {
 
 /// Whether two answers differ only in the order of the parts of their content or their header
 /// fields. An `ETag` may follow the content.
-#[doc(hidden)]
 pub fn differ_only_in_order(ours: &Answer, theirs: &Answer) -> bool {
     let has_moved = is_reordered(&ours.content, &theirs.content);
     let values = |answer: &Answer, name: &str| {

@@ -12,14 +12,14 @@ use http::HeaderMap;
 use crate::message::problem::{Problem, ProblemKind};
 
 /// The request and response header that carries the key.
-pub const KEY_HEADER: &str = "idempotency-key";
+pub(crate) const KEY_HEADER: &str = "idempotency-key";
 
 /// The client's key, or a fresh one where it sent none.
 ///
 /// # Errors
 /// [`ProblemKind::InvalidIdempotencyKey`] for a malformed key and for several keys, and
 /// [`ProblemKind::NotAccepted`] if the operating system has no randomness to give.
-pub fn key_of(headers: &HeaderMap, now: UnixMillis) -> Result<IdempotencyKey, Problem> {
+pub(crate) fn key_of(headers: &HeaderMap, now: UnixMillis) -> Result<IdempotencyKey, Problem> {
     let mut values = headers.get_all(KEY_HEADER).iter();
     let Some(value) = values.next() else {
         return fresh_key(now);

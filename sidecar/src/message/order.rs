@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The most bytes of one replica's files that are compared for their order at a time.
-pub const COMPARED_BYTES: usize = 4 << 20;
+pub(crate) const COMPARED_BYTES: usize = 4 << 20;
 
 /// Whether two contents differ, but only in the order of their parts: the members and elements of
 /// JSON, the words of other text, or else the bytes.

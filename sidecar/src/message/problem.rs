@@ -264,7 +264,7 @@ impl Problem {
 
     /// Asks the client to wait `seconds` before it retries.
     #[must_use]
-    pub fn retry_after(self, seconds: u32) -> Self {
+    pub(crate) fn retry_after(self, seconds: u32) -> Self {
         Self {
             retry_after: Some(seconds),
             ..self

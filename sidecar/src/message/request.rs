@@ -102,7 +102,7 @@ impl RequestRules {
     }
 
     /// The fields of a canonical request that the app gets. Only a signed one has any others.
-    pub fn app_fields<'a>(
+    pub(crate) fn app_fields<'a>(
         &'a self,
         request: &'a Request,
     ) -> impl Iterator<Item = &'a (String, Vec<u8>)> {

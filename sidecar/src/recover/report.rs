@@ -114,7 +114,10 @@ impl Report {
     }
 
     /// The report of data that does not become a member, such as an unpacked backup.
-    pub fn of_copy(site: &Site, found: &std::result::Result<Survivor, String>) -> Result<Self> {
+    pub(crate) fn of_copy(
+        site: &Site,
+        found: &std::result::Result<Survivor, String>,
+    ) -> Result<Self> {
         let mut proofs = Vec::new();
         while (proofs.len() as u64) <= MAX_RECONFIGURATIONS
             && let path = site.keys.join(PROOFS).join(proofs.len().to_string())

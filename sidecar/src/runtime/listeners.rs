@@ -105,7 +105,7 @@ pub(crate) fn backlog(listener: TcpListener) -> impl Iterator<Item = (TcpStream,
 }
 
 /// The next connection, and from where it comes.
-pub async fn accept(listener: &TcpListener, what: &str) -> (TcpStream, IpAddr) {
+pub(crate) async fn accept(listener: &TcpListener, what: &str) -> (TcpStream, IpAddr) {
     loop {
         match listener.accept().await {
             Ok((stream, address)) => return (stream, address.ip().to_canonical()),

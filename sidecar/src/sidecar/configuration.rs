@@ -158,7 +158,6 @@ impl Opened<'_> {
         shared.proposal.send_replace(Proposal::None);
         let parts = DriverParts {
             config: seat.core(),
-            authority: seat.authority(seat.membership()),
             records,
             world: seat.world(shared, journal, peers),
             inbox: Inbox {
@@ -192,7 +191,7 @@ impl Opened<'_> {
             outcalls: shared.outcalls.clone(),
         };
         let mut active = ActiveConfiguration {
-            driver: driver::spawn_configured(parts, configuration)?,
+            driver: driver::spawn(parts, configuration)?,
             front: seat.front(&gateway, links, reader),
             admin: Arc::new(seat.admin(shared, purger.as_ref())),
             watcher: seat.watcher(shared, &gateway.driver, purger),

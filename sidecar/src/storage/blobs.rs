@@ -182,7 +182,7 @@ impl BlobStore {
     }
 
     /// Keeps a body as if it had just been made; `false` where it is not here.
-    pub fn keep_again(&self, blob: &Blob) -> bool {
+    pub(crate) fn keep_again(&self, blob: &Blob) -> bool {
         let mut state = lock(&self.state);
         state.need(blob.digest).made = true;
         self.is_here(&state, blob)
@@ -229,7 +229,7 @@ impl BlobStore {
     }
 
     /// The bytes behind a name, for those who compare them with it themselves.
-    pub fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
+    pub(crate) fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
         if let Some(held) = lock(&self.recent).get(blob) {
             return Ok(held);
         }
@@ -429,14 +429,14 @@ impl BlobStore {
     }
 
     /// Whether a sweep would find nothing to do.
-    pub fn is_swept(&self) -> bool {
+    pub(crate) fn is_swept(&self) -> bool {
         let state = lock(&self.state);
         state.needed.is_empty() && state.arrived.is_empty() && state.packs.next_move().is_none()
     }
 
     /// Frees the peers' shares, and drops what nothing has named since the sweep before. `named` is
     /// what core, journal and waiting clients name now.
-    pub fn sweep(
+    pub(crate) fn sweep(
         &self,
         named: &BTreeSet<Blob>,
         (certified, committed): (Sequence, Sequence),

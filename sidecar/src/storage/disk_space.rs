@@ -279,7 +279,7 @@ impl DiskMonitor {
     }
 
     /// Whether there was enough when it was last looked at.
-    pub fn is_enough(&self) -> bool {
+    pub(crate) fn is_enough(&self) -> bool {
         self.seen.load(Ordering::Relaxed) == FreeSpace::Enough as u8
     }
 }

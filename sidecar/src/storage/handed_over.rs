@@ -9,7 +9,6 @@ use super::versions::{self, HANDOVER};
 
 /// The listing of the snapshot with this digest, if the version with this label has handed it over in
 /// the data directory `data`. Nothing is written.
-#[doc(hidden)]
 pub fn handed_over(data: &Path, label: &str, snapshot: Digest) -> Option<Listing> {
     DirectorySnapshots::peek(&versions::directory(data, label).join(HANDOVER), snapshot)
 }

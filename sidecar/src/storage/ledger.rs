@@ -48,7 +48,7 @@ use tail::Tail;
 
 pub(crate) use backup::Hold;
 pub use byzantine_consensus::Sequence;
-pub use entry::StoredEntry;
+pub(crate) use entry::StoredEntry;
 pub(crate) use history::call_range;
 pub use history::{CallRange, History, Proved};
 pub use horizon::PrunedEntries;

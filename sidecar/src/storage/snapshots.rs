@@ -26,7 +26,8 @@ use crate::runtime::tasks::lock;
 use crate::storage::conduct::SharedConduct;
 
 pub(crate) use byzantine_recovery::Floor;
-pub use manifest::{CHUNK_BYTES, MAX_SNAPSHOT_BYTES, Manifest};
+pub(crate) use manifest::CHUNK_BYTES;
+pub use manifest::Manifest;
 pub use part::Part;
 pub use writer::SnapshotWriter;
 
@@ -120,7 +121,7 @@ impl Snapshots {
 
     /// Reports the snapshots of a `Directory` app, and lets its certified ones decide on pruning.
     #[must_use]
-    pub fn with_directories(mut self, directories: Arc<DirectorySnapshots>) -> Self {
+    pub(crate) fn with_directories(mut self, directories: Arc<DirectorySnapshots>) -> Self {
         self.directories = Some(directories);
         self
     }
@@ -413,7 +414,7 @@ impl Snapshots {
     }
 
     /// Says that one from `sequence` on is needed, and not here.
-    pub fn want(&self, sequence: Sequence) {
+    pub(crate) fn want(&self, sequence: Sequence) {
         self.wanted.send_replace(Some(sequence));
     }
 
@@ -450,7 +451,7 @@ impl Snapshots {
     }
 
     /// The app was rebuilt from one.
-    pub fn note_restored(&self, sequence: Sequence) {
+    pub(crate) fn note_restored(&self, sequence: Sequence) {
         lock(&self.state).report.restored = Some(sequence);
     }
 
@@ -461,12 +462,12 @@ impl Snapshots {
     }
 
     /// A call was sent to the app again.
-    pub fn note_replayed(&self) {
+    pub(crate) fn note_replayed(&self) {
         lock(&self.state).report.replayed += 1;
     }
 
     /// One could not be made.
-    pub fn note_trouble(&self, why: &str) {
+    pub(crate) fn note_trouble(&self, why: &str) {
         lock(&self.state).report.trouble = Some(why.to_owned());
     }
 

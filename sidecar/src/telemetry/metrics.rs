@@ -335,7 +335,7 @@ impl Metrics {
     }
 
     /// A client was answered.
-    pub fn http_request(&self, code: u16, duration: Duration) {
+    pub(crate) fn http_request(&self, code: u16, duration: Duration) {
         // Apps choose codes; three digits bound the series.
         let code = code.clamp(100, 999).to_string();
         let series = self.http_requests.with_label_values(&[&code]);
@@ -356,7 +356,7 @@ impl Metrics {
     }
 
     /// The app answered, or did not in time.
-    pub fn app_roundtrip(&self, duration: Duration) {
+    pub(crate) fn app_roundtrip(&self, duration: Duration) {
         self.app_roundtrip.observe(duration.as_secs_f64());
     }
 

@@ -1,9 +1,11 @@
 //! What `/status` says. The types are in a crate that builds on every platform.
 
+pub(crate) use byzantine_status::{
+    AppStatus, BlockingRequest, Counters, DirectoryDifference, EvidenceStatus, Fingerprint,
+    Observation, PeerStatus, ReplayDifferences, SuccessorStatus,
+};
 pub use byzantine_status::{
-    AppStatus, AppVersionStatus, BlockingRequest, ConfigurationStatus, Counters, Differs,
-    DirectoryDifference, DirectoryStatus, Divergence, EnrolmentState, EnrolmentStatus,
-    EvidenceStatus, Fingerprint, Observation, ObservationKind, PastStatus, PeerStatus,
-    ReplayDifferences, ReplayProgress, ScheduleStatus, Status, SuccessorStatus, VersionPhase,
-    VoidStatus,
+    AppVersionStatus, ConfigurationStatus, Differs, DirectoryStatus, Divergence, EnrolmentState,
+    EnrolmentStatus, ObservationKind, PastStatus, ReplayProgress, ScheduleStatus, Status,
+    VersionPhase, VoidStatus,
 };

@@ -9,7 +9,7 @@ use super::DirectoryMessage;
 use crate::storage::snapshots::Manifest;
 
 /// The most snapshots that one replica offers.
-pub const MAX_OFFERS: usize = 4;
+pub(crate) const MAX_OFFERS: usize = 4;
 
 /// One thing said.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

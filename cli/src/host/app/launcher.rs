@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support_with};
+use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support};
 use byzantine_sidecar::Behavior;
 
 /// Tells the guard and the library where the launcher is.
@@ -40,7 +40,7 @@ pub(crate) fn obstacle(page: &Path, program: &Path, behavior: Behavior) -> Optio
 
 fn support(launcher: &Path, program: &Path, behavior: Behavior) -> io::Result<LauncherSupport> {
     install_launcher(launcher)?;
-    launcher_support_with(launcher, program, behavior.determinism())
+    launcher_support(launcher, program, behavior.determinism())
 }
 
 fn beside(page: &Path) -> PathBuf {

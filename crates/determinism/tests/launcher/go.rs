@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 
 use byzantine_determinism::reader::{Reach, ReaderRecord};
 use byzantine_determinism::{
-    Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support_with,
+    Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support,
 };
 use byzantine_test_support::{PATIENCE, free_address};
 
@@ -68,7 +68,7 @@ fn compile_for(release: &str, (name, options, uses_cgo): Linkage, fips_module: &
 }
 
 fn support(app: &Path, behavior: Behavior) -> LauncherSupport {
-    launcher_support_with(launcher(), app, served(behavior)).unwrap()
+    launcher_support(launcher(), app, served(behavior)).unwrap()
 }
 
 /// What an app draws at its start and in three requests. The times are checked.

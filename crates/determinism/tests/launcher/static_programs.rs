@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use byzantine_determinism::{Behavior, LauncherSupport, launcher_support_with};
+use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
 
 use crate::replica::{Process, Replica, START, numbers};
 use crate::support::{IS_ARM64, build, confined, launched, launcher, outcome, recorded};
@@ -141,7 +141,7 @@ fn behavior_1_sees_no_launcher() {
 #[test]
 fn programs_are_classified_without_running() {
     let behavior = Behavior::LATEST;
-    let support = |program: &Path| launcher_support_with(launcher(), program, behavior).unwrap();
+    let support = |program: &Path| launcher_support(launcher(), program, behavior).unwrap();
     assert_eq!(support(&APP), LauncherSupport::Supported);
     for other in ["/bin/sh", LOADER, "/", "/absent"] {
         assert_eq!(support(other.as_ref()), LauncherSupport::NotNeeded);

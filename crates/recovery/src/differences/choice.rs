@@ -10,7 +10,7 @@ use crate::directory::Seat;
 
 /// How long any number of members may wait at a point. One that waits longer must say that it does
 /// not vote.
-pub const QUIET_WAIT_MS: u64 = 2_000;
+pub(crate) const QUIET_WAIT_MS: u64 = 2_000;
 
 /// Each member waits so much longer than the one before it. The first to wait on says that it does
 /// not vote, so the others continue, and certify what its vouchers are waiting for.

@@ -86,7 +86,6 @@ impl Holdings {
     }
 
     /// Whether q members have a snapshot at this place, and none of those is certified.
-    #[doc(hidden)]
     pub fn is_split(&self, place: RestartPlace) -> bool {
         let there = self.all.iter().filter(|it| it.place == place);
         let members: BTreeSet<u8> = there.map(|it| it.replica).collect();

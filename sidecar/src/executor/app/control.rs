@@ -10,25 +10,20 @@ pub const START_APP: u8 = b'S';
 pub const TERMINATE_APP: u8 = b'T';
 
 /// Tells the supervisor to run the command in the files beside the socket, in place of the app.
-#[doc(hidden)]
 pub const RUN_COMMAND: u8 = b'R';
 
 /// The reply when all processes of that command are gone. Its exit code follows, in decimal.
-#[doc(hidden)]
 pub const COMMAND_ENDED: u8 = b'Q';
 
 /// Asks the supervisor of a reader for the locks that its processes hold on read-only mounts. For each
 /// descriptor with one, the reply has the path and the text of `/proc/PID/fdinfo`. A zero byte ends each
 /// of these, and one more ends the reply. A supervisor that cannot tell kills the reader.
-#[doc(hidden)]
 pub const REPORT_LOCKS: u8 = b'L';
 
 /// Tells it to stop all of those processes before it reads on, or else to kill them.
-#[doc(hidden)]
 pub const PAUSE_READER: u8 = b'P';
 
 /// Tells it to let them continue.
-#[doc(hidden)]
 pub const RESUME_READER: u8 = b'C';
 
 /// The supervisor's reply when the app has shut down. It is not sent if something else killed the

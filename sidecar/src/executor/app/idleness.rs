@@ -28,7 +28,7 @@ pub(in crate::executor) fn has_watcher(page: &Path) -> bool {
 }
 
 /// Waits until the app that uses `page` is idle, for at most `limit`.
-pub async fn wait_until_idle(page: &Path, limit: Duration) -> Idleness {
+pub(crate) async fn wait_until_idle(page: &Path, limit: Duration) -> Idleness {
     if !has_watcher(page) {
         return Idleness::Idle;
     }

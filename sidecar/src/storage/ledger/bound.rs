@@ -79,7 +79,7 @@ impl Ledger {
     }
 
     /// From now on nothing above `last` is pruned, because the archive lacks it.
-    pub fn set_archived(&self, last: Sequence) {
+    pub(crate) fn set_archived(&self, last: Sequence) {
         lock(&self.bound).archive = Some(Archive {
             last,
             ..Archive::default()

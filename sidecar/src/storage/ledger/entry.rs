@@ -10,7 +10,7 @@ use byzantine_proof::Digest;
 
 /// A certified sequence without its bodies.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct StoredEntry {
+pub(crate) struct StoredEntry {
     /// Its place in the order.
     pub sequence: Sequence,
     /// The agreed time at which it ran.

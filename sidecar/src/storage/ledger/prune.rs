@@ -55,7 +55,7 @@ impl Ledger {
     }
 
     /// Whether a long body is named here.
-    pub fn names_blob(&self, digest: &Digest) -> Result<bool> {
+    pub(crate) fn names_blob(&self, digest: &Digest) -> Result<bool> {
         let read = self.read()?;
         let blobs = read.open_table(BLOBS)?;
         Ok(blobs.get(digest.as_bytes())?.is_some())

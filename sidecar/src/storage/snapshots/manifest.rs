@@ -11,10 +11,10 @@ use byzantine_proof::Digest;
 use byzantine_recovery::Snapshot;
 
 /// The size of every chunk but the last, in bytes: small beside what else travels on a link.
-pub const CHUNK_BYTES: usize = 256 << 10;
+pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 
 /// The largest snapshot in bytes.
-pub const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
+pub(crate) const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
 
 /// The longest manifest in bytes.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
