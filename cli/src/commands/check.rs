@@ -129,7 +129,7 @@ fn print(file: &str, report: &Report, is_valid: bool) {
 fn describe(finding: &Finding) -> String {
     let severity = match finding.severity {
         Severity::Error => "error",
-        _ => "warning",
+        Severity::Warning => "warning",
     };
     let colon = if finding.path.is_empty() { "" } else { ": " };
     format!(

@@ -5,7 +5,7 @@
 
 use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::{Application, Cors, Http, StateType};
+use byzantine_resource::{Application, Cors, DurationText, Http, StateType};
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde::{Deserialize, Serialize};
@@ -89,7 +89,7 @@ impl Revision {
         let spec = &subject.service.spec;
         if spec.app.state.kind == StateType::Directory {
             let grace = (spec.app.state.stop_grace.as_ref())
-                .and_then(|it| it.duration())
+                .and_then(DurationText::duration)
                 .unwrap_or(StateDirectory::default().stop_grace);
             let needed = STOP_SECONDS + grace.as_secs() + u64::from(grace.subsec_nanos() > 0);
             let seconds = &mut self.template["spec"]["terminationGracePeriodSeconds"];

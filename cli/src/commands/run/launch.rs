@@ -61,7 +61,7 @@ pub(super) fn app(
 /// How long a `Directory` app has to save after SIGTERM.
 pub(super) fn stop_grace(plan: &Plan) -> Duration {
     (plan.service.spec.app.state.stop_grace.as_ref())
-        .and_then(|it| it.duration())
+        .and_then(byzantine_resource::DurationText::duration)
         .unwrap_or(StateDirectory::default().stop_grace)
 }
 

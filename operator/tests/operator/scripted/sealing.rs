@@ -67,7 +67,7 @@ pub(super) fn add(observed: &mut Observed, edit: impl FnOnce(&mut Spec)) {
 
 fn rotate(world: &mut World, generation: u64) {
     add(&mut world.observed, |it| {
-        it.app.secret_generation = generation
+        it.app.secret_generation = generation;
     });
     world.settle();
 }
@@ -170,7 +170,7 @@ fn the_restart_rule_changes_only_with_the_label() {
     let mut world = World::new(as_directory);
     world.spec().app.state.restart_every = Some(100);
     add(&mut world.observed, |it| {
-        it.app.state.restart_at_most = Some(900)
+        it.app.state.restart_at_most = Some(900);
     });
     switch_to(&mut world, "ruin");
     assert_eq!(world.deleted_pods, ["wallet-3-0"; 2]);
@@ -185,7 +185,7 @@ fn the_restart_rule_changes_only_with_the_label() {
     assert_eq!(rule(&world), json!([100, 900]));
 
     add(&mut world.observed, |it| {
-        it.app.state.restart_at_most = None
+        it.app.state.restart_at_most = None;
     });
     delete_and_apply(&mut world);
     world.settle();
