@@ -1,4 +1,4 @@
-//! The files that CPython wrote during its start while it had a second thread.
+//! The files that Python wrote during its start while it had a second thread.
 
 use std::ffi::OsStr;
 use std::fs::{File, Permissions};

@@ -62,7 +62,7 @@ impl Service {
         let (counted, settings) = (Runtime::new().unwrap(), std::fs::read(config(0)).unwrap());
         let settings: Config = serde_json::from_slice(&settings).unwrap();
         counted.spawn(serve_until(
-            settings.into(),
+            settings,
             Box::new(Honest),
             std::future::pending(),
         ));

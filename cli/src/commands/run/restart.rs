@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::last_run::LastRun;
 use super::options::{LOCAL_IMAGE, with};
-use super::{RunArguments, changes, creation};
+use super::{RunArguments, creation};
 use crate::files::paths::{DEFAULT_PARENT, SERVICE_FILE, SERVING_FILE};
 use crate::host::app::opt_outs;
 use crate::host::app::options::StateOption;
@@ -41,7 +41,7 @@ impl<'a> Remembered<'a> {
         if let Some(record) = ServiceRecord::read(directory).ok().filter(|_| !given.fresh) {
             recorded.spec.http = Http {
                 read_paths: recorded.spec.http.read_paths,
-                ..changes::recorded_http(&record)
+                ..serde_json::from_str(&record.identity.http).unwrap_or_default()
             };
             if let Some(serving) = described_by_options(given, directory) {
                 add_serving(&mut recorded, &record, serving);
