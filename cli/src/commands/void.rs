@@ -225,10 +225,7 @@ fn refusal(why: impl Display, next: impl Display) -> CliError {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "no replica reports its void requests:\n{attempts}\n  next: check that the service runs, \
-     and that its sidecars are of release 0.2.0 or later"
-)]
+#[error("no replica reports its void requests:\n{attempts}\n  next: check that the service runs")]
 struct NoVoidStatus {
     attempts: String,
 }
