@@ -41,7 +41,6 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl;
 
 /// Runs the command that the process's arguments name.
-#[doc(hidden)]
 pub fn main() -> ExitCode {
     let (result, advice) = match Arguments::from_command_line() {
         Ok(arguments) => (dispatch(arguments.command), arguments.advice),

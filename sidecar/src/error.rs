@@ -16,7 +16,6 @@ pub use snapshot::SnapshotError;
 
 /// Why a sidecar cannot start or had to stop.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum SidecarError {
     #[error(transparent)]

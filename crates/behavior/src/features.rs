@@ -2,7 +2,6 @@
 
 /// Which services have a feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Scope {
     /// Those whose current version has it, so a reconfiguration can adopt it.
     Adoptable,
@@ -16,7 +15,6 @@ macro_rules! features {
     ($(#[doc = $text:literal] $name:ident: $since:literal, $scope:ident;)*) => {
         /// Something that a service does from one behavior version on.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Feature {
             $(#[doc = $text] $name,)*
         }

@@ -5,7 +5,6 @@ pub const LATEST: u32 = Version::ALL[Version::ALL.len() - 1].number;
 
 /// A behavior version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Version {
     /// The number in manifests, records and `/status`.
     pub number: u32,
@@ -62,7 +61,6 @@ pub fn adopted(current: u32, wanted: Option<u32>) -> u32 {
 /// The versions that changed the preloaded library or the launcher. A service keeps the one that
 /// it was created with, because a replay must find what the first run found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum LibraryVersion {
     /// That of behavior version 1.
     V1,

@@ -96,7 +96,6 @@ pub enum ReplayCheck {
 
 /// How calls are spread over connections to the app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Connections {
     /// Each call has a connection of its own.
     #[default]

@@ -18,7 +18,6 @@ pub struct Command {
 
 /// Why a command cannot be run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommandError {
     /// It names no program.
     #[error("the command is empty")]
@@ -37,7 +36,6 @@ pub enum CommandError {
 /// How a command has ended on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CommandResult {
     /// The label of the attempt.
     pub label: String,

@@ -7,7 +7,6 @@ pub(crate) const MAX_CONFIG_BYTES: u64 = 1024 * 1024;
 
 /// Why a configuration cannot be used; each message says what to change.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot read the configuration {}: {source}; name a readable file with --config",

@@ -36,7 +36,6 @@ pub struct ConfigFile {
 
 /// How a manifest wrote the settings that have several spellings, such as `90s` and `1m 30s`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Spelling {
     /// `app.timeout`.
     pub app_timeout: Option<String>,

@@ -10,7 +10,6 @@ use crate::sections::Http;
 /// The section `ledger`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Ledger {
     /// Whether old entries are deleted.
     pub history: History,
@@ -21,7 +20,6 @@ pub struct Ledger {
 
 /// Whether a ledger deletes old entries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum History {
     /// Every entry stays.
     #[default]

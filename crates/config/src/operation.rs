@@ -15,7 +15,6 @@ const PURGE: &str = "purge";
 
 /// An administrator's operation on the data of a `Directory` app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Operation {
     /// Rule 94: a [`Command`](crate::Command) changes the files before they are handed over.
     Exec,

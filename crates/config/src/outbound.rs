@@ -11,7 +11,6 @@ use crate::error::{ConfigError, refused};
 /// The section `outbound`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Outbound {
     /// Whether they fail while the app starts, and in replays.
     pub block_replays: bool,
@@ -29,7 +28,6 @@ pub struct Outbound {
 /// Where the sidecar takes the app's outcalls to one service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Upstream {
     /// Its name in the configuration, and in the relay's manifest.
     pub name: String,

@@ -23,7 +23,6 @@ pub(crate) const FINGERPRINT_DIGITS: usize = 6;
 /// The readers of one replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Readers {
     /// The requests that they serve; equal on all replicas.
     #[serde(default)]
@@ -35,7 +34,6 @@ pub struct Readers {
 /// A process of the app that sees its files read-only.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Reader {
     /// `host:port` of its HTTP server.
     pub address: String,

@@ -29,7 +29,6 @@ pub struct Seal {
 
 /// Names a secret that a rotation has created. Sidecars do not use it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SecretName {
     /// `spec.app.secretGeneration`.
     pub generation: u64,

@@ -25,7 +25,6 @@ const MAX_STOP_GRACE: Duration = Duration::from_mins(10);
 /// Where a `Directory` app keeps its files, and how it is stopped and started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StateDirectory {
     /// The directories that hold the app's state.
     pub roots: Vec<StateRoot>,
@@ -67,7 +66,6 @@ pub struct StateDirectory {
 /// One directory of the app's state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StateRoot {
     /// Its name in snapshots; equal on all replicas.
     pub name: String,

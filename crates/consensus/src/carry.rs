@@ -7,7 +7,6 @@ use crate::{
 
 /// The batches that a recovery orders again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Carried {
     /// Consecutive ones, from the sequence after the certificate on.
     pub batches: Vec<BatchId>,
@@ -19,7 +18,6 @@ pub struct Carried {
 
 /// What ends the carried batches early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Obstacle {
     /// A RESOLVE. Its evidence is signed with the old keys, about responses that will be made anew.
     Resolve,

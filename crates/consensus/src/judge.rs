@@ -24,7 +24,6 @@ pub struct Judge {
 
 /// Why a sequence is not what correct replicas would have certified.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum Misjudgement {
     #[error("it lacks a request or a response that it names")]

@@ -11,7 +11,6 @@ use crate::{Context, Request, UnixMillis};
 
 /// What a replica knows of one schedule.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ScheduleStanding {
     /// The schedule.
     pub schedule: Schedule,

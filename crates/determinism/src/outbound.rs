@@ -30,7 +30,6 @@ const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 2625
 
 /// Which destinations are a replica's own, and what happens to connections to the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct OutboundPolicy {
     /// Whether they fail from the app's start, and from each replayed call, until the next new call.
@@ -48,7 +47,6 @@ pub struct OutboundPolicy {
 
 /// A service to which the app has connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Destination {
     /// `HOST:PORT` in printable ASCII, with the host's name if the library saw it resolved.
     pub address: String,
@@ -60,7 +58,6 @@ pub struct Destination {
 
 /// What an app's table holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Connections {
     /// Sorted by address.
     pub destinations: Vec<Destination>,

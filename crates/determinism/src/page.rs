@@ -85,7 +85,7 @@ impl Page {
     ///
     /// # Errors
     /// What the system says.
-    pub fn open_with(
+    pub fn open(
         path: &Path,
         start: &Start,
         stands: Duration,

@@ -34,7 +34,6 @@ pub struct ReaderRecord(File);
 
 /// What a reader that listens has reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Reach {
     /// The library has seen it listen, and it has kept to its own sockets.
     Watched,

@@ -9,7 +9,6 @@ use byzantine_sidecar::storage::ledger::LedgerError;
 
 /// Why a migration stopped. The original data is intact in every case.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum MigrationError {
     #[error("cannot use {}: {source}\n  next: check the path, its permissions and the free disk \

@@ -18,7 +18,6 @@ pub trait Snapshot: Clone + PartialEq {
 
 /// What is known about a snapshot's content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Trust {
     /// A quorum has the same one.
     Certified,
@@ -33,7 +32,6 @@ pub enum Trust {
 
 /// Why the last attempt to restore a snapshot failed. Either cause may pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Defect {
     /// Its bytes do not match its manifest, or cannot be read.
     Unreadable,

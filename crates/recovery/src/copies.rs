@@ -4,7 +4,6 @@ use byzantine_proof::Digest;
 
 /// What a member says about the files that it has kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent claims")]
 pub struct KeptCopy {
     /// The member.
@@ -35,7 +34,6 @@ pub struct KeptCopy {
 
 /// The files to continue from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChosenCopy {
     /// Names the files.
     pub digest: Digest,

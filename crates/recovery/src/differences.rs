@@ -27,7 +27,6 @@ pub use holdings::{Holding, Holdings};
 
 /// What has happened at a member. Calls are named by their ordinals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Event {
     /// The ledger ends with this call when the process starts, or when the service adopts these rules.
     Inherited(u64),
@@ -70,7 +69,6 @@ pub enum Event {
 
 /// What a member tells the others every second. Releases exchange its encoding.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct Claim {
     /// Whether its app is up to date and gets calls.
     pub votes: bool,

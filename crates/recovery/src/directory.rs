@@ -35,7 +35,6 @@ pub use view::{Approval, Condition, Report, Seat, Statement, Stop, View};
 
 /// What has happened at a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Event {
     /// So many milliseconds have passed.
     Elapsed(u64),

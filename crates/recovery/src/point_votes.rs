@@ -21,7 +21,6 @@ pub struct LastPoint {
 
 /// What a member knows when it decides on its vote.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct PointVoter {
     /// The last restart point that the member's app has reached.
     pub last_point: LastPoint,

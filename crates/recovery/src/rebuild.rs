@@ -10,7 +10,6 @@ use crate::Floor;
 /// that it has seeded. A replay is certain to repeat them only if it starts where the running apps
 /// did. One that passes from a later snapshot proves nothing about the next call.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Origin {
     /// Any snapshot is as good, or calls after the origin are pruned.
     #[default]
@@ -65,7 +64,6 @@ pub struct Rebuild {
 
 /// What is known about the app at one moment of a rebuild.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct Progress {
     /// The last call that the app reports or has responded to.
     pub applied: u64,
@@ -79,7 +77,6 @@ pub struct Progress {
 
 /// An order to restore the newest snapshot that has a call, and that the app loads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Restore {
     /// The call.
     pub ordinal: u64,

@@ -11,7 +11,6 @@ use crate::restart_schedule::{RestartPlace, RestartSchedule};
 
 /// What an ordered call is, as far as restart points are concerned. Signatures are checked already.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PointRequest {
     /// It has the form of a member's request, and asks for no point.
     Nothing,
@@ -23,7 +22,6 @@ pub enum PointRequest {
 
 /// Why there is a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PointCause {
     /// The number of calls.
     Schedule,

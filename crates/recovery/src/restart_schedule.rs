@@ -21,7 +21,6 @@ pub struct RestartSchedule {
 
 /// The place of a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct RestartPlace {
     /// The last call before it.
     pub ordinal: u64,

@@ -5,7 +5,6 @@ use crate::Defect;
 /// Why a snapshot was not restored. In the methods, a *candidate* is a single peer's snapshot,
 /// which the app has yet to verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RestoreFailure {
     /// The app got nothing.
     Unreadable,

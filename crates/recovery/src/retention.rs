@@ -50,7 +50,6 @@ pub const UNCERTIFIED_SNAPSHOTS: usize = 2;
 
 /// What a replica knows about a snapshot of a `Memory` or `Durable` app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Standing {
     /// Its app has diverged since, or it is unverified and failed to load.
     Doubtful,
@@ -166,7 +165,6 @@ impl<S: Copy + Ord> Retention<S> {
 
 /// What a replica knows about a snapshot of a `Directory` app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DirectoryStanding {
     /// A chunk is missing. A repair can still use the others.
     Incomplete,

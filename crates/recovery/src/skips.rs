@@ -7,7 +7,6 @@ use borsh::{BorshDeserialize, BorshSerialize};
 
 /// What one member says about skipping.
 #[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct SkipReport {
     /// The point that it wants to skip. It says so until the point is decided, also after a crash.
     pub supports: Option<u64>,

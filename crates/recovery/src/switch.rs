@@ -5,7 +5,6 @@ use byzantine_proof::{Chain, Change, Configuration, Digest, Membership, Step, Sw
 
 /// A switch, and the place in the log at which the service paused for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Pause {
     /// What the paused configuration names.
     pub switch: Switch,
@@ -48,7 +47,6 @@ impl Pause {
 /// Rule 48: the first snapshot of a version, as the configuration names it. No rebuild starts
 /// below it, because the earlier calls belong to another version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Floor {
     /// The sequence at which the service paused.
     pub sequence: Sequence,

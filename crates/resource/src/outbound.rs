@@ -192,8 +192,10 @@ impl Credential {
 
 impl From<&Outbound> for byzantine_config::Outbound {
     fn from(outbound: &Outbound) -> Self {
-        let mut section = Self::default();
-        section.block_replays = outbound.replays == OutboundReplays::Block;
+        let mut section = Self {
+            block_replays: outbound.replays == OutboundReplays::Block,
+            ..Self::default()
+        };
         section.database_ports.clone_from(&outbound.database_ports);
         section.upstreams = outbound.ports().collect();
         let relay = outbound.relay.as_ref();

@@ -99,15 +99,15 @@ impl Spec {
     }
 
     fn spelling(&self, http: &Http) -> Spelling {
-        let mut spelling = Spelling::default();
-        spelling.app_timeout = Some(self.app.timeout.to_string());
-        spelling.key_retention = Some(http.key_retention.to_string());
-        spelling.request_timeout = Some(self.consensus.request_timeout.to_string());
-        spelling.clock_bound = Some(self.consensus.clock_bound.to_string());
-        spelling.keep_bodies = Some(self.storage.ledger.keep_bodies.to_string());
-        spelling.stop_grace = self.app.state.stop_grace.as_ref().map(ToString::to_string);
-        spelling.states_restart_every = self.app.state.restart_every.is_some();
-        spelling
+        Spelling {
+            app_timeout: Some(self.app.timeout.to_string()),
+            key_retention: Some(http.key_retention.to_string()),
+            request_timeout: Some(self.consensus.request_timeout.to_string()),
+            clock_bound: Some(self.consensus.clock_bound.to_string()),
+            keep_bodies: Some(self.storage.ledger.keep_bodies.to_string()),
+            stop_grace: self.app.state.stop_grace.as_ref().map(ToString::to_string),
+            states_restart_every: self.app.state.restart_every.is_some(),
+        }
     }
 }
 

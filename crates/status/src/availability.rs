@@ -7,7 +7,6 @@ use crate::{Cause, Status};
 /// The latest certified calls of the app, the same on all correct replicas.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RecentCalls {
     /// How many there are; at most [`Self::MAX`].
     pub count: u32,

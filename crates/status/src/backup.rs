@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// Asks for a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BackupRequest {
     /// The `age` recipients.
     pub recipients: Vec<String>,
@@ -24,7 +23,6 @@ pub struct BackupRequest {
 /// One line of the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum BackupMessage {
     /// So many bytes of the encrypted backup follow the line.
     Data(u64),
@@ -39,7 +37,6 @@ pub enum BackupMessage {
 /// A complete backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct BackupReport {
     /// Its last sequence.
     pub sequence: u64,

@@ -25,7 +25,6 @@ const NO_READER: &str = "No reader runs, so this replica answers no read that is
 /// A fact about a replica on which `byz` or the operator acts. It displays as the sidecar's words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Cause {
     /// It has lost its votes, and abstains.
     VotesLost {

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// What one replica has seen of responses that differ.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Differences {
     /// Whether more than f replicas have differed from the others, so that a correct one has.
     pub nondeterministic: bool,
@@ -25,7 +24,6 @@ impl Differences {
 /// A page on which responses have differed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct DifferingPage {
     /// The method and the path, without the query. A client chose this text.
     pub page: String,

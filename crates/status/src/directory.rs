@@ -9,7 +9,6 @@ use crate::{ExplainedFile, FileCause};
 /// The snapshots of a `Directory` app on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DirectoryStatus {
     /// The last call in the newest snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -34,7 +33,6 @@ pub struct DirectoryStatus {
 /// How a replica's snapshot differs from a peer's. It displays as the cause and the next step.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DirectoryDifference {
     /// The last call in both snapshots.
     pub ordinal: u64,

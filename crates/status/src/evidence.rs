@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// An evidence file that a replica holds. The rest is its claim until `lines` are verified.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct EvidenceStatus {
     /// The name under which the gateway serves it.
     pub name: String,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// A file whose difference has a known form.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ExplainedFile {
     /// Its path from its root, without control characters. The app chose this text.
     pub path: String,
@@ -16,7 +15,6 @@ pub struct ExplainedFile {
 /// How a file differs. The more exact causes come first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum FileCause {
     /// Only the order differs, and Python wrote the file during a start with a second thread.
     AddressOrder,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// What a replica holds besides the app's current state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct HeldData {
     /// The oldest copy of each kind.
     pub copies: Vec<HeldCopy>,
@@ -22,7 +21,6 @@ pub struct HeldData {
 /// How far a replica is with a purge.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PurgeStatus {
     /// The label of the version that began with it.
     pub label: String,
@@ -38,7 +36,6 @@ pub struct PurgeStatus {
 /// Something that can contain data which the app has since deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct HeldCopy {
     /// What it is.
     pub kind: HeldKind,
@@ -50,7 +47,6 @@ pub struct HeldCopy {
 /// The kinds of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum HeldKind {
     /// The files that the app started from, including adopted ones.
     Base,

@@ -7,7 +7,6 @@ const DAY: u64 = 86_400;
 /// `ledger` in `/status`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct LedgerStatus {
     /// The last sequence whose entry was pruned; 0 if none was.
     pub horizon: u64,
@@ -24,7 +23,6 @@ pub struct LedgerStatus {
 /// Why a ledger prunes no entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct NotPruning {
     /// In one word.
     pub reason: PruningObstacle,
@@ -36,7 +34,6 @@ pub struct NotPruning {
 
 /// What keeps a ledger from pruning, from the most urgent to the least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum PruningObstacle {
     /// The archive cannot be written.
     ArchiveFailing,

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// `byz run` started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct OutboundStatus {
     /// Whether they fail while the app starts, and in replays.
     pub blocks_replays: bool,
@@ -19,7 +18,6 @@ pub struct OutboundStatus {
 /// One destination.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct OutboundDestination {
     /// `HOST:PORT`.
     pub address: String,

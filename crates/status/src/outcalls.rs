@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// What a replica's configuration says about outcalls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct CallingStatus {
     /// The relay's public key, in base64.
     pub relay_key: String,
@@ -18,7 +17,6 @@ pub struct CallingStatus {
 /// The outcalls to one upstream with one outcome, since the sidecar started. Replays do not count.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct OutcallCount {
     /// The name of the upstream.
     pub upstream: String,
@@ -37,7 +35,6 @@ macro_rules! outcomes {
     ($(#[doc = $meaning:literal] $variant:ident $name:literal $advice:literal;)*) => {
         /// How an outcall has ended on one replica.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum OutcallOutcome {
             $(#[doc = $meaning] $variant,)*
         }

@@ -9,7 +9,6 @@ pub const KEPT_FILES_FILE: &str = "kept-files.json";
 /// What a member of a `Directory` service knows about restart points and kept files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct PointStatus {
     /// Whether the service's behavior version lets members request a restart point.
     pub can_request: bool,
@@ -47,7 +46,6 @@ pub struct PointStatus {
 
 /// The best way on for a replica whose replay differs. All but the last keep every acknowledged write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Remedy {
     /// It is fetching a later snapshot.
     Fetch,
@@ -71,7 +69,6 @@ pub enum Remedy {
 /// The files that a replica's app had when it last served.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent claims")]
 pub struct KeptFiles {
     /// The replica.
@@ -108,7 +105,6 @@ pub struct KeptFiles {
 /// Some of the files of a copy; usually one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct FileGroup {
     /// A file is in the same group on every replica.
     pub number: u8,
@@ -121,7 +117,6 @@ pub struct FileGroup {
 /// A snapshot that a replica reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct PeerSnapshot {
     /// The replica.
     pub replica: u8,
@@ -134,7 +129,6 @@ pub struct PeerSnapshot {
 /// What has come of an administrator's approval.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct FilesApprovalStatus {
     /// The approved files or snapshot.
     pub digest: String,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// What a pod needs for a step. It is one line of JSON, and the reports follow it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RecoveryRequest {
     /// The pod's replica.
     pub replica: u8,
@@ -24,7 +23,6 @@ pub struct RecoveryRequest {
 /// What the reports amount to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RecoveryPlan {
     /// What a person needs to know before accepting it.
     pub text: String,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// An element of `schedules` in `/status`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ScheduleStatus {
     /// The schedule's name.
     pub name: String,

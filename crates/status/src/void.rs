@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// The void requests that a replica knows of, and the request that blocks it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct VoidStatus {
     /// n.
     pub members: usize,
@@ -22,7 +21,6 @@ pub struct VoidStatus {
 /// A write that crashes or hangs the app in every replay.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct BlockingRequest {
     /// `SEQUENCE.INDEX`.
     pub request: String,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// An attempt to switch the app. The caller keeps it from one step to the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Attempt {
     /// How far it is.
     pub stage: Stage,
@@ -57,7 +56,6 @@ impl Stage {
 
 /// Why no attempt begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Hold {
     /// The new version could get its state only by a replay, and there is no consent to one.
     #[error("a switch by replay needs rollout.replay")]

@@ -4,7 +4,6 @@ use byzantine_status::AppVersionStatus;
 
 /// What is known about one member. The default describes one that does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct Replica {
     /// Whether it is ready and has caught up.

@@ -5,7 +5,6 @@ use byzantine_resource::{Application, State};
 
 /// How a version keeps its state, which requests its readers serve, and which secret it has.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Settings {
     /// `spec.app.state`.
     pub state: State,

@@ -73,7 +73,9 @@ impl Terms {
         let obstacle = match operation {
             _ if !is_directory => Some(Hold::NotDirectory),
             Operation::Purge => spec.http.public_ledger.then_some(Hold::PublicLedger),
-            _ => (spec.app.determinism() == Determinism::Own).then_some(Hold::OwnDeterminism),
+            Operation::Exec => {
+                (spec.app.determinism() == Determinism::Own).then_some(Hold::OwnDeterminism)
+            }
         };
         self.obstacle = obstacle.or(self.obstacle);
         self

@@ -190,14 +190,16 @@ fn handover(pause: &Configuration) -> Handover {
 }
 
 fn attempt(stage: &str, new: &str, has_failed: bool) -> Attempt {
-    let mut attempt = Attempt::default();
-    attempt.stage = match stage {
-        "Preparing" => Stage::Preparing,
-        "Testing" => Stage::Testing,
-        "Pausing" => Stage::Pausing,
-        "Loading" => Stage::Loading,
-        "Refused" => Stage::Refused,
-        other => panic!("unknown stage {other}"),
+    let mut attempt = Attempt {
+        stage: match stage {
+            "Preparing" => Stage::Preparing,
+            "Testing" => Stage::Testing,
+            "Pausing" => Stage::Pausing,
+            "Loading" => Stage::Loading,
+            "Refused" => Stage::Refused,
+            other => panic!("unknown stage {other}"),
+        },
+        ..Attempt::default()
     };
     (attempt.since, attempt.trial) = (SINCE, 3);
     (attempt.from, attempt.version) = (byzantine_proof::INITIAL_VERSION.into(), new.into());

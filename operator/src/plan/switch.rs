@@ -266,8 +266,10 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
         let (pod, report) = (situation.pods.get(&ordinal), observed.reports.get(&ordinal));
         let trouble = pod.and_then(|it| it.trouble.as_ref());
         let configuration = report.and_then(|it| it.configuration.as_ref());
-        let mut replica = Replica::default();
-        replica.is_remote = situation.is_remote(ordinal);
+        let mut replica = Replica {
+            is_remote: situation.is_remote(ordinal),
+            ..Replica::default()
+        };
         let runs = replica.is_remote || pod.is_some_and(|it| it.ready);
         replica.serves = runs && facts.is_caught_up(ordinal);
         replica.is_primary = primary == Some(ordinal);

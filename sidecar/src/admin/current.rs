@@ -133,8 +133,10 @@ impl ConfiguredAdmin {
         status.recent_calls = Some(admin.telemetry.recent_calls());
         status.differences = Some(admin.telemetry.differences());
         status.calling = current.outcalls().map(|agreed| {
-            let mut it = CallingStatus::default();
-            it.relay_key = agreed.relay().to_base64();
+            let mut it = CallingStatus {
+                relay_key: agreed.relay().to_base64(),
+                ..CallingStatus::default()
+            };
             (it.paths, it.upstreams) = (agreed.paths().to_vec(), agreed.upstreams().to_vec());
             it
         });

@@ -81,8 +81,10 @@ impl HeldDataReporter {
         let dated = [(HeldKind::Snapshot, snapshot), (HeldKind::Bodies, bodies)].into_iter();
         let dated = dated.filter_map(|(kind, time)| Some(HeldCopy::new(kind, time?.or(created))));
         let undated = self.undated().map(|kind| HeldCopy::new(kind, created));
-        let mut held = HeldData::default();
-        held.copies = undated.chain(dated).collect();
+        let mut held = HeldData {
+            copies: undated.chain(dated).collect(),
+            ..HeldData::default()
+        };
         let erased = purged.and_then(|_| ledger.purge_floor());
         held.has_pruned = first_bodies > erased.unwrap_or_default().next();
         held.purge_obstacle = self.purge_obstacle(snapshots, status).map(str::to_owned);

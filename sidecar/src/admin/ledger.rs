@@ -50,15 +50,17 @@ impl LedgerReporter {
         snapshots: &Snapshots,
         is_unconfirmed: bool,
     ) -> LedgerStatus {
-        let mut status = LedgerStatus::default();
-        status.horizon = ledger.horizon().0;
-        status.oldest_provable_size = ledger.oldest_provable_size();
-        status.not_pruning = (self.inexact_snapshots(snapshots))
-            .or_else(|| self.settled.clone())
-            .or_else(|| is_unconfirmed.then(awaiting_switch))
-            .or_else(|| ledger.archive_error().map(|it| archive_failing(&it)))
-            .or_else(|| self.missing_snapshot(ledger, snapshots));
-        status.growth_bytes_per_day = self.growth.bytes_per_day();
+        let mut status = LedgerStatus {
+            horizon: ledger.horizon().0,
+            oldest_provable_size: ledger.oldest_provable_size(),
+            not_pruning: (self.inexact_snapshots(snapshots))
+                .or_else(|| self.settled.clone())
+                .or_else(|| is_unconfirmed.then(awaiting_switch))
+                .or_else(|| ledger.archive_error().map(|it| archive_failing(&it)))
+                .or_else(|| self.missing_snapshot(ledger, snapshots)),
+            growth_bytes_per_day: self.growth.bytes_per_day(),
+            ..LedgerStatus::default()
+        };
         let mut space = self.disk.recent_space();
         space.free = space.free.saturating_add(ledger.spare());
         status.full_in_seconds = full_in(space, &status);
@@ -195,9 +197,11 @@ mod tests {
                 free,
             };
             space.free += space.low();
-            let mut status = LedgerStatus::default();
-            status.growth_bytes_per_day = per_day;
-            status.not_pruning = (!prunes).then(|| archive_failing("full"));
+            let status = LedgerStatus {
+                growth_bytes_per_day: per_day,
+                not_pruning: (!prunes).then(|| archive_failing("full")),
+                ..LedgerStatus::default()
+            };
             full_in(space, &status).map(|it| it / 86_400)
         };
         assert_eq!(days(25 * GB, Some(GB), false), Some(25));

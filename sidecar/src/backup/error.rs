@@ -8,7 +8,6 @@ use crate::error::{LedgerError, SidecarError, SnapshotError};
 
 /// Why a backup cannot be taken or used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum BackupError {
     #[error("{0}\n  next: {next}", next = .0.next_step())]

@@ -33,7 +33,6 @@ const MAX_TREES: usize = 256;
 
 /// A verified backup.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Unpacked {
     /// The member that signed it, and whose ledger it has.
     pub replica: ReplicaId,
@@ -60,7 +59,6 @@ pub struct Unpacked {
 
 /// The snapshot of a verified backup.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct UnpackedSnapshot {
     /// The last sequence whose calls are all in it.
     pub sequence: Sequence,

@@ -8,7 +8,6 @@ use byzantine_proof::HttpSettings;
 
 /// A behavior version. `docs/earlier-releases/behavior-versions.md` lists the features of each.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Behavior {
     /// Services that were created before versions were recorded.
     #[default]

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 /// Why keys cannot be made or used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum KeystoreError {
     #[error("cannot read the key {}: {source}; correct `keys`, or restore the key from a \

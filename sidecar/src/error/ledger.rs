@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 /// What is wrong with a ledger.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum LedgerError {
     #[error("the ledger {} is in use by another process; stop that one first, or give this \

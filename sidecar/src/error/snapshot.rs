@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 /// Why a snapshot cannot be kept or used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum SnapshotError {
     #[error("cannot use {}: {source}; repair the disk or free space", path.display())]

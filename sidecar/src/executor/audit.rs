@@ -73,7 +73,7 @@ impl Rerun {
         let (address, host) = (app.address.clone(), first.host.clone());
         let client = AppClient::new(address, host, responder.clone(), app.timeout);
         client.follow(rules);
-        let mut inputs = Inputs::open_with(&app, behavior)?.watching_outbound(config)?;
+        let mut inputs = Inputs::open(&app, behavior)?.watching_outbound(config)?;
         let mut directory = None;
         if let Some(settings) = &restart_record::settings(config)? {
             let store = DirectorySnapshots::open(&config.data, settings)?;

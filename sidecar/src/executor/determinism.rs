@@ -75,11 +75,11 @@ impl Inputs {
     ///
     /// # Errors
     /// [`SidecarError::Secret`] or [`SidecarError::Page`].
-    pub fn open_with(app: &App, behavior: Behavior) -> Result<Self, SidecarError> {
+    pub fn open(app: &App, behavior: Behavior) -> Result<Self, SidecarError> {
         Self::open_version(app, behavior, false)
     }
 
-    /// Like `open_with`, for an app version that may have keys of its own.
+    /// Like `open`, for an app version that may have keys of its own.
     pub(crate) fn open_version(
         app: &App,
         behavior: Behavior,
@@ -110,10 +110,12 @@ impl Inputs {
     /// # Errors
     /// [`SidecarError::Page`].
     pub fn watching_outbound(self, config: &Config) -> Result<Self, SidecarError> {
-        let mut policy = OutboundPolicy::default();
-        policy.blocks_replays = config.outbound.block_replays;
-        policy.owns_loopback = config.enrolment.is_some();
-        policy.has_database = config.app.state.kind == StateKind::Durable;
+        let mut policy = OutboundPolicy {
+            blocks_replays: config.outbound.block_replays,
+            owns_loopback: config.enrolment.is_some(),
+            has_database: config.app.state.kind == StateKind::Durable,
+            ..OutboundPolicy::default()
+        };
         policy
             .database_ports
             .clone_from(&config.outbound.database_ports);
@@ -163,7 +165,7 @@ impl Inputs {
     pub(super) fn of_reader(&self, app: &App) -> Result<Self, SidecarError> {
         let mut policy = self.policy.clone();
         policy.blocks_replays = true;
-        Self::open_with(app, self.behavior)?.watching(app, &policy)
+        Self::open(app, self.behavior)?.watching(app, &policy)
     }
 
     /// Lets the reader with these settings start as another process did. If it `is_separate`, it
@@ -366,7 +368,7 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
         StateKind::None | StateKind::Durable => Start::Fresh,
     };
     byzantine_determinism::install(&provided.library)?;
-    Page::open_with(&provided.page, &start, app.timeout, behavior.determinism()).map(Some)
+    Page::open(&provided.page, &start, app.timeout, behavior.determinism()).map(Some)
 }
 
 #[cfg(test)]

@@ -68,7 +68,6 @@ pub struct SoloApp {
 
 /// An outcall that the app has made. It was not sent to the upstream.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SoloOutcall {
     /// The request that a replica would vote for.
     pub request: OutcallRequest,
@@ -81,7 +80,6 @@ pub struct SoloOutcall {
 
 /// A complete response.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SoloResponse {
     /// The status that the app sent. The answer has a different one if the response cannot be
     /// certified.
@@ -94,7 +92,6 @@ pub struct SoloResponse {
 
 /// Why there is no complete response.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum SoloFailure {
     /// A gateway would not order the request.
     Refused(Problem),
@@ -145,7 +142,7 @@ impl SoloApp {
             outcalls: Mutex::default(),
             caller: Caller::new(CallerParts {
                 client: AppClient::new(address, host, responder.clone(), app.timeout),
-                inputs: Inputs::open_with(&app, Behavior::LATEST)?.watching(&app, outbound)?,
+                inputs: Inputs::open(&app, Behavior::LATEST)?.watching(&app, outbound)?,
                 responder: responder.clone(),
                 blobs: Arc::clone(&blobs),
                 observer: Box::new(|_| {}),

@@ -329,7 +329,7 @@ impl Readers {
         let warning = self.processes.iter().find_map(|it| match it.reach()? {
             Reach::Unwatched => Some(warnings::unwatched()),
             Reach::Foreign(address) => Some(warnings::foreign(&address, self.is_separate)),
-            _ => None,
+            Reach::Watched => None,
         });
         if let Some(warning) = warning {
             self.store.warn(Topic::ReaderSockets, warning);

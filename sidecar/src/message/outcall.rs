@@ -45,7 +45,6 @@ type Fields = Vec<(String, Vec<u8>)>;
 
 /// What an app asks of an upstream.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct OutcallRequest {
     /// The name of the upstream.
     pub upstream: String,
@@ -61,7 +60,6 @@ pub struct OutcallRequest {
 
 /// What an upstream has responded.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct OutcallResponse {
     /// The status code.
     pub status: u16,
@@ -73,7 +71,6 @@ pub struct OutcallResponse {
 
 /// Why a relay has recorded no response. [`OutcallOutcome`] describes each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "see above")]
 pub enum OutcallFailure {
     Unreachable,

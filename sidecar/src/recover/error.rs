@@ -7,7 +7,6 @@ use crate::error::{KeystoreError, LedgerError, SidecarError, SnapshotError};
 
 /// Why a step of a recovery is refused, or fails. No survivor's data is lost in either case.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum RecoveryError {
     #[error("{why}\n  next: {next}")]

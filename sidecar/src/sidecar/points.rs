@@ -159,7 +159,7 @@ impl PointMember {
                     let promised = staged.map(|it| self.store.promise(Some(it), last));
                     point_state.tell(Event::Promised(matches!(promised, Some(Ok(())))));
                 }
-                _ => self.store.set_staged(None),
+                Duty::Unstage => self.store.set_staged(None),
             }
             if let Err(error) = done {
                 tracing::debug!(%error, "cannot delete an order of the administrator");

@@ -315,9 +315,11 @@ impl DirectorySnapshots {
 
     /// The part of `/status` about these snapshots.
     pub fn status(&self) -> DirectoryStatus {
-        let mut status = DirectoryStatus::default();
-        status.snapshot_ordinal = self.newest().map(|point| point.ordinal);
-        status.certified_ordinal = self.certified_ordinal();
+        let mut status = DirectoryStatus {
+            snapshot_ordinal: self.newest().map(|point| point.ordinal),
+            certified_ordinal: self.certified_ordinal(),
+            ..DirectoryStatus::default()
+        };
         status.difference.clone_from(&lock(&self.difference));
         status.warnings = lock(&self.warnings).texts();
         status.points = self.point_state.status();

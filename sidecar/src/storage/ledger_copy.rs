@@ -45,7 +45,6 @@ pub struct LedgerCopy {
 
 /// How far a copy is free of objections.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Checked {
     /// The last sequence.
     pub sequence: Sequence,
@@ -59,7 +58,6 @@ pub struct Checked {
 
 /// Why copying ends early.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum Objection {
     #[error("the entries from sequence {from} on are not those that the members certified")]

@@ -29,7 +29,6 @@ pub const MAX_DESCRIPTION_BYTES: usize = 64 << 10;
 /// Where a ledger ends, and how its calls were made. Nobody has signed any of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LedgerDescription {
     /// The last sequence.
     pub sequence: u64,
@@ -43,7 +42,6 @@ pub struct LedgerDescription {
 /// because a replay without it could blame a correct service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReplaySettings {
     /// The behavior version that the service was created with.
     pub behavior: u32,
@@ -245,9 +243,11 @@ impl ReplaySettings {
             data: place.join("ledger"),
             http: self.http.clone(),
             directory: self.restart_every.map(|restart_every| {
-                let mut directory = StateDirectory::default();
-                directory.control = place.join("control.sock");
-                directory.displaced = place.join("displaced");
+                let mut directory = StateDirectory {
+                    control: place.join("control.sock"),
+                    displaced: place.join("displaced"),
+                    ..StateDirectory::default()
+                };
                 directory.exclude.clone_from(&self.exclude);
                 directory.restart_every = restart_every;
                 directory.restart_at_most = self.restart_at_most;

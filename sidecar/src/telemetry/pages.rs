@@ -108,8 +108,10 @@ impl Pages {
         let mut sorted: Vec<u64> = counts.values().copied().collect();
         sorted.sort_unstable();
         let usual = sorted.into_iter().nth_back(self.faults).unwrap_or(0);
-        let mut found = Differences::default();
-        found.nondeterministic = members.len() > self.faults;
+        let mut found = Differences {
+            nondeterministic: members.len() > self.faults,
+            ..Differences::default()
+        };
         counts.retain(|_, count| !found.nondeterministic || *count >= 2 * usual + MARGIN);
         found.suspects = counts.into_keys().collect();
         found

@@ -94,8 +94,10 @@ impl Transfer {
         if !self.parts.snapshots.conduct().is_active() {
             return Ok(());
         }
-        let mut claim = Claim::default();
-        claim.vouched = self.vouch();
+        let mut claim = Claim {
+            vouched: self.vouch(),
+            ..Claim::default()
+        };
         claim.vouched.truncate(MAX_VOUCHED);
         let Some(claims) = &mut self.claims else {
             return Ok(());

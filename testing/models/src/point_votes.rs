@@ -189,10 +189,12 @@ impl PointVotes {
 
     /// All that a correct member may sign now. What a lagging one signs, it could have signed before.
     fn signable(&self, state: &State) -> u32 {
-        let mut voter = PointVoter::default();
-        voter.last_point = state.last_point();
-        voter.last_call = u64::from(state.last_app_call);
-        voter.is_crash_safe = self.is_crash_safe || !self.has(Clause::CrashSafe);
+        let mut voter = PointVoter {
+            last_point: state.last_point(),
+            last_call: u64::from(state.last_app_call),
+            is_crash_safe: self.is_crash_safe || !self.has(Clause::CrashSafe),
+            ..PointVoter::default()
+        };
         let heard = (0..2 * CALLS).map(vote).collect::<Vec<_>>();
         let mut signed = 0;
         for demanded in [None, state.demanded.map(u64::from)] {

@@ -377,9 +377,9 @@ impl Member {
 }
 
 fn skip_report(bits: u8) -> SkipReport {
-    let mut report = SkipReport::default();
-    report.supports = (bits & SUPPORTS != 0).then_some(POINT);
-    report.skipped = Vec::from_iter((bits & SKIPPED != 0).then_some((POINT, POINT)));
-    report.restarted = if bits & RESTARTED == 0 { 0 } else { POINT };
-    report
+    SkipReport {
+        supports: (bits & SUPPORTS != 0).then_some(POINT),
+        skipped: Vec::from_iter((bits & SKIPPED != 0).then_some((POINT, POINT))),
+        restarted: if bits & RESTARTED == 0 { 0 } else { POINT },
+    }
 }

@@ -72,7 +72,6 @@ impl Outcome {
             SoloFailure::Exited => Self::Unreachable("it ended during the request".to_owned()),
             SoloFailure::TimedOut => Self::TimedOut(timeout),
             SoloFailure::Unreachable(cause) => Self::Unreachable(cause),
-            other => Self::Dropped(format!("{other:?}")),
         }
     }
 

@@ -46,7 +46,7 @@ pub(super) fn write(
     checked.map_err(byzantine_sidecar::SidecarError::from)?;
     let behavior = super::creation::behavior(&plan.directory)?;
     // The app may start before its sidecar.
-    let inputs = Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
+    let inputs = Inputs::open(&config.app, behavior.unwrap_or_default())?;
     inputs.watching_outbound(config)?.forget_outbound()?;
     Ok(files::write_record(&home.configuration(), &file)?)
 }

@@ -137,7 +137,7 @@ fn text(kind: HeldKind, age_seconds: Option<u64>) -> String {
         HeldKind::Differences => "excerpts of responses",
         HeldKind::Snapshot => "a snapshot",
         HeldKind::Bodies => "request bodies",
-        _ => "other data",
+        HeldKind::Other => "other data",
     };
     match age_seconds {
         Some(seconds) if kind == HeldKind::Base => {

@@ -179,8 +179,10 @@ mod tests {
                 connected: letter != '-',
                 ..PeerStatus::default()
             });
-            let mut recent = RecentCalls::default();
-            recent.failed = if letter == 'x' { RecentCalls::MAX } else { 0 };
+            let recent = RecentCalls {
+                failed: if letter == 'x' { RecentCalls::MAX } else { 0 },
+                ..RecentCalls::default()
+            };
             Some(Status {
                 causes: Some(Vec::from_iter(cause)),
                 recent_calls: Some(recent),

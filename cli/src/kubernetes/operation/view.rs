@@ -71,10 +71,12 @@ impl View {
     /// The latest attempt to switch.
     pub(super) fn attempt(&self) -> Option<Attempt> {
         let switch = self.switch();
-        let mut attempt = Attempt::default();
-        attempt.stage = serde_json::from_value(switch["stage"].clone()).ok()?;
-        attempt.configuration = switch["configuration"].as_u64()?;
-        attempt.trial = u32::try_from(switch["trial"].as_u64()?).ok()?;
+        let mut attempt = Attempt {
+            stage: serde_json::from_value(switch["stage"].clone()).ok()?,
+            configuration: switch["configuration"].as_u64()?,
+            trial: u32::try_from(switch["trial"].as_u64()?).ok()?,
+            ..Attempt::default()
+        };
         text(&switch["version"]).clone_into(&mut attempt.version);
         text(&switch["from"]).clone_into(&mut attempt.from);
         text(&switch["detail"]).clone_into(&mut attempt.detail);

@@ -78,7 +78,6 @@ pub(super) async fn exchange(
                 }
                 return Ok(Some((report.sequence, content.length)));
             }
-            Some(_) => return Err(malformed()),
             None => return Ok(None),
         }
     }

@@ -10,7 +10,6 @@ use crate::{Promise, PromisedAnswer};
 
 /// What the RESULTs at one replica show of one response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Finding {
     /// Fewer than q contain a leaf, and those are equal.
     TooFew = 0,

@@ -12,7 +12,6 @@ const FIELD: &str = "byzantine-record";
 
 /// The position of one outcall in the order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct Outcall {
     /// The batch of the calling request.
     pub batch: BatchId,
@@ -22,7 +21,6 @@ pub struct Outcall {
 
 /// What a member asks the relay to send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct OutcallVote {
     /// Where the app asked.
     pub outcall: Outcall,

@@ -170,7 +170,7 @@ fn every_value_depends_on_the_secret() {
         let replica = Replica::new(behavior);
         let (time, key) = (START, Secret::new([byte; 32]).start_key());
         let (start, stands) = (Start::Agreed { time, key }, PATIENCE);
-        Page::open_with(&replica.path("page"), &start, stands, behavior).unwrap();
+        Page::open(&replica.path("page"), &start, stands, behavior).unwrap();
         let app = Process::start(&mut launched(&replica, &APPS[0]));
         app.greeting.clone()
     };
@@ -403,8 +403,10 @@ fn a_reader_connects_only_to_its_own_sockets() {
 fn only_new_calls_connect_to_other_services() {
     let provider = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = provider.local_addr().unwrap().to_string();
-    let mut policy = OutboundPolicy::default();
-    policy.blocks_replays = true;
+    let policy = OutboundPolicy {
+        blocks_replays: true,
+        ..OutboundPolicy::default()
+    };
     for program in APPS.iter() {
         let mut replica = Replica::new(Behavior::LATEST);
         let mut table = Outbound::open(&replica.path("page"), &policy).unwrap();

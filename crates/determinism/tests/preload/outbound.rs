@@ -82,8 +82,10 @@ fn only_new_calls_connect(libc: Libc) {
         );
     }
     assert_eq!(app.ask(dial), "connected", "after a new call");
-    let mut policy = OutboundPolicy::default();
-    policy.blocks_replays = true;
+    let policy = OutboundPolicy {
+        blocks_replays: true,
+        ..OutboundPolicy::default()
+    };
     Outbound::open(&replica.path("page"), &policy).expect("a table");
     assert_eq!(app.ask(dial), "connected", "after a restart of the sidecar");
     drop(app);

@@ -136,7 +136,7 @@ fn open(path: &Path, behavior: Behavior) -> Page {
 
 fn open_with(path: &Path, behavior: Behavior, stands: Duration) -> Page {
     let (time, key) = (START, secret().start_key());
-    Page::open_with(path, &Start::Agreed { time, key }, stands, behavior).expect("a page")
+    Page::open(path, &Start::Agreed { time, key }, stands, behavior).expect("a page")
 }
 
 /// A process that answers each command with a line, and is killed when dropped.

@@ -40,7 +40,7 @@ fn transcript(directory: &TempDir) -> Vec<String> {
 
 fn transcript_of_version(directory: &TempDir, behavior: Behavior) -> Vec<String> {
     let path = directory.path().join("page");
-    let mut page = Page::open_with(&path, &agreed(), STANDS, behavior).expect("a page");
+    let mut page = Page::open(&path, &agreed(), STANDS, behavior).expect("a page");
     let (mut program, first) = Program::start(&path);
     let answers = (1..=3).map(|number| ask(&mut page, &mut program, number));
     std::iter::once(first).chain(answers).collect()
@@ -90,7 +90,7 @@ fn random_bytes_are_those_of_chacha20() {
 fn what_follows_an_answer_belongs_to_its_request() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let mut page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let mut page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     let (mut program, _) = Program::start(&path);
     ask(&mut page, &mut program, 1);
     page.begin(TIME + 9000, &secret().key(&[9; 32])).unwrap();
@@ -103,10 +103,10 @@ fn a_sidecar_that_starts_again_goes_on() {
     let directory = tempfile::tempdir().unwrap();
     let expected = transcript(&tempfile::tempdir().unwrap());
     let path = directory.path().join("page");
-    let mut page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let mut page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     let (mut program, _) = Program::start(&path);
     assert_eq!(ask(&mut page, &mut program, 1), expected[1]);
-    let mut page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let mut page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     assert_eq!(ask(&mut page, &mut program, 2), expected[2]);
 }
 
@@ -114,7 +114,7 @@ fn a_sidecar_that_starts_again_goes_on() {
 fn a_child_goes_on_where_its_parent_is() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let mut page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let mut page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     let (mut program, first) = Program::start(&path);
     let own = ask(&mut page, &mut program, 1);
     let child = program.ask("child");
@@ -127,7 +127,7 @@ fn a_child_goes_on_where_its_parent_is() {
 fn a_fresh_start_is_like_no_other() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let mut page = Page::open_with(&path, &Start::Fresh, STANDS, Behavior::LATEST).unwrap();
+    let mut page = Page::open(&path, &Start::Fresh, STANDS, Behavior::LATEST).unwrap();
     let other = Program::start(&path).1;
     let (mut program, one) = Program::start(&path);
     assert_ne!(one[13..], other[13..]);
@@ -142,8 +142,7 @@ fn a_fresh_start_is_like_no_other() {
 fn the_clock_runs_on_after_a_while() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let _page =
-        Page::open_with(&path, &agreed(), Duration::from_millis(1), Behavior::LATEST).unwrap();
+    let _page = Page::open(&path, &agreed(), Duration::from_millis(1), Behavior::LATEST).unwrap();
     let (mut program, _) = Program::start(&path);
     let shows = |said: &str| said[..13].parse::<u64>().unwrap();
     let mut last = shows(&program.ask("what time is it?"));
@@ -160,7 +159,7 @@ fn a_start_that_outlasts_the_request_timeout_sees_one_time() {
     for (behavior, stands_still) in [(Behavior::V1, false), (Behavior::LATEST, true)] {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("page");
-        let _page = Page::open_with(&path, &agreed(), timeout, behavior).unwrap();
+        let _page = Page::open(&path, &agreed(), timeout, behavior).unwrap();
         let (mut program, _) = Program::start(&path);
         std::thread::sleep(4 * timeout);
         let said = program.ask("GET /health HTTP/1.1\r\n\r\n");
@@ -173,7 +172,7 @@ fn a_start_that_outlasts_the_request_timeout_sees_one_time() {
 fn waiting_until_a_time_takes_as_long_as_ever() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let _page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let _page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     // A busy machine can lengthen a wait, but not shorten it.
     eventually("a wait that ends on time", || {
         let waited: u64 = once(Some(&path), "wait").parse().unwrap();
@@ -198,7 +197,7 @@ fn a_program_without_its_page_ends_and_says_why() {
 fn a_look_at_the_clock_takes_at_most_twice_as_long() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
-    let _page = Page::open_with(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
+    let _page = Page::open(&path, &agreed(), STANDS, Behavior::LATEST).unwrap();
     let measure = |page| once(page, "measure").parse::<f64>().unwrap();
     let pairs: Vec<_> = (0..10)
         .map(|_| (measure(None), measure(Some(&path))))

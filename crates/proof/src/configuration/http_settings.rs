@@ -33,11 +33,9 @@ pub struct HttpSettings {
 
 impl HttpSettings {
     /// The highest behavior version that this release knows, and that of new services.
-    #[doc(hidden)]
     pub const LATEST_BEHAVIOR: u32 = byzantine_behavior::LATEST;
 
     /// Whether the behavior version of these settings has a feature.
-    #[doc(hidden)]
     pub const fn has(&self, feature: Feature) -> bool {
         feature.is_in(self.behavior)
     }

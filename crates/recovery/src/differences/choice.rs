@@ -24,7 +24,6 @@ const FETCH_WAIT_MS: u64 = 300_000;
 
 /// The next step of a member that has taken its snapshot at a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Choice {
     /// The app continues with its own files.
     Keep,

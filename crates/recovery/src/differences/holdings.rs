@@ -8,7 +8,6 @@ use crate::restart_schedule::RestartPlace;
 
 /// A member's word that it has a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Holding {
     /// The member.
     pub replica: u8,

@@ -9,7 +9,6 @@ use crate::restart_schedule::RestartPlace;
 
 /// What a member must do before its next report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Duty {
     /// Delete the administrator's approval, which must not outlast the trouble that it was given for.
     WithdrawApproval,
@@ -25,7 +24,6 @@ pub enum Duty {
 
 /// Why a member does not sign an approval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Obstacle {
     /// Its replay has not ended.
     Replaying,

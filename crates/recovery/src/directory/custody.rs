@@ -22,7 +22,6 @@ const PATIENCE_MS: u64 = 20_000;
 
 /// What the app's directories hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Held {
     /// Nothing is recorded, as after an upgrade from release 0.2.0. The ledger ends with this call.
     Unknown(u64),
@@ -40,7 +39,6 @@ pub struct Permit(());
 
 /// The next step of a member whose app has stopped.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CopyStep {
     /// Read all of the newest snapshot, and tell [`Event::Verified`].
     Verify,
@@ -54,7 +52,6 @@ pub enum CopyStep {
 
 /// The next step of a member whose replay has reached the last call of its kept files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CheckStep {
     /// Compare the running app's files with the kept ones, and tell [`Event::Compared`].
     Compare,

@@ -8,7 +8,6 @@ const AGREEMENT_MS: u64 = 30_000;
 
 /// How an app gets past a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Passage {
     /// It is stopped, and started again after a snapshot.
     Restart,

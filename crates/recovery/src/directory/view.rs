@@ -20,7 +20,6 @@ pub struct Seat {
 
 /// The condition of a member's app. Releases exchange its encoding.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub enum Condition {
     /// It is being rebuilt, or is not healthy.
     #[default]
@@ -35,7 +34,6 @@ pub enum Condition {
 
 /// How far a sidecar that was told to stop has come. Releases exchange its encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub enum Stop {
     /// Its gateway finishes the open requests.
     Draining,
@@ -45,7 +43,6 @@ pub enum Stop {
 
 /// What a member signs. Logs contain its encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub enum Statement {
     /// The member votes for a restart point.
     Vote(PointVote),
@@ -63,7 +60,6 @@ pub enum Statement {
 
 /// The approval of kept files, or of another member's snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Approval {
     /// Names the files.
     pub digest: Digest,
@@ -77,7 +73,6 @@ pub struct Approval {
 
 /// What one member tells the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Report {
     /// The condition of its app.
     pub app: Condition,
@@ -95,7 +90,6 @@ pub struct Report {
 
 /// What a member knows when it takes a step.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct View {
     /// Absent until it has links to its peers.

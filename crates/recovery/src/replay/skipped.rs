@@ -13,7 +13,6 @@ const MAX_SKIPPED: usize = 4096;
 
 /// What the next process must know about skipped calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Skipped {
     /// The calls that the app does not survive.
     pub calls: BTreeSet<u64>,

@@ -38,7 +38,6 @@ impl Call {
 
 /// What a call is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Kind {
     /// It has a safe method.
     Read,
@@ -52,7 +51,6 @@ pub enum Kind {
 
 /// What the log says about the response to a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Certified {
     /// Nothing yet.
     Pending,
@@ -70,7 +68,6 @@ pub enum Certified {
 
 /// What a replay does with a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Step {
     /// The app gets it.
     Send,
@@ -82,7 +79,6 @@ pub enum Step {
 
 /// Why a call is not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Reason {
     /// It is a vote, or void.
     Agreed,
@@ -99,7 +95,6 @@ pub enum Reason {
 
 /// How the app does not survive a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Harm {
     /// It closed the connection, exited or hung each time.
     NoResponse,
@@ -113,7 +108,6 @@ pub enum Harm {
 
 /// What a replayed call got in place of its certified response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Difference {
     /// A response below 500.
     Success,
@@ -127,7 +121,6 @@ pub enum Difference {
 
 /// What can help after a replay has stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Remedy {
     /// Skipping other failed writes. The difference alone would only be reported.
     Retry,
@@ -141,7 +134,6 @@ pub enum Remedy {
 
 /// How an instance of the app ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum End {
     /// Its process is gone.
     Exit,
@@ -151,7 +143,6 @@ pub enum End {
 
 /// What has happened to the app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Event {
     /// Another state is being built.
     Rebuilding,

@@ -15,14 +15,16 @@ fn copy(files: char) -> KeptCopy {
 /// files (`!`), or has halted with the files of its letter.
 fn view(peers: &str) -> View {
     let report = |(number, sign): (u8, char)| {
-        let mut report = Report::default();
-        report.app = match sign {
-            '_' => return None,
-            '+' => Condition::Serving,
-            '.' => Condition::Starting,
-            _ => Condition::Differs,
+        let report = Report {
+            app: match sign {
+                '_' => return None,
+                '+' => Condition::Serving,
+                '.' => Condition::Starting,
+                _ => Condition::Differs,
+            },
+            kept: sign.is_alphabetic().then(|| copy(sign)),
+            ..Report::default()
         };
-        report.kept = sign.is_alphabetic().then(|| copy(sign));
         Some((number, report))
     };
     let (mut view, faults) = (View::default(), peers.len() / 3);

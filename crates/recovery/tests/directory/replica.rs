@@ -208,8 +208,10 @@ impl Replica {
 
     /// Its administrator asks for the files, beside two members whose replays differ.
     pub(crate) fn ask(&mut self, scenario: Scenario, log: &[Call]) {
-        let mut differs = Report::default();
-        differs.app = Condition::Differs;
+        let differs = Report {
+            app: Condition::Differs,
+            ..Report::default()
+        };
         let mut view = self.view(scenario, log, &[differs.clone(), differs]);
         for is_asked in [true, false] {
             view.is_asked_for_files = is_asked;
@@ -227,7 +229,7 @@ impl Replica {
                 self.kept = Some((self.files, self.served.0, self.served.1));
                 Event::Copied(true)
             }
-            _ => Event::Elapsed(LONG_MS),
+            CopyStep::Wait => Event::Elapsed(LONG_MS),
         };
         self.member.observe(event);
         false
@@ -402,7 +404,7 @@ impl Replica {
                         .observe(Event::Checked(later.next().map(|it| it.0)));
                 }
                 Duty::Promise(_) => self.member.observe(Event::Promised(true)),
-                _ => {
+                Duty::Unstage => {
                     self.staged = None;
                     let mut view = view.clone();
                     (view.staged, view.approval) = (None, self.approval);

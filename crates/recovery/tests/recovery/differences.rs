@@ -28,8 +28,10 @@ fn holdings(members: &str) -> Holdings {
 /// The claims of the peers of `own`, of which those in `idle` do not vote.
 fn peers(own: u8, idle: &[u8]) -> Vec<(u8, Claim)> {
     let claim = |id| {
-        let mut claim = Claim::default();
-        claim.votes = !idle.contains(&id);
+        let claim = Claim {
+            votes: !idle.contains(&id),
+            ..Claim::default()
+        };
         (id, claim)
     };
     (0..4).filter(|it| *it != own).map(claim).collect()

@@ -287,7 +287,6 @@ impl Replica {
                 self.pass();
             }
             Step::Stop(_, remedy) => self.stop(setup, remedy, trace),
-            step => panic!("{step:?} is not modelled"),
         }
     }
 

@@ -11,7 +11,6 @@ use crate::storage::directory_snapshots::Content;
 /// One step of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "export", rename_all = "camelCase")]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Request {
     /// Asks for a JSON array of [`Offer`]s.
@@ -33,7 +32,6 @@ pub enum Request {
 /// The app's files after one call, as one replica has them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Offer {
     /// The last call whose effects they have; 0 for the base.
     pub call: u64,
@@ -60,7 +58,6 @@ pub struct Description {
 /// The place of a request in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LastRequest {
     /// Its batch.
     pub sequence: u64,

@@ -50,8 +50,10 @@ pub(super) fn of_directories(
     }
     // The store needs the names of the roots, and does not touch their paths.
     let root = |(place, name)| StateRoot::new(name, version.join(format!("root-{place}")), None);
-    let mut settings = StateDirectory::default();
-    settings.roots = roots.iter().enumerate().map(root).collect();
+    let settings = StateDirectory {
+        roots: roots.iter().enumerate().map(root).collect(),
+        ..StateDirectory::default()
+    };
     let store = Arc::new(DirectorySnapshots::open(version, &settings)?);
     let certified = true;
     let mut download = Download::begin(store, Offer { summary, certified })?;

@@ -12,7 +12,6 @@ use tokio::net::unix::pipe;
 use super::supervisor::Stopped;
 
 /// The files beside a control socket through which its supervisor gets a command.
-#[non_exhaustive]
 pub struct CommandFiles {
     /// Each word, followed by a zero byte.
     pub words: PathBuf,

@@ -10,7 +10,6 @@ use crate::runtime::unix_socket;
 
 /// How a wait for an app has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Idleness {
     /// It is idle, or has no agreed timing.
     Idle,

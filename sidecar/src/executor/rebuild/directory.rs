@@ -237,7 +237,7 @@ impl Directory {
         match self.points.approach(point, &tracker.health).await {
             Passage::Skipped => return,
             Passage::Restore => return tracker.forget_state(),
-            _ => {}
+            Passage::Restart => {}
         }
         let passed = self.points.pass((point, cause), app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {

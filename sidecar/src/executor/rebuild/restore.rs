@@ -55,8 +55,10 @@ impl Restorer {
         end: u64,
     ) {
         self.order.begin_with(tracker.snapshots.origin());
-        let mut progress = Progress::default();
-        progress.unmet_floor = tracker.unmet_floor();
+        let progress = Progress {
+            unmet_floor: tracker.unmet_floor(),
+            ..Progress::default()
+        };
         self.prepare(tracker, app, instance, progress).await;
         if let Some(applied) = tracker.applied() {
             self.replay(tracker, app, instance, applied + 1..end).await;
@@ -123,8 +125,10 @@ impl Restorer {
         match result {
             Ok(()) => {}
             Err(ReplayError::History(LedgerError::Pruned { first, .. })) => {
-                let mut progress = Progress::default();
-                progress.pruned = Some(Sequence(first.saturating_sub(1)));
+                let progress = Progress {
+                    pruned: Some(Sequence(first.saturating_sub(1))),
+                    ..Progress::default()
+                };
                 self.prepare(tracker, app, instance, progress).await;
             }
             Err(ReplayError::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}

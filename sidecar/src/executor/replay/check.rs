@@ -136,7 +136,7 @@ pub(super) const fn harm(harm: Harm) -> &'static str {
             "was not tried again: the app failed in many replays in a row, and no single request \
              was shown to be the cause"
         }
-        _ => "was skipped, because the app crashes or hangs on it",
+        Harm::Earlier => "was skipped, because the app crashes or hangs on it",
     }
 }
 

@@ -126,7 +126,7 @@ impl RestartPoints {
                     why = error.as_ref().map(waiting_for_copy);
                     point_state.tell(Event::Copied(why.is_none()));
                 }
-                _ => {
+                CopyStep::Wait => {
                     health?.unhealthy(why.clone().unwrap_or_default());
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }
@@ -281,7 +281,7 @@ impl RestartPoints {
                          had, so it may lack a write. They differ in {paths}."
                     ));
                 }
-                _ => {
+                CheckStep::Continue => {
                     self.compare_after = store.point_state().member().compare_after(view.kept);
                     return Checked::Passed;
                 }

@@ -47,7 +47,7 @@ impl RestartPoints {
                 Choice::Wait(true) | Choice::Take(_, true) => health.rebuilding(WAITING),
                 Choice::Wait(_) | Choice::Take(..) => {}
                 _ if began.elapsed() < TIMES_WAIT && awaits_times() => {}
-                _ => break,
+                Choice::Keep => break,
             }
             tokio::time::sleep(PAUSE).await;
         }

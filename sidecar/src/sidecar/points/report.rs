@@ -96,8 +96,10 @@ impl Reporter {
 }
 
 fn status(member: &Member, view: &View) -> PointStatus {
-    let mut status = PointStatus::default();
-    status.skipped_ordinal = view.skips.skipped.last().map(|(_, last)| *last);
+    let mut status = PointStatus {
+        skipped_ordinal: view.skips.skipped.last().map(|(_, last)| *last),
+        ..PointStatus::default()
+    };
     (status.remedy, status.files_needed) = (member.remedy(view), member.are_files_needed(view));
     let approval = member.approval().zip(member.endorsement(view));
     status.approval = approval.map(|(digest, outcome)| approval_status(digest, outcome.err()));
@@ -114,8 +116,10 @@ fn status(member: &Member, view: &View) -> PointStatus {
 
 fn approval_status(digest: Digest, obstacle: Option<Obstacle>) -> FilesApprovalStatus {
     let waiting = |what: &str| (false, what.to_owned());
-    let mut status = FilesApprovalStatus::default();
-    status.digest = digest.to_string();
+    let mut status = FilesApprovalStatus {
+        digest: digest.to_string(),
+        ..FilesApprovalStatus::default()
+    };
     (status.refused, status.detail) = match obstacle {
         None => waiting("waiting for a quorum of signatures"),
         Some(Obstacle::Replaying) => waiting("waiting for the end of the replay"),

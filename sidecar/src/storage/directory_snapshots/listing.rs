@@ -90,7 +90,6 @@ pub struct Listing(pub BTreeMap<String, Tree>);
 
 /// Why a listing is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum ListingError {
     #[error("it is not in the listing format")]

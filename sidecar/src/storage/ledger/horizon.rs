@@ -30,7 +30,6 @@ const INDEX_ROW_BYTES: u64 = 170;
 
 /// What one step of pruning has done.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PrunedEntries {
     /// Whether another step may prune more at once.
     pub has_more: bool,

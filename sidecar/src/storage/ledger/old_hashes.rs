@@ -18,7 +18,6 @@ use crate::runtime::tasks::lock;
 
 /// Consecutive leaf hashes that begin a tile, and what the tree has to their left.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-#[non_exhaustive]
 pub struct OldHashes {
     /// The index of the first leaf.
     pub first: u64,

@@ -84,7 +84,7 @@ fn computed(secret: &Secret, public: &[u8; 32]) -> String {
     let directory = TempDir::new().unwrap();
     let path = |name: &str| directory.path().join(name);
     let (page, library) = (path("page"), path("library.so"));
-    let mut inputs = Page::open_with(
+    let mut inputs = Page::open(
         &page,
         &Start::Fresh,
         Duration::from_secs(30),

@@ -90,7 +90,7 @@ impl DirectoryChecks {
                 });
                 Some(REPAIR_POINT)
             }
-            _ => None,
+            PointCause::Schedule => None,
         }
     }
 

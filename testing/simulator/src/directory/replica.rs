@@ -269,7 +269,7 @@ impl Replica {
                         .extend(self.staged.clone().map(|it| (after, it)));
                     self.member.observe(Event::Promised(self.staged.is_some()));
                 }
-                _ => self.staged = None,
+                Duty::Unstage => self.staged = None,
             }
         }
         if self.member.may_resume(&view) {

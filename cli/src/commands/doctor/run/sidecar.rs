@@ -78,9 +78,11 @@ pub(crate) fn open(
 /// The outbound policy of an instance. Only a replay is blocked, because the other instances stand
 /// for replicas that serve.
 pub(crate) fn policy(settings: &Settings, is_replay: bool) -> OutboundPolicy {
-    let mut policy = OutboundPolicy::default();
-    policy.blocks_replays = is_replay && settings.blocks_replays();
-    policy.has_database = settings.state == StateOption::Durable;
+    let mut policy = OutboundPolicy {
+        blocks_replays: is_replay && settings.blocks_replays(),
+        has_database: settings.state == StateOption::Durable,
+        ..OutboundPolicy::default()
+    };
     policy
         .database_ports
         .clone_from(&settings.outbound.database_ports);

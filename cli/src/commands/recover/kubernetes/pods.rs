@@ -192,8 +192,10 @@ impl RecoveryPods<'_> {
         step: &[&str],
         reports: &[Vec<u8>],
     ) -> Result<Vec<u8>, CliError> {
-        let mut request = RecoveryRequest::default();
-        request.replica = u8::try_from(ordinal).unwrap_or(u8::MAX);
+        let mut request = RecoveryRequest {
+            replica: u8::try_from(ordinal).unwrap_or(u8::MAX),
+            ..RecoveryRequest::default()
+        };
         (request.config).clone_from(&self.setup.templates()[ordinal].config);
         (request.membership).push_str(self.setup.membership());
         request.accepted = self.setup.accepted();

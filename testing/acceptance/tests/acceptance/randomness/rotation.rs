@@ -127,7 +127,7 @@ impl Copy {
         let directory = TempDir::new().unwrap();
         let [file, library] = ["page", "library.so"].map(|it| directory.path().join(it));
         let (start, timeout) = (Start::Agreed { time: 1, key }, Duration::from_secs(30));
-        let page = Page::open_with(&file, &start, timeout, Behavior::LATEST).unwrap();
+        let page = Page::open(&file, &start, timeout, Behavior::LATEST).unwrap();
         byzantine_determinism::install(&library).unwrap();
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_block(1)));
         let mut node = Command::new("node");

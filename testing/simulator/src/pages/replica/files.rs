@@ -120,7 +120,7 @@ impl Replica {
                 return true;
             }
             Choice::Wait(is_idle) | Choice::Take(_, is_idle) => is_idle,
-            _ => {
+            Choice::Keep => {
                 self.app = App::Runs;
                 return true;
             }
