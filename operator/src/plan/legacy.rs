@@ -116,12 +116,25 @@ pub(super) fn take_earlier_forms(observed: &mut Cow<'_, Observed>) -> Vec<Proble
     forms
 }
 
-/// Keeps the operator's image from sidecars that could not link with it, and returns whether they
-/// are that old. While too few of them report, the last answer holds.
+/// Whether sidecars are too old to link with those of this release. Once f+1 have reported that, it
+/// holds while too few report, and until all pods have the same image.
+pub(super) fn has_old_sidecars(observed: &Observed) -> bool {
+    let had = report::had_old_sidecars(&observed.status());
+    let is_mixed = || {
+        let (revisions, pods) = (Revisions::of(observed), observed.pods());
+        let running = pods
+            .iter()
+            .filter_map(|(ordinal, pod)| revisions.named(*ordinal, &pod.revision));
+        let images = running.map(|it| it.revision.sidecar_image().as_str());
+        images.collect::<BTreeSet<_>>().len() > 1
+    };
+    observed.facts().has_old_sidecars().unwrap_or(had) || had && is_mixed()
+}
+
+/// Keeps the operator's image from old sidecars, and returns whether there are any.
 pub(super) fn hold_old_sidecars(observed: &mut Cow<'_, Observed>) -> bool {
-    let (spec, reported) = (&observed.service.spec, observed.facts().has_old_sidecars());
-    let are_old = spec.replica_count() > 1
-        && reported.unwrap_or_else(|| report::had_old_sidecars(&observed.status()));
+    let spec = &observed.service.spec;
+    let are_old = spec.replica_count() > 1 && has_old_sidecars(observed);
     if are_old && spec.sidecar.image.is_none() && !is_default_old(observed) {
         let revisions = Revisions::of(observed);
         let images = (0..spec.replica_count()).filter_map(|ordinal| {

@@ -96,7 +96,7 @@ fn begin(
         return Err(Hold::Operation(obstacle));
     }
     check(situation)?;
-    if observed.facts().has_old_sidecars() == Some(true) {
+    if super::legacy::has_old_sidecars(observed) {
         return Err(Hold::Blocker(Blocker::OldSidecars));
     }
     let current = reconfigurable(situation).map_err(Hold::Blocker)?;

@@ -102,6 +102,29 @@ fn old_sidecars_get_the_new_image_only_by_way_of_0_4_0() {
 }
 
 #[test]
+fn no_old_sidecar_meets_a_new_one_if_the_field_is_removed_during_the_rollout() {
+    for upgraded in [1, 3] {
+        let mut world = upgraded_from(OLD);
+        world.settle();
+        world.spec().sidecar.image = Some(CURRENT.to_owned());
+        for _ in 0..300 {
+            world.step();
+            let has_all = (0..4).all(|it| world.has(Kind::Pod, &format!("wallet-{it}-0")));
+            if !has_all {
+                continue;
+            }
+            let images = images(&world);
+            let is_mixed = images.contains(&OLD) && images.contains(&"sidecar:new");
+            assert!(!is_mixed, "{upgraded}: {images:?}");
+            if images.iter().filter(|it| **it == CURRENT).count() == upgraded {
+                world.spec().sidecar.image = None;
+            }
+        }
+        assert_eq!(images(&world), ["sidecar:new"; 4], "{upgraded}");
+    }
+}
+
+#[test]
 fn one_sidecar_that_poses_as_old_holds_no_rollout() {
     let mut world = upgraded_from(CURRENT);
     let mut rolls_after = |ordinal| {
