@@ -34,6 +34,8 @@ async fn prometheus_scrapes_by_annotations_alone() {
     // This Prometheus runs outside the cluster, from where the policy closes the admin ports.
     manifest["spec"]["networkPolicy"] = json!({"enabled": false});
     let service = Service::apply(namespace.cluster(), &manifest);
+    let elsewhere = Namespace::new("e2e-prometheus-upstream");
+    Service::apply(elsewhere.cluster(), &with_upstream(&elsewhere));
     service.full_strength();
     let prometheus = Prometheus::start();
 
@@ -46,6 +48,7 @@ async fn prometheus_scrapes_by_annotations_alone() {
     prometheus.until(operator, |series| series.len() == 1);
     let ticked = "byzantine_schedule_last_tick_timestamp_seconds{schedule='daily'} > 0";
     prometheus.until(ticked, |series| series.len() == 4);
+    prometheus.until("byzantine_outcalls_total", |series| !series.is_empty());
     every_recorded_metric_is_there(&prometheus).await;
     the_alerts_are_loaded(&prometheus).await;
     let mut customer = Customer::start(service.endpoint(), service.policy(), "watched");
@@ -61,6 +64,23 @@ async fn prometheus_scrapes_by_annotations_alone() {
     an_alert_fires_when_all_replicas_are_down(&prometheus, &namespace);
     the_overview_shows(&prometheus, &service, 0.0);
     a_deleted_service_has_no_gauges(&prometheus, &namespace);
+}
+
+/// Only a service with an upstream has the series of outcalls. Its relay need not run.
+fn with_upstream(namespace: &Namespace) -> Value {
+    let mut manifest = wallet(namespace.name(), "calling");
+    let spec = &mut manifest["spec"];
+    spec["faultTolerance"] = json!(0);
+    spec["app"]["args"] = json!(["--data", "/tmp"]);
+    spec["app"]["state"] = json!({"type": "Memory"});
+    spec["networkPolicy"] = json!({"enabled": false});
+    let key = "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w=";
+    spec["outbound"] = json!({
+        "paths": ["/pay"],
+        "relay": {"address": "relay:15084", "publicKey": key},
+        "upstreams": [{"name": "payments", "env": "PAYMENTS_URL", "url": "http://provider:8080"}],
+    });
+    manifest
 }
 
 /// The names in the golden files, and so those of documents, alerts and dashboard.
