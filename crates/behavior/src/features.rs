@@ -146,6 +146,23 @@ features! {
     AllOpenssl: 8, Library;
     /// The app can call other services through a relay.
     Outcalls: 8, Adoptable;
+
+    /// Each call of a batch has its own time.
+    CallTimes: 9, Adoptable;
+    /// The app gets its client's address in `X-Forwarded-For`.
+    ClientAddress: 9, Adoptable;
+    /// With provided determinism, the health path is requested only until the app has started.
+    StartupHealth: 9, Adoptable;
+    /// The wall clock has microseconds.
+    MicrosecondClock: 9, Library;
+    /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.
+    RefusedDirectCalls: 9, Library;
+    /// The app's port is bound to the loopback address.
+    LoopbackPort: 9, Library;
+    /// In a pod, `/tmp` is empty at each start of the app's container.
+    FreshTmp: 9, Library;
+    /// Under `byz run`, repositories and files outside the project are read-only.
+    ReadOnlyOutside: 9, Library;
 }
 
 impl Feature {

@@ -28,6 +28,7 @@ impl Version {
         Self::new(6, 11, 7, LibraryVersion::V6),
         Self::new(7, 12, 8, LibraryVersion::V7),
         Self::new(8, 13, 9, LibraryVersion::V8),
+        Self::new(9, 14, 10, LibraryVersion::V9),
     ];
 
     /// The version with this number.
@@ -74,6 +75,8 @@ pub enum LibraryVersion {
     V7,
     /// That of behavior version 8.
     V8,
+    /// That of behavior version 9.
+    V9,
 }
 
 impl LibraryVersion {

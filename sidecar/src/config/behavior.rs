@@ -26,6 +26,8 @@ pub enum Behavior {
     V7,
     /// Version 8.
     V8,
+    /// Version 9.
+    V9,
 }
 
 impl Behavior {
@@ -42,6 +44,7 @@ impl Behavior {
         Self::V6,
         Self::V7,
         Self::V8,
+        Self::V9,
     ];
 
     /// The version with this number, if this release knows it.
@@ -89,7 +92,7 @@ impl Behavior {
             return Err(ConfigError::Field {
                 field: "app.state.type",
                 found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 8 to the \
+                rule: "it needs behavior version 2 or later; for a new service, write 9 to the \
                        file `behavior` beside app.secret",
             });
         }

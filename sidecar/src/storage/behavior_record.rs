@@ -154,6 +154,7 @@ mod tests {
             (Behavior::V6, "6\n", "byzantine-data/11 behavior=6\n"),
             (Behavior::V7, "7\n", "byzantine-data/12 behavior=7\n"),
             (Behavior::V8, "8\n", "byzantine-data/13 behavior=8\n"),
+            (Behavior::V9, "9\n", "byzantine-data/14 behavior=9\n"),
         ] {
             let replica = Replica::of_service(Some(behavior));
             let read = |name| fs::read_to_string(replica.path(name)).unwrap();

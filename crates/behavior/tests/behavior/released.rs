@@ -1,14 +1,14 @@
-//! The released versions are frozen: each has what release 0.3.0 gave it.
+//! The released versions are frozen: each has what release 0.4.0 gave it.
 
 use byzantine_behavior::{Feature, LATEST, Scope, Version, adopted};
 
 /// The latest version of the last release. The next one may change until it is released.
-const RELEASED: u32 = 7;
+const RELEASED: u32 = 8;
 
-/// The number that release 0.3.0 wrote into the shared page for each version.
-const PAGE: [u32; 7] = [1, 2, 3, 3, 3, 6, 7];
+/// The number that release 0.4.0 wrote into the shared page for each version.
+const PAGE: [u32; 8] = [1, 2, 3, 3, 3, 6, 7, 8];
 
-/// The condition under which release 0.3.0 had a feature, as its code stated it. For the library
+/// The condition under which a release had a feature, as its code stated it. For the library
 /// and the launcher, that code compared the number in the page.
 #[expect(clippy::nonminimal_bool, reason = "the conditions are quoted")]
 fn in_release(feature: Feature, version: u32) -> bool {
@@ -31,6 +31,8 @@ fn in_release(feature: Feature, version: u32) -> bool {
         F::RebuildFromOrigin => !(version < 5),
         F::GitFetchFraming => version >= 6,
         F::OneArchitecture => version >= 7,
+        F::QuorumResponses | F::SeparateReaders | F::CutResponses | F::Outcalls => version >= 8,
+        F::GitPushFraming | F::TrueDigests | F::UnbufferedPython => version >= 8,
 
         F::ClockWaits | F::AgreedFiles | F::AllReads | F::PythonAddresses | F::AgreedTiming => {
             page >= 2
@@ -44,6 +46,7 @@ fn in_release(feature: Feature, version: u32) -> bool {
         F::DriftCauses => !(page < 6),
         F::Arm64Launcher => !(page < 7),
         F::GoFips => page >= 7,
+        F::HashSeeds | F::AllOpenssl => page >= 8,
         // A later feature belongs to the open version.
         _ => false,
     }
@@ -75,8 +78,8 @@ fn each_version_keeps_its_data_format_its_link_and_its_page() {
     let released = (1..=RELEASED).map(Version::of);
     let (formats, links): (Vec<_>, Vec<_>) =
         released.clone().map(|it| (it.data_format, it.link)).unzip();
-    assert_eq!(formats, [4, 5, 7, 9, 10, 11, 12]);
-    assert_eq!(links, [1, 2, 3, 5, 6, 7, 8]);
+    assert_eq!(formats, [4, 5, 7, 9, 10, 11, 12, 13]);
+    assert_eq!(links, [1, 2, 3, 5, 6, 7, 8, 9]);
     let pages: Vec<_> = released.map(|it| it.library.number()).collect();
     assert_eq!(pages, PAGE);
 }

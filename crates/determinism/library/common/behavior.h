@@ -26,3 +26,8 @@
 #define GO_FIPS 7 // Go 1.26 can use `crypto/rand` in FIPS 140-3 mode.
 #define HASH_SEEDS 8 // The order of a new Rust `HashMap` does not depend on which thread of a pool reads the request.
 #define ALL_OPENSSL 8 // A copy of OpenSSL that the app loads while it runs, as from a Python wheel, draws agreed bytes.
+#define MICROSECOND_CLOCK 9 // The wall clock has microseconds.
+#define REFUSED_DIRECT_CALLS 9 // Connections to other services fail, unless `spec.outbound.direct` is `Allow`.
+#define LOOPBACK_PORT 9 // The app's port is bound to the loopback address.
+#define FRESH_TMP 9 // In a pod, `/tmp` is empty at each start of the app's container.
+#define READ_ONLY_OUTSIDE 9 // Under `byz run`, repositories and files outside the project are read-only.
