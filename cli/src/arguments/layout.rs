@@ -36,7 +36,7 @@ const RUN: Layout = Layout {
         ("port", ""),
         (
             "health-path",
-            "A path that returns 2xx while the app is healthy",
+            "A path that returns 2xx once the app has started",
         ),
         (
             "faults",
@@ -98,7 +98,7 @@ const DOCTOR: Layout = Layout {
         ("state", "Where the app keeps its state, as in `byz run`"),
         (
             "health-path",
-            "A path that returns 2xx while the app is healthy",
+            "A path that returns 2xx once the app has started",
         ),
         ("output", ""),
     ],

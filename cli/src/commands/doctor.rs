@@ -98,7 +98,7 @@ pub(crate) struct DoctorArguments {
     /// [default: 127.0.0.1:15080, or the address of the recording]
     #[arg(long, value_name = "[SCHEME://]HOST[:PORT]")]
     host: Option<String>,
-    /// The app's health path: compared like a request, and also probed between requests
+    /// The app's health path: compared like a request, and also probed at each start
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
     /// Where the app keeps its state, as in `byz run`; decides how a restart is checked [default:

@@ -105,7 +105,6 @@ fn a_read_on_a_reader_is_no_replay_and_a_health_check_no_request() {
     let of_reader = "data/replica-0/readers/0/app.log";
     assert_eq!(service.marks(of_reader, "out /read", 1), [read]);
     assert_eq!(service.marks(LOG, "out /write", 1), [write]);
-    let checks = service.marks(LOG, "out /health", 1).len();
-    let marks = service.marks(LOG, "out /health", checks + 1);
+    let marks = service.marks(LOG, "out /health", 1);
     assert!(marks.iter().all(|it| it == "no request"), "{marks:?}");
 }

@@ -43,7 +43,7 @@ pub struct Application {
     #[serde(default = "default_port")]
     #[schemars(range(min = 1, max = 65_535))]
     pub port: u32,
-    /// Path that returns a 2xx status while the app is healthy. Health checks bypass consensus and
+    /// Path that returns a 2xx status once the app has started. Health checks bypass consensus and
     /// must not change state. If unset, an app with `Provided` determinism only has to accept
     /// connections (from behavior version 2), and any other must respond to `GET /` with a status
     /// below 500.

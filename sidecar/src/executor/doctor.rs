@@ -188,9 +188,9 @@ impl SoloApp {
         self.caller.page()
     }
 
-    /// Makes one health check.
+    /// Makes one HTTP health check.
     pub async fn is_healthy(&self) -> bool {
-        self.caller.prober().check_health().await.is_ok()
+        self.caller.prober().ask_health().await.is_ok()
     }
 
     /// Lets the app finish its start or the last call. This must precede each call and the stop.

@@ -432,6 +432,10 @@ fn warnings(settings: &Settings, observations: &Observations) -> Vec<Warning> {
     let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
     warnings.extend((observations.timing_helps == Some(true)).then(Warning::agreed_timing));
     warnings.extend(pair.has_workers.then(Warning::workers));
+    let has_needed_checks = pair.rounds.iter().any(|it| it.has_needed_checks);
+    let checked = settings.health.as_ref().filter(|_| has_needed_checks);
+    let checked = checked.filter(|_| settings.determinism != Determinism::Own);
+    warnings.extend(checked.map(Warning::several_checks));
     // A file that is created once is written by the first pair only.
     let shared = &observations.provided.shared | &observations.own.shared;
     warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));

@@ -221,6 +221,14 @@ impl Warning {
         Self::new("unhealthy", message, advice).of(exchange)
     }
 
+    pub(super) fn several_checks(exchange: &Exchange) -> Self {
+        let message = "the health path fails while the app starts, so each replica gets another \
+                       number of health checks; if they draw IDs or are counted, later ones differ";
+        let advice = "listen only once the app has started, or answer the health path before any \
+                      code that draws random numbers or counts requests";
+        Self::new("several-checks", message.to_owned(), advice).of(exchange)
+    }
+
     pub(super) fn unordered_path(exchange: &Exchange) -> Self {
         let message = "this request had no effect, but another one to its path may".to_owned();
         let advice = "if the handler of an unordered path ever draws random numbers or changes \

@@ -72,7 +72,7 @@ pub(super) struct ServiceOptions {
     /// The path at which a durable app reports the last request it stored; ignored with -f
     #[arg(long, value_name = "PATH")]
     applied_path: Option<String>,
-    /// A path without side effects that returns 2xx while the app is healthy; probes are not
+    /// A path without side effects that returns 2xx once the app has started; probes are not
     /// ordered [default: only the port is checked; without provided determinism, any response to
     /// GET / except a 5xx]
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]

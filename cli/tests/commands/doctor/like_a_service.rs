@@ -156,7 +156,9 @@ fn a_warm_up_is_one_problem_that_a_health_path_solves() {
     let early = report("warm-up", "", &NOTES);
     assert_found(&early, &["warm-up POST /notes"]);
     assert_says(&early, "/findings/0/advice", "--health-path");
-    assert_found(&report("warm-up", "--health-path=/", &["GET /"]), &[]);
+    let checked = report("warm-up", "--health-path=/", &["GET /"]);
+    assert_found(&checked, &[]);
+    assert_says(&checked, "/warnings/0/message", "health checks");
 }
 
 #[test]

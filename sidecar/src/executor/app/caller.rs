@@ -157,17 +157,13 @@ pub(in crate::executor) fn interposed(mut received: Received, by: &dyn Interpose
 impl Caller {
     pub(in crate::executor) fn new(parts: CallerParts) -> Self {
         let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
-        // Each replica sends HTTP probes at its own times, and they use up the random numbers that
-        // an unmodified app has drawn in advance.
-        let uses_http = !parts.responder.rules().has(Feature::ListeningProbe)
-            || parts.app.health_path.is_some()
-            || !parts.inputs.are_provided();
         Self {
             prober: Prober::new(
                 Arc::clone(&client),
                 Arc::clone(&instances),
                 &parts.app,
-                uses_http,
+                parts.inputs.are_provided(),
+                parts.responder.rules().has(Feature::ListeningProbe),
             ),
             app: parts.app,
             client,

@@ -189,7 +189,7 @@ impl AppClient {
         Arc::clone(&lock(&self.rules).1)
     }
 
-    fn behavior(&self) -> Behavior {
+    pub(super) fn behavior(&self) -> Behavior {
         self.rules().responder.rules().behavior()
     }
 

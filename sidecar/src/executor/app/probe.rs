@@ -1,9 +1,14 @@
 //! Requests outside the agreed order: whether the app is up, and what a durable app has applied.
+//!
+//! Each replica sends HTTP checks at its own times, and they use up the random numbers that an
+//! unmodified app has drawn in advance. With provided determinism, an instance therefore gets them
+//! only until it has passed one.
 
 use std::io::ErrorKind;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use byzantine_behavior::Feature;
 use byzantine_status::Cause;
 use http::StatusCode;
 use serde::Deserialize;
@@ -14,6 +19,7 @@ use super::health::Health;
 use super::instance::{Instance, Instances};
 use crate::config::App;
 use crate::runtime::backoff::Backoff;
+use crate::runtime::tasks::lock;
 use crate::telemetry::detail::Detail;
 
 const STARTING: &str = "It may still be starting.";
@@ -40,7 +46,11 @@ pub(in crate::executor) struct Prober {
     instances: Arc<Instances>,
     health_path: Option<String>,
     applied_path: String,
-    uses_http: bool,
+    is_provided: bool,
+    /// Whether an instance must pass an HTTP check, and not only listen.
+    starts_by_http: bool,
+    /// The last instance that has passed one.
+    started: Arc<Mutex<Option<Instance>>>,
     awaits_loading: bool,
 }
 
@@ -49,14 +59,17 @@ impl Prober {
         client: Arc<AppClient>,
         instances: Arc<Instances>,
         app: &App,
-        uses_http: bool,
+        is_provided: bool,
+        may_only_listen: bool,
     ) -> Self {
         Self {
             client,
             instances,
             health_path: app.health_path.clone(),
             applied_path: app.state.applied_path.clone().unwrap_or_default(),
-            uses_http,
+            is_provided,
+            starts_by_http: !(is_provided && may_only_listen && app.health_path.is_none()),
+            started: Arc::default(),
             awaits_loading: false,
         }
     }
@@ -67,9 +80,20 @@ impl Prober {
         self.awaits_loading = true;
     }
 
-    /// Whether health checks are HTTP requests; otherwise only the port is checked.
-    pub(in crate::executor) const fn uses_http(&self) -> bool {
-        self.uses_http
+    /// Whether an instance that has started gets HTTP checks; otherwise only its port is checked.
+    pub(in crate::executor) fn uses_http(&self) -> bool {
+        self.starts_by_http
+            && !(self.is_provided && self.client.behavior().has(Feature::StartupHealth))
+    }
+
+    /// Whether the next health check is an HTTP request.
+    fn needs_http(&self) -> bool {
+        let has_started = |instance: Instance| {
+            lock(&self.started).as_ref() == Some(&instance)
+                || self.instances.may_have_been_used(&instance)
+        };
+        self.uses_http()
+            || (self.starts_by_http && !self.instances.current().is_some_and(has_started))
     }
 
     /// Waits until the app is up, and returns the instance that is.
@@ -119,8 +143,8 @@ impl Prober {
     }
 
     async fn check_start(&self) -> Result<(), Detail> {
-        if self.uses_http {
-            self.check_health().await
+        if self.needs_http() {
+            self.ask_health().await
         } else if self.awaits_loading {
             self.port_health(self.client.has_loaded().await)
         } else {
@@ -132,7 +156,7 @@ impl Prober {
         if !self.client.may_share_connections() {
             return;
         }
-        if self.uses_http {
+        if self.starts_by_http {
             let path = self.health_path.as_deref().unwrap_or("/");
             self.client.try_leftovers(instance, path).await;
         } else if !matches!(instance, Instance::Supervised(_)) {
@@ -143,15 +167,25 @@ impl Prober {
 
     /// One health check. The error is a message for the operator.
     pub(in crate::executor) async fn check_health(&self) -> Result<(), Detail> {
-        if !self.uses_http {
-            return self.port_health(self.client.listens().await);
+        if self.needs_http() {
+            self.ask_health().await
+        } else {
+            self.port_health(self.client.listens().await)
         }
+    }
+
+    /// One HTTP check.
+    pub(in crate::executor) async fn ask_health(&self) -> Result<(), Detail> {
+        let asked = self.instances.current();
         let (path, wanted) = match &self.health_path {
             Some(path) => (path.as_str(), 200..300),
             None => ("/", 100..500),
         };
         match self.client.probe(path).await {
-            Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
+            Ok((status, _)) if wanted.contains(&status.as_u16()) => {
+                *lock(&self.started) = asked.or_else(|| self.instances.current());
+                Ok(())
+            }
             Ok((status, _)) => Err(unwanted(status).within(|status| {
                 format!(
                     "GET {path} (app.healthPath) returned {status}, which is not a healthy status."
@@ -170,8 +204,8 @@ impl Prober {
     /// after the last.
     pub(in crate::executor) async fn is_free(&self) -> bool {
         self.client.close_idle();
-        if self.uses_http {
-            self.check_health().await.is_ok()
+        if self.uses_http() {
+            self.ask_health().await.is_ok()
         } else {
             let closes = self.client.closes_empty_connection().await;
             closes.unwrap_or(false)
@@ -181,7 +215,7 @@ impl Prober {
     /// Whether the app listens and does not react.
     pub(in crate::executor) async fn hangs(&self) -> bool {
         self.client.close_idle();
-        let reacts = if self.uses_http {
+        let reacts = if self.uses_http() {
             let path = self.health_path.as_deref().unwrap_or("/");
             self.client.probe(path).await.map(|_| true)
         } else {

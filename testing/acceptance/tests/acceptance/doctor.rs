@@ -88,8 +88,11 @@ fn the_app_gets_the_headers_of_a_new_service_and_no_probes() {
 }
 
 #[test]
-fn a_health_path_is_probed_outside_the_order() {
-    let (code, report) = Project::new().json(&["GET /seen"], &[NO_PAUSE, "--health-path=/"]);
+fn only_an_app_with_its_own_determinism_is_probed_between_requests() {
+    let options = [NO_PAUSE, "--health-path=/", "--determinism=own"];
+    let (code, report) = Project::new().json(&["GET /seen"], &options[..2]);
+    assert_eq!(code, 0, "{report:#}");
+    let (code, report) = Project::new().json(&["GET /seen"], &options);
     assert_eq!(kinds(&report["findings"]), ["difference GET /seen"]);
     assert_eq!(code, 1);
 }

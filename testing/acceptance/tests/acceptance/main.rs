@@ -27,6 +27,7 @@ mod failover;
 mod faults;
 mod flips;
 mod git_pushes;
+mod health_checks;
 mod held_bytes;
 mod history;
 mod ingress;

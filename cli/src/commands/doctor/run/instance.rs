@@ -86,6 +86,7 @@ pub(crate) struct Instance<'a> {
     control: Control,
     at_start: Listing,
     has_been_healthy: bool,
+    has_failed_a_check: bool,
     /// The number of the last request.
     ordinal: u64,
     /// The agreed time that has passed without requests, in milliseconds.
@@ -234,6 +235,7 @@ impl<'a> Instance<'a> {
             control: Control::of(&home),
             at_start,
             has_been_healthy: false,
+            has_failed_a_check: false,
             ordinal: 0,
             skipped: 0,
             salt: 0,
@@ -489,9 +491,12 @@ impl<'a> Instance<'a> {
         }
     }
 
-    async fn wait_until_healthy(&self) -> bool {
-        let deadline = Instant::now() + self.settings.healthy_within;
-        while !self.probe().await {
+    async fn wait_until_healthy(&mut self) -> bool {
+        let settings = self.settings;
+        let deadline = Instant::now() + settings.healthy_within;
+        let uses_http = settings.health.is_some() || settings.determinism == Determinism::Own;
+        while uses_http && !self.solo.is_healthy().await {
+            self.has_failed_a_check = true;
             if Instant::now() >= deadline {
                 return false;
             }
@@ -500,11 +505,16 @@ impl<'a> Instance<'a> {
         true
     }
 
-    /// Makes an HTTP health check, unless a replica's checks would not reach the app's handlers.
-    pub(crate) async fn probe(&self) -> bool {
-        let settings = self.settings;
-        let uses_http = settings.health.is_some() || settings.determinism == Determinism::Own;
-        !uses_http || self.solo.is_healthy().await
+    /// Whether its start took several health checks, so that replicas would get different numbers.
+    pub(crate) const fn has_needed_checks(&self) -> bool {
+        self.has_been_healthy && self.has_failed_a_check
+    }
+
+    /// Makes a health check, if a replica's app could get one that another does not get.
+    pub(crate) async fn probe(&self) {
+        if self.has_failed_a_check || self.settings.determinism == Determinism::Own {
+            self.solo.is_healthy().await;
+        }
     }
 }
 

@@ -38,6 +38,8 @@ pub(crate) struct Rounds {
     pub(crate) late: BTreeSet<(usize, Activity)>,
     /// Whether the health check never passed at the start.
     pub(crate) is_unready: bool,
+    /// Whether the start took several health checks.
+    pub(crate) has_needed_checks: bool,
     /// How the instance failed to stop cleanly after the rounds, if it did.
     pub(crate) failed_stop: Option<String>,
 }
@@ -67,6 +69,7 @@ impl Rounds {
         let settings = instance.settings();
         let (exchanges, count) = (settings.exchanges.iter(), settings.exchanges.len());
         self.is_unready |= !instance.has_been_healthy();
+        self.has_needed_checks |= instance.has_needed_checks();
         for (index, exchange) in exchanges.enumerate().cycle().take(round_count * count) {
             let sent = Instant::now();
             let outcome = instance.send(exchange).await?;
