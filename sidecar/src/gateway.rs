@@ -50,7 +50,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::config::ProofTransport;
 use crate::config::limits::{REQUEST_OVERHEAD, TRANSFER_BYTES, buffered_bytes};
 use crate::message::problem::{Problem, ProblemKind};
-use crate::message::request::{RequestRules, check_sha512, names_sha512};
+use crate::message::request::{RequestRules, addresses, check_sha512, names_sha512};
 use crate::runtime::connection_limit::{Visitor, Work};
 use crate::runtime::gate::Gate;
 use crate::runtime::interposer::Interposer;
@@ -243,8 +243,12 @@ impl Gateway {
     ) -> http::Response<ReplyBody> {
         let started = admission.arrived;
         visitor.expect_silence(0);
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
         let front = Arc::clone(&self.fronts.borrow());
+        match front.published {
+            Some(_) => addresses::withhold(&mut head.headers),
+            None => addresses::add_peer(&mut head.headers, visitor.peer()),
+        }
         let mut charge = front.responses.open(visitor);
         let response = match self
             .respond(&front, &head, body, visitor, &mut charge)

@@ -110,7 +110,7 @@ impl Server {
 }
 
 async fn serve_http2(connection: Connection, slots: &ConnectionSlots, wide: &Semaphore) {
-    let Some(slot) = slots.take(connection.visitor.address()) else {
+    let Some(slot) = slots.take(connection.visitor.peer()) else {
         return;
     };
     // From now on the second slot decides when the connection is idle.

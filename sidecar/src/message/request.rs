@@ -4,6 +4,7 @@
 //! the gateway applies it to what clients send, the executor to what other gateways had ordered.
 //! Header fields are sorted by name, so that proxies which reorder them change no request-id.
 
+pub(crate) mod addresses;
 mod content_digest;
 mod context;
 mod hosts;
@@ -136,10 +137,24 @@ impl RequestRules {
     /// `Host`, and the other fields that tell the app where the client of a request is. Under
     /// version 1 that is always `fixed_host`.
     pub fn site_fields(&self, request: &Request, fixed_host: &str) -> Vec<(&'static str, String)> {
-        match &self.hosts {
-            Some(hosts) => Context::of_request(request).site_fields(hosts),
-            None => vec![("host", fixed_host.to_owned())],
+        let Some(hosts) = &self.hosts else {
+            return vec![("host", fixed_host.to_owned())];
+        };
+        let mut context = self.context(request);
+        if self.has(Feature::ClientAddress) && request.tick().is_none() {
+            let told = context.addresses.filter(|_| self.tells_addresses(request));
+            context.addresses = told.or_else(|| Some(vec![addresses::UNKNOWN]));
         }
+        context.site_fields(hosts)
+    }
+
+    fn context(&self, request: &Request) -> Context {
+        Context::of_request(request, self.behavior)
+    }
+
+    /// A gateway must not add to what a client has signed.
+    fn tells_addresses(&self, request: &Request) -> bool {
+        !self.signatures.applies_to(request) && self.dropped.iter().all(|it| it != addresses::FIELD)
     }
 
     /// What the app gets for a request to an unordered path.
@@ -167,7 +182,7 @@ impl RequestRules {
 
     /// The `Idempotency-Key` field that the app gets.
     pub(crate) fn key_field(&self, request: &Request) -> Option<String> {
-        if self.hosts.is_some() && Context::of_request(request).is_bare(&request.key) {
+        if self.hosts.is_some() && self.context(request).is_bare(&request.key) {
             return Some(request.key.clone());
         }
         Some(IdempotencyKey::new(&request.key).ok()?.to_string())
@@ -227,8 +242,11 @@ impl RequestRules {
             request.target.pop();
         }
         if let Some(hosts) = &self.hosts {
-            let context = Context::of_head(head, hosts, self.behavior);
-            request = request.with_context(super::encode(&context));
+            let mut context = Context::of_head(head, hosts, self.behavior);
+            if self.has(Feature::ClientAddress) && self.tells_addresses(&request) {
+                context.addresses = Some(addresses::among(&head.headers));
+            }
+            request = request.with_context(context.encode());
         }
         self.check(&request)?;
         // Only gateways apply this before version 4, since ledgers have requests with such fields.
@@ -334,14 +352,14 @@ impl RequestRules {
         if self.hosts.is_none() {
             return Ok(self.dropped.clone());
         }
-        let per_attempt = Context::of_request(request).per_attempt;
+        let per_attempt = self.context(request).per_attempt;
         FieldNames::new(self.dropped.iter().chain(per_attempt.listed(self.behavior)))
     }
 
     /// The fields that were kept from the app, without the retry counters that this request did not
     /// have.
     pub(crate) fn dropped_from(&self, request: &Request) -> Result<FieldNames, ProofError> {
-        let per_attempt = Context::of_request(request).per_attempt;
+        let per_attempt = self.context(request).per_attempt;
         FieldNames::new(self.dropped.iter().chain(per_attempt.names(self.behavior)))
     }
 

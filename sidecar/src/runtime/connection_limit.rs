@@ -71,8 +71,8 @@ impl ConnectionSlots {
 
     /// A slot for a connection from `address`, if need be another's; `None` while all are worked
     /// on and no address has more than this one.
-    pub(crate) fn take(&self, address: IpAddr) -> Option<ConnectionSlot> {
-        let address = client(address);
+    pub(crate) fn take(&self, peer: IpAddr) -> Option<ConnectionSlot> {
+        let address = client(peer);
         let mut taken = lock(&self.taken);
         if taken.count >= self.most {
             let overdue = taken.longest_overdue(Instant::now());
@@ -88,6 +88,7 @@ impl ConnectionSlots {
         };
         let number = taken.add(address, connection);
         let visitor = Visitor {
+            peer,
             address,
             number,
             idle_timeout: self.idle_timeout,
@@ -196,6 +197,7 @@ impl Drop for ConnectionSlot {
 /// The client on a slot.
 #[derive(Clone)]
 pub(crate) struct Visitor {
+    peer: IpAddr,
     address: IpAddr,
     number: u64,
     idle_timeout: Duration,
@@ -203,6 +205,11 @@ pub(crate) struct Visitor {
 }
 
 impl Visitor {
+    /// The other end of the connection.
+    pub(crate) fn peer(&self) -> IpAddr {
+        self.peer
+    }
+
     /// Whom to count as one client.
     pub(crate) fn address(&self) -> IpAddr {
         self.address

@@ -41,8 +41,13 @@ pub(super) fn key(sent: &HeaderMap) -> Result<Key, Problem> {
     }
 }
 
-/// The host and scheme that the client used; a proxy in front of this one knows them better.
+/// The client's address, host and scheme; a proxy in front of this one knows them better.
 fn add_address(fields: &mut HeaderMap, head: &Parts) {
+    for name in ["x-forwarded-for", "x-real-ip", "forwarded"] {
+        for value in head.headers.get_all(name) {
+            fields.append(name, value.clone());
+        }
+    }
     let in_target = || HeaderValue::from_str(head.uri.authority()?.as_str()).ok();
     let host = head.headers.get(header::HOST).cloned().or_else(in_target);
     let scheme = Some(HeaderValue::from_static("http"));

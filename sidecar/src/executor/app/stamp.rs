@@ -21,7 +21,7 @@ const ORDINAL: HeaderName = HeaderName::from_static("byzantine-ordinal");
 const SHOWN: usize = 120;
 
 /// About how many fields the sidecar adds to a request.
-const OWN_FIELDS: usize = 9;
+const OWN_FIELDS: usize = 10;
 
 /// What replicas tell the app besides the request; equal on all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,14 +2,18 @@
 //!
 //! The context is ordered with its request, so all replicas give their apps the same host. It is
 //! not part of the request's identity, so a retry at another gateway is the same request. No proof
-//! covers it, so each part is either checked against the service's settings or is a single bit,
-//! and a context that cannot be read counts as empty.
+//! covers it, so each part is checked against the service's settings, or is a single bit or an IP
+//! address. A context that cannot be read counts as empty.
+
+use std::net::IpAddr;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_behavior::Feature;
 use byzantine_consensus::Request;
 use http::request::Parts;
 use http::{HeaderMap, header};
 
+use super::addresses;
 use super::hosts::{Hosts, Site};
 use super::per_attempt::PerAttempt;
 use crate::config::Behavior;
@@ -31,6 +35,9 @@ pub(crate) struct Context {
     bare_key: bool,
     /// The per-attempt fields that were left out.
     pub(super) per_attempt: PerAttempt,
+    /// The client and its proxies, if the gateway tells them. They follow the other parts.
+    #[borsh(skip)]
+    pub(super) addresses: Option<Vec<IpAddr>>,
 }
 
 impl Context {
@@ -52,13 +59,31 @@ impl Context {
                 headers.keys().map(header::HeaderName::as_str),
                 behavior,
             ),
+            addresses: None,
         }
     }
 
     /// The context of an ordered request.
-    pub(super) fn of_request(request: &Request) -> Self {
-        let decoded = request.context().and_then(|it| borsh::from_slice(it).ok());
+    pub(super) fn of_request(request: &Request, behavior: Behavior) -> Self {
+        let decoded = request.context().and_then(|it| Self::decode(it, behavior));
         decoded.unwrap_or_default()
+    }
+
+    fn decode(mut bytes: &[u8], behavior: Behavior) -> Option<Self> {
+        let mut context = Self::deserialize(&mut bytes).ok()?;
+        if !bytes.is_empty() {
+            let listed: Vec<IpAddr> = borsh::from_slice(bytes).ok()?;
+            let is_valid = behavior.has(Feature::ClientAddress) && listed.len() <= addresses::LIMIT;
+            context.addresses = Some(is_valid.then_some(listed)?);
+        }
+        Some(context)
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        match &self.addresses {
+            Some(addresses) => crate::message::encode(&(self, addresses)),
+            None => crate::message::encode(self),
+        }
     }
 
     /// The header fields that tell the app where its client is. Of `Referer` only the origin is
@@ -72,6 +97,10 @@ impl Context {
         ];
         fields.extend(self.own_origin.then(|| ("origin", site.to_string())));
         fields.extend(self.own_referer.then(|| ("referer", format!("{site}/"))));
+        if let Some(listed) = self.addresses.as_ref().filter(|it| !it.is_empty()) {
+            let listed: Vec<_> = listed.iter().map(IpAddr::to_string).collect();
+            fields.push((addresses::FIELD, listed.join(", ")));
+        }
         fields
     }
 

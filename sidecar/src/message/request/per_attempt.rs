@@ -168,13 +168,19 @@ mod tests {
             let [first, retry] = ["1", "2"].map(|value| attempt(&new, name, value));
             assert_eq!(first.identity(), retry.identity(), "{name}");
             assert_eq!(new.app_fields(&first).count(), 0, "{name}");
-            assert_eq!(Context::of_request(&first).per_attempt.0, 1 << bit);
+            assert_eq!(
+                Context::of_request(&first, Behavior::LATEST).per_attempt.0,
+                1 << bit
+            );
             assert!(dropped(&new, &first).contains(&name.to_owned()));
 
             let [first, retry] = ["1", "2"].map(|value| attempt(&old, name, value));
             assert_ne!(first.identity(), retry.identity(), "{name}");
             assert_eq!(old.app_fields(&first).count(), 1, "{name}");
-            assert_eq!(Context::of_request(&first).per_attempt.0, 0);
+            assert_eq!(
+                Context::of_request(&first, Behavior::LATEST).per_attempt.0,
+                0
+            );
             assert!(new.check(&first).is_err(), "no correct gateway orders it");
         }
     }

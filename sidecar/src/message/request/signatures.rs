@@ -173,6 +173,18 @@ mod tests {
     }
 
     #[test]
+    fn no_gateway_chooses_the_address_of_a_signed_request() {
+        let (rules, own) = (rules(true), signed(&[], &origin()));
+        let (head, ()) = http::Request::post("/a").body(()).unwrap().into_parts();
+        let local = rules.canonicalise(&head, Bytes::new()).unwrap();
+        let forged = own.clone().with_context(local.context().unwrap().to_vec());
+        for request in [sent(&rules, &own, &[]).unwrap(), forged] {
+            let address = ("x-forwarded-for", "192.88.99.1".to_owned());
+            assert!(rules.site_fields(&request, "").contains(&address));
+        }
+    }
+
+    #[test]
     fn a_signed_deadline_is_verified_and_hidden_and_an_unsigned_one_may_change() {
         let rules = rules(true);
         let own = signed(&["grpc-timeout"], &origin());

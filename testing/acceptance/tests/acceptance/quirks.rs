@@ -13,9 +13,22 @@ async fn the_app_sees_what_its_client_sent() {
     let mut service = start().await;
     the_host_is_the_clients_if_it_is_listed(&service);
     only_the_own_site_is_passed_as_origin_and_referer(&service);
+    the_address_is_the_one_that_a_proxy_names(&service);
     a_key_arrives_as_it_was_spelled(&service);
     a_retry_elsewhere_with_another_counter_gets_the_first_response(&service);
     no_request_arrives_outside_the_order(&service).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_public_ledger_has_no_clients_address() {
+    let options = ["--public-ledger", "--faults=0"];
+    let mut service = launch().with_options(&options).prepare().await;
+    service.expect_replicas(1);
+    service.start().await;
+    let remote = request(&service, "GET", "/").with("X-Forwarded-For", "203.0.113.9");
+    let fields = &seen(&service, &remote)["fields"];
+    assert_eq!(fields["x-forwarded-for"], "192.88.99.1");
     service.stop().await;
 }
 
@@ -158,6 +171,13 @@ fn the_host_is_the_clients_if_it_is_listed(service: &Service) {
             site
         );
     }
+}
+
+fn the_address_is_the_one_that_a_proxy_names(service: &Service) {
+    let address = |sent: &Message| seen(service, sent)["fields"]["x-forwarded-for"].clone();
+    assert_eq!(address(&request(service, "GET", "/")), Value::Null);
+    let remote = request(service, "GET", "/").with("X-Forwarded-For", "::1, 203.0.113.9");
+    assert_eq!(address(&remote), "::1, 203.0.113.9");
 }
 
 fn only_the_own_site_is_passed_as_origin_and_referer(service: &Service) {

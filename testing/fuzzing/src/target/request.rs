@@ -24,7 +24,12 @@ pub(super) fn check(bytes: &[u8]) {
     let bare = request.clone().with_context(Vec::new());
     assert_eq!(rules.check(&request).is_ok(), rules.check(&bare).is_ok());
     assert_eq!(request.identity(), bare.identity());
-    let (_, host) = rules.site_fields(&request, "").swap_remove(0);
+    let mut fields = rules.site_fields(&request, "");
+    for (_, list) in fields.iter().filter(|it| it.0 == "x-forwarded-for") {
+        let is_address = |it: &str| it.parse::<std::net::IpAddr>().is_ok();
+        assert!(list.split(", ").all(is_address), "{list}");
+    }
+    let (_, host) = fields.swap_remove(0);
     let own = ["shop.example", "127.", "["]
         .iter()
         .any(|it| host.starts_with(it));

@@ -61,10 +61,12 @@ async fn the_app_sees_the_clients_address(proxy: &Proxy) {
     assert_eq!(fields["origin"], own);
     let fronted = Request::get("/")
         .header("x-forwarded-host", "localhost:8443")
+        .header("x-forwarded-for", "203.0.113.9")
         .header("x-forwarded-proto", "https");
     let fields = seen(&served(proxy, fronted).await);
     assert_eq!(fields["host"], "localhost:8443");
     assert_eq!(fields["x-forwarded-proto"], "https");
+    assert_eq!(fields["x-forwarded-for"], "203.0.113.9");
 }
 
 async fn fields_arrive_as_sent(proxy: &Proxy) {
