@@ -45,3 +45,7 @@ pub use sections::{
 pub use state_directory::{StateDirectory, StateRoot};
 pub use warnings::UNORDERED_PATHS_WARNING;
 pub use yaml_limits::yaml_excess;
+
+/// Only for tests: names the behavior version with which `byz run` creates a service, and beyond which
+/// a sidecar adopts none by itself.
+pub const TEST_BEHAVIOR_VARIABLE: &str = "BYZANTINE_TEST_BEHAVIOR";

@@ -3,6 +3,7 @@
 //! A replica is named in an observation only on proof or own measurement; silence is reported as
 //! silence, not as blame.
 
+mod adoption;
 mod availability;
 mod backup;
 mod cause;
@@ -28,6 +29,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use adoption::{AdoptionDelay, AdoptionSummary, BehaviorAdoption};
 pub use availability::RecentCalls;
 pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
@@ -69,6 +71,9 @@ pub struct Status {
     /// The behavior version of the service; 0 if the replica does not report one.
     #[serde(default)]
     pub behavior: u32,
+    /// The later version that this member is about to adopt, and what delays that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior_adoption: Option<BehaviorAdoption>,
     /// Which replica speaks.
     pub replica: u8,
     /// Its view.
