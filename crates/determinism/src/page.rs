@@ -152,10 +152,23 @@ impl Page {
     /// # Errors
     /// What the system says.
     pub fn begin(&mut self, time: u64, key: &Key) -> io::Result<()> {
+        self.begin_at(Duration::from_millis(time), key)
+    }
+
+    /// Like `begin`, with the time since 1970. The clock shows whole microseconds of it, or whole
+    /// milliseconds before `MicrosecondClock`.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn begin_at(&mut self, time: Duration, key: &Key) -> io::Result<()> {
         // The program looks at the place of the last request until it reads the next.
         self.sent += 1;
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
-        let moment = moment(time, key, self.stands);
+        let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let mut moment = moment(millis, key, self.stands);
+        if self.behavior.has(Feature::MicrosecondClock) {
+            moment[12..16].copy_from_slice(&(time.subsec_micros() % 1000).to_ne_bytes());
+        }
         self.file.write_all_at(&moment, place)?;
         if self.behavior.has(Feature::RandomPerLength) {
             self.file.write_all_at(&[0; COUNTERS], self.counters())?;
@@ -232,11 +245,11 @@ impl Page {
 }
 
 fn moment(time: u64, key: &Key, stands: Duration) -> [u8; MOMENT] {
-    let stands = u64::try_from(stands.as_millis()).unwrap_or(u64::MAX / 2);
+    let stands = u32::try_from(stands.as_millis()).unwrap_or(u32::MAX);
     let mut moment = [0; MOMENT];
     // 0 stands for the real time.
     moment[..8].copy_from_slice(&time.max(1).to_ne_bytes());
-    moment[8..16].copy_from_slice(&stands.to_ne_bytes());
+    moment[8..12].copy_from_slice(&stands.to_ne_bytes());
     moment[16..SAID].copy_from_slice(&*key.0);
     moment
 }

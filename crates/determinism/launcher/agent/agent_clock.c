@@ -70,7 +70,7 @@ static long read_go_clock(struct timespec *out, const struct goroutine *self, co
     }
     int64_t ms = goroutine_time(self, frame, request, now, shared, real);
     if (ms == REAL_TIME) return real_clock(CLOCK_REALTIME, out);
-    *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
+    *out = wall_time(ms, now->micros);
     return 0;
 }
 
@@ -83,7 +83,7 @@ long read_clock(clockid_t clock, struct timespec *out, uintptr_t goroutine,
     struct moment *now = present(agent.page);
     if (!now->time) return real_clock(clock, out);
     int64_t ms = shown_ms(now, goroutine);
-    *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
+    *out = wall_time(ms, now->micros);
     return 0;
 }
 

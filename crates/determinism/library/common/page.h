@@ -10,7 +10,8 @@
 /// The agreed time and random key of one request, or of the app's start, and how much the app has used them.
 struct moment {
     int64_t time;              // what the wall clock shows, in ms; 0: the real time
-    int64_t stands;            // for how many ms the wall clock is frozen before it runs
+    uint32_t stands;           // for how many ms the wall clock is frozen before it runs
+    uint32_t micros;           // what the wall clock shows beyond `time`; 0 without MICROSECOND_CLOCK
     uint8_t key[32];           // the key of the streams of random bytes
     _Atomic uint64_t blocks;   // the blocks taken from the main stream
     union {

@@ -67,8 +67,7 @@ WRAP(int, clock_gettime, clockid_t clock, struct timespec *out) {
         if (!result) show_other(clock, out);
         return result;
     }
-    int64_t ms = shown(now, 1);
-    *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
+    *out = wall_time(shown(now, 1), now->micros);
     return 0;
 }
 
@@ -104,8 +103,8 @@ struct timespec real_deadline(const struct timespec *deadline) {
         return real_monotonic_deadline(CLOCK_MONOTONIC, deadline);
     struct moment *now = agreed();
     if (!now) return *deadline;
-    int64_t ms = shown(now, 0);
-    int64_t ahead = to_ns(deadline->tv_sec - ms / 1000, deadline->tv_nsec) - ms % 1000 * NS_PER_MS;
+    struct timespec wall = wall_time(shown(now, 0), now->micros);
+    int64_t ahead = to_ns(deadline->tv_sec - wall.tv_sec, deadline->tv_nsec) - wall.tv_nsec;
     if (ahead < 0) ahead = 0;
     note_deadline(ahead);
     return to_timespec(real_ns(CLOCK_REALTIME) + ahead);

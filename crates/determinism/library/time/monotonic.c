@@ -109,7 +109,7 @@ static int64_t running_for(int64_t real) {
     int64_t elapsed = real - noticed(ANNOUNCED, period, real);
     if (answered && real - answered >= AFTER_RESPONSE) return elapsed;
     // A wait that the library does not see must end too, and before the request's timeout.
-    if (elapsed < (is_start(period) ? LONGEST_START : moment_of(period)->stands / 2 * NS_PER_MS)) return 0;
+    if (elapsed < (is_start(period) ? LONGEST_START : (int64_t)moment_of(period)->stands / 2 * NS_PER_MS)) return 0;
     note_drift(page, DRIFT_OVERTIME);
     return elapsed;
 }

@@ -46,6 +46,21 @@ fn transcript_of_version(directory: &TempDir, behavior: Behavior) -> Vec<String>
     std::iter::once(first).chain(answers).collect()
 }
 
+/// Old data: a replay needs the whole milliseconds that the earlier library showed.
+#[test]
+fn the_clock_has_microseconds_from_version_9_on() {
+    for (behavior, beyond) in [(Behavior::V8, 0), (Behavior::LATEST, 999_000)] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("page");
+        let mut page = Page::open(&path, &agreed(), STANDS, behavior).unwrap();
+        let (mut program, _) = Program::start(&path);
+        let time = Duration::from_millis(TIME) + Duration::from_micros(999);
+        page.begin_at(time, &secret().key(&[1; 32])).unwrap();
+        program.ask("GET / HTTP/1.1\r\nByzantine-Time: 2033\r\n\r\n");
+        assert_eq!(program.ask("n"), (TIME * 1_000_000 + beyond).to_string());
+    }
+}
+
 #[test]
 fn equal_requests_find_equal_moments() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());

@@ -68,6 +68,7 @@ int main(int count, char **arguments) {
     for (ssize_t got; (got = read(0, line, sizeof line)) > 0;) {
         if (line[0] == 'c' && vfork() == 0) execl("/proc/self/exe", "probe", "child", NULL);
         if (line[0] == 'c') wait(NULL);
+        else if (line[0] == 'n') printf("%ld\n", (long)now(CLOCK_REALTIME)), fflush(stdout);
         else say();
     }
     return 0;
