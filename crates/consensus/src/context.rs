@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::{
     Config, Members, Notice, Outbox, Rejection, ReplicaId, Result, Sequence, Signed, Statement,
-    Time, View, ensure,
+    Time, UnixMillis, View, ensure,
 };
 
 /// Only the replica changes it. A machine is lent it, and can add to the outbox or ask for a turn.
@@ -54,6 +54,13 @@ impl Context {
             self.wake_at(moment);
         }
         moment <= self.now()
+    }
+
+    /// Whether a timestamp is at most the clock bound ahead. If not, a turn is due when it will be.
+    pub(crate) fn is_within_bound(&self, time: UnixMillis) -> bool {
+        let latest = self.time.unix.after(self.config.clock_bound);
+        let excess = Duration::from_millis(time.0.saturating_sub(latest.0));
+        self.has_come(self.now().saturating_add(excess))
     }
 
     pub(crate) fn wake_at(&self, moment: Duration) {

@@ -4,7 +4,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{ResponseLeaf, tree};
 
-use crate::{Blob, Digest, Request, RequestId, Sequence, UnixMillis};
+use crate::{Blob, CallTimes, Digest, Request, RequestId, Sequence, UnixMillis};
 
 /// One committed batch, to be run on the app strictly in the order of sequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct Execution {
     pub sequence: Sequence,
     /// The batch's digest, from which seeds are derived.
     pub batch: Digest,
+    /// The time that each call sees.
+    pub times: CallTimes,
     /// What makes a leaf, in order. Of a sequence that is certified already, the calls alone.
     pub items: Vec<ExecutionItem>,
     /// The outcomes, where the log has them from before a restart: only an app whose state
@@ -40,7 +42,7 @@ pub struct Place {
     pub sequence: Sequence,
     /// The leaf's place in the batch.
     pub index: u32,
-    /// The agreed time.
+    /// The agreed time of the batch.
     pub time: UnixMillis,
     /// When the request's key may be forgotten.
     pub until: UnixMillis,

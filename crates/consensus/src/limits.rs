@@ -61,6 +61,8 @@ pub const BATCH_BLOB_BYTES: u64 = 1 << 20;
 pub const PIPELINE: u64 = 2;
 /// How long they gather at most.
 pub(crate) const BATCH_TIMEOUT: Duration = Duration::from_millis(20);
+/// How far a primary's timestamps lead its clock at most, however large the clock bound is.
+pub(crate) const CLOCK_LEAD: Duration = Duration::from_millis(250);
 /// No requests are proposed while so many bytes of answers wait for their certificate.
 pub const UNCERTIFIED_BYTES: usize = 4 << 20;
 /// A backup agrees to none while so many do, whatever its primary proposes.

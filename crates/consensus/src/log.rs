@@ -1,6 +1,7 @@
 //! The certified log, as the ledger is given it. All that replicas must have alike follows from it.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
@@ -8,8 +9,8 @@ use byzantine_proof::tree::{Frontier, leaf_hash};
 use byzantine_proof::{BatchLeaf, LeafKind};
 
 use crate::{
-    Answer, BatchId, CheckpointCertificate, Digest, Entry, Execution, ExecutionItem, Judgement,
-    Members, Place, Request, RequestId, Sequence, UnixMillis, parse_leaf,
+    Answer, BatchId, CallTimes, CheckpointCertificate, Digest, Entry, Execution, ExecutionItem,
+    Judgement, Members, Place, Request, RequestId, Sequence, UnixMillis, parse_leaf,
 };
 
 /// The end of a certified log.
@@ -147,8 +148,26 @@ impl Settled {
         }
     }
 
-    /// Its app calls, with the settled answers as recorded; `None` where a body is missing.
-    pub fn calls(&self) -> Option<Execution> {
+    /// The times of its calls; see [`CallTimes::new`].
+    pub fn times(&self, behavior: u32, previous: UnixMillis) -> CallTimes {
+        let calls = SettledAnswer::calls_in(&self.answers, self.ordinal);
+        CallTimes::new(behavior, previous, self.time, &calls)
+    }
+
+    /// Its app calls at these times, with the settled answers as recorded; `None` where a body is missing.
+    pub fn calls(&self, times: CallTimes) -> Option<Execution> {
+        let called = self.answers.iter().filter(|it| it.call.is_some());
+        Some(Execution {
+            sequence: self.sequence,
+            batch: BatchId::digest_of(&self.batch),
+            times,
+            items: self.call_items()?,
+            recorded: Some(called.map(|it| Some(it.answer.clone())).collect()),
+        })
+    }
+
+    /// The requests of its app calls; `None` where a body is missing.
+    pub fn call_items(&self) -> Option<Vec<ExecutionItem>> {
         // Of the requests with one identity the first has run, so that one is inserted last.
         let requests = self
             .requests
@@ -156,9 +175,8 @@ impl Settled {
             .rev()
             .filter_map(|it| Request::decode(it));
         let mut bodies: BTreeMap<_, _> = requests.map(|it| (it.identity(), it)).collect();
-        let (mut items, mut recorded) = (vec![], vec![]);
+        let mut items = vec![];
         for (index, settled) in (0..).zip(&self.answers).filter(|(_, it)| it.call.is_some()) {
-            recorded.push(Some(settled.answer.clone()));
             items.push(ExecutionItem {
                 place: Place {
                     sequence: self.sequence,
@@ -171,16 +189,18 @@ impl Settled {
                 judgement: Judgement::Call(settled.call?),
             });
         }
-        Some(Execution {
-            sequence: self.sequence,
-            batch: BatchId::digest_of(&self.batch),
-            items,
-            recorded: Some(recorded),
-        })
+        Some(items)
     }
 }
 
 impl SettledAnswer {
+    /// The calls among the answers of a sequence, after which there have been `ordinal` in all.
+    pub fn calls_in(answers: &[Self], ordinal: u64) -> Range<u64> {
+        let count = answers.iter().filter(|it| it.call.is_some()).count();
+        let end = ordinal.saturating_add(1);
+        end.saturating_sub(count as u64)..end
+    }
+
     /// A certified 502 always stands for a call: correct replicas write a 408 or 422 alike.
     fn read(answer: Answer, calls: &mut u64, tree: &mut Frontier) -> Option<Self> {
         tree.append(answer.leaf_hash());

@@ -29,6 +29,7 @@ use crate::state::State;
 use crate::succession::Succession;
 use crate::ticks::Ticks;
 use crate::timeouts::Timeouts;
+use crate::timestamps::Timestamps;
 use crate::views::Views;
 use crate::{
     Abstention, Approvals, Authority, BatchId, Blob, Config, Context, Demands, Ending, Event,
@@ -43,6 +44,7 @@ pub struct Replica {
     // The way of a request.
     requests: Requests,
     batches: Batches,
+    timestamps: Timestamps,
     order: Order,
     state: State,
     answers: Answers,
@@ -87,6 +89,7 @@ impl Replica {
             cx: Context::new(config, members, now),
             requests: Requests::default(),
             batches: Batches::default(),
+            timestamps: Timestamps::default(),
             order: Order::default(),
             state: State::new(&recovered.ledger),
             follower: Follower::new(&recovered.ledger),

@@ -9,7 +9,7 @@ use crate::limits::KEY_GRACE;
 use crate::role::{Role, awaited_after, is_forged_record};
 use crate::sender::{Sender, key_hash};
 use crate::{
-    Content, Context, Digest, Execution, ExecutionItem, Found, Judgement, KnownRequest,
+    CallTimes, Content, Context, Digest, Execution, ExecutionItem, Found, Judgement, KnownRequest,
     LedgerState, Outcall, Place, Remembered, RequestId, Sequence, Settled, Stopped, UnixMillis,
     WholeBatch, World,
 };
@@ -59,6 +59,7 @@ impl State {
         whole: &WholeBatch,
         world: &mut dyn World,
     ) -> Result<Execution, Stopped> {
+        let (previous, first) = (self.time, self.calls + 1);
         self.started = whole.id.sequence;
         if let Content::Requests { time, .. } = whole.batch.content {
             self.time = self.time.max(time);
@@ -81,9 +82,11 @@ impl State {
             }
         }
         self.records += u64::from(self.awaited.is_some_and(|it| it.number > 1));
+        let calls = first..self.calls + 1;
         Ok(Execution {
             sequence: self.started,
             batch: whole.id.digest,
+            times: CallTimes::new(cx.members.behavior, previous, self.time, &calls),
             items,
             recorded: None,
         })

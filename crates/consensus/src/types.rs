@@ -29,6 +29,8 @@ numbers! {
     Sequence;
     /// Milliseconds since 1970, as one replica's clock or as agreed.
     UnixMillis;
+    /// Microseconds since 1970: the time of one call.
+    UnixMicros;
 }
 
 impl View {
@@ -73,6 +75,18 @@ impl UnixMillis {
     pub fn after(self, duration: Duration) -> Self {
         let milliseconds = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         Self(self.0.saturating_add(milliseconds))
+    }
+
+    /// The same time.
+    pub const fn micros(self) -> UnixMicros {
+        UnixMicros(self.0.saturating_mul(1000))
+    }
+}
+
+impl UnixMicros {
+    /// This time, rounded down.
+    pub const fn millis(self) -> UnixMillis {
+        UnixMillis(self.0 / 1000)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_consensus::{CallTimes, Sequence};
 use byzantine_proof::Digest;
 
 use crate::point_votes::{LastPoint, PointVote};
@@ -116,20 +116,27 @@ impl PointFinder {
     }
 
     /// Takes note of a committed sequence whose requests are not at hand; see [`RestartSchedule::observe`].
-    pub fn observe_calls(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
-        self.schedule.observe(sequence, time, calls);
+    pub fn observe_calls(
+        &mut self,
+        sequence: Sequence,
+        times: impl Into<CallTimes>,
+        calls: &Range<u64>,
+    ) {
+        self.schedule.observe(sequence, times, calls);
     }
 
     /// Rule 82: takes note of all calls of a committed sequence. `request` is `None` for a call that
     /// is meant for the app.
     pub fn observe(
         &mut self,
-        (sequence, time, calls): (Sequence, UnixMillis, Range<u64>),
+        (sequence, times, calls): (Sequence, impl Into<CallTimes>, Range<u64>),
         mut request: impl FnMut(u64) -> Option<PointRequest>,
     ) {
-        self.observe_calls(sequence, time, &calls);
+        let times = times.into();
+        self.observe_calls(sequence, times, &calls);
         while let Some(ordinal) = self.needed_call().filter(|it| calls.contains(it)) {
             self.seen = ordinal;
+            let place = RestartPlace::after_request(ordinal, (sequence, times, &calls));
             let cause = match request(ordinal) {
                 None => {
                     self.last_app_call = ordinal;
@@ -143,14 +150,13 @@ impl PointFinder {
                     // A vote for a later call stays open after this point, so counting it here
                     // would let one vote cause any number of points.
                     votes.retain(|it| it.covering() <= ordinal);
-                    if !self.last_point.yields_to(&votes, weak_quorum, time.0) {
+                    if !self.last_point.yields_to(&votes, weak_quorum, place.time.0) {
                         continue;
                     }
                     PointCause::Votes
                 }
                 Some(_) => continue,
             };
-            let place = RestartPlace::after_request(ordinal, (sequence, time, &calls));
             self.requested = Some((place, cause));
         }
     }

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_consensus::{CallTimes, Sequence, UnixMillis};
 
 /// Finds the next scheduled restart point from the committed order alone.
 ///
@@ -26,7 +26,7 @@ pub struct RestartPlace {
     pub ordinal: u64,
     /// A sequence up to which all calls precede it.
     pub sequence: Sequence,
-    /// The agreed time at which the app stops and starts.
+    /// The time at which the app stops and starts: that of a call, rounded down.
     pub time: UnixMillis,
 }
 
@@ -51,7 +51,7 @@ impl RestartPlace {
     /// Rule 82: the place directly after a request, which is one of the calls of this sequence.
     pub fn after_request(
         ordinal: u64,
-        (sequence, time, calls): (Sequence, UnixMillis, &Range<u64>),
+        (sequence, times, calls): (Sequence, CallTimes, &Range<u64>),
     ) -> Self {
         let is_last = ordinal + 1 == calls.end;
         Self {
@@ -61,7 +61,7 @@ impl RestartPlace {
             } else {
                 sequence.previous()
             },
-            time,
+            time: times.of(ordinal).millis(),
         }
     }
 }
@@ -166,7 +166,7 @@ impl RestartSchedule {
     /// Rule 66: takes note of the calls of a committed sequence, or of some consecutive ones. For a
     /// sequence without any, the range is empty and starts at the number of the next call. Such a
     /// sequence is the idle moment for which a due point waits.
-    pub fn observe(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
+    pub fn observe(&mut self, sequence: Sequence, times: impl Into<CallTimes>, calls: &Range<u64>) {
         match self.seen {
             Seen::Nothing if calls.contains(&self.first_needed_call()) => {}
             Seen::Candidate(last) if calls.start == last.ordinal + 1 => {
@@ -182,15 +182,16 @@ impl RestartSchedule {
             return;
         }
         let (last, forced) = (calls.end - 1, self.forced());
-        let place = |ordinal, sequence| RestartPlace {
-            ordinal,
-            sequence,
-            time,
-        };
+        let times = times.into();
+        let time = |call| times.of(call).millis();
         self.seen = if last > forced {
-            Seen::Point(place(forced, sequence.previous()))
+            Seen::Point(RestartPlace::new(
+                forced,
+                sequence.previous(),
+                time(forced + 1),
+            ))
         } else {
-            Seen::Candidate(place(last, sequence))
+            Seen::Candidate(RestartPlace::new(last, sequence, time(last)))
         };
     }
 

@@ -185,12 +185,13 @@ impl Rerun {
     /// Returns the restart point before `item`, if there is one, and sets the time and randomness
     /// for the app's shutdown. The app must then be stopped, and started again after
     /// [`Rerun::pass`]. Call this for every item, in order.
-    pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
+    pub fn stop_before(&mut self, batch: &Execution, item: &ExecutionItem) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
+        let ordinal = ordinal(item)?;
         let point = points.before(Call {
-            ordinal: ordinal(item)?,
+            ordinal,
             sequence: item.place.sequence,
-            time: item.place.time,
+            time: batch.times.of(ordinal).millis(),
             request: for_sidecars(item, &self.chain),
         })?;
         self.app.client().close_kept();

@@ -6,9 +6,10 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use byzantine_config::{Config, Upstream};
-use byzantine_consensus::Execution;
+use byzantine_consensus::{Execution, UnixMicros};
 use byzantine_determinism::reader::ReaderRecord;
 use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start, UpstreamFile};
 use byzantine_proof::Digest;
@@ -42,7 +43,7 @@ impl Occasion {
 
 /// The time and randomness of one request.
 pub(super) struct Moment {
-    time: u64,
+    time: UnixMicros,
     key: Key,
 }
 
@@ -241,20 +242,20 @@ impl Inputs {
     }
 
     /// What a request with this time and public seed finds.
-    pub(super) fn moment(&self, time: u64, public: &Digest) -> Moment {
+    pub(super) fn moment(&self, time: UnixMicros, public: &Digest) -> Moment {
         let key = self.secret.key(public.as_bytes());
         Moment { time, key }
     }
 
     /// Tells an unmodified app what the next request finds.
     pub(super) fn enter(&mut self, Moment { time, key }: &Moment, occasion: Occasion) {
-        self.write(|page| page.begin(*time, key));
+        self.write(|page| page.begin_at(Duration::from_micros(time.0), key));
         self.declare(occasion);
     }
 
     /// Puts a time and randomness into force without a request.
     pub(super) fn interrupt(&mut self, Moment { time, key }: &Moment) {
-        self.write(|page| page.interrupt(*time, key));
+        self.write(|page| page.interrupt(time.millis().0, key));
     }
 
     /// Tells an unmodified app that its response has arrived.
@@ -373,7 +374,7 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::Sequence;
+    use byzantine_consensus::{CallTimes, Sequence};
 
     use super::*;
     use crate::error::LedgerError;
@@ -401,6 +402,7 @@ mod tests {
             let batch = Execution {
                 sequence: Sequence(sequence),
                 batch: Digest::of(b""),
+                times: CallTimes::default(),
                 items: Vec::new(),
                 recorded,
             };

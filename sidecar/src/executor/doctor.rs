@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_config::Upstream;
-use byzantine_consensus::{Answer, Place, Request, Sequence, UnixMillis};
+use byzantine_consensus::{Answer, Place, Request, Sequence, UnixMicros, UnixMillis};
 use byzantine_determinism::{OutboundPolicy, Page, UpstreamFile};
 use byzantine_proof::{Digest, FieldNames, ServiceName};
 use http::{HeaderMap, StatusCode};
@@ -206,7 +206,7 @@ impl SoloApp {
         &mut self,
         request: http::Request<Bytes>,
         ordinal: u64,
-        time: u64,
+        time: UnixMicros,
         seed: Digest,
     ) -> Result<SoloResponse, SoloFailure> {
         let (request, body) = self.canonical(request)?;
@@ -269,7 +269,7 @@ impl SoloApp {
     /// Moves the agreed clock, as the request of another client does.
     pub fn pass_time(&mut self, time: u64, seed: Digest) {
         let inputs = self.caller.inputs();
-        inputs.interrupt(&inputs.moment(time, &seed));
+        inputs.interrupt(&inputs.moment(UnixMillis(time).micros(), &seed));
     }
 
     /// Prepares the app for SIGTERM at a restart point.

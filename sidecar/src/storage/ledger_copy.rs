@@ -95,9 +95,11 @@ impl LedgerCopy {
         rules.follow(config, &chain)?;
         witnesses.sort_by_key(|it| std::cmp::Reverse(it.size));
         let initial = Chain::new(chain.at(0).membership().clone(), chain.at(0).http().clone());
+        let ledger = Ledger::open(&config.data.join(LEDGER), first, ReplicaId(0))?;
+        ledger.sign_by(&chain);
         Ok(Self {
             ordering: Members::of(&initial, verifier),
-            ledger: Ledger::open(&config.data.join(LEDGER), first, ReplicaId(0))?,
+            ledger,
             members: Members::of(&chain, verifier),
             follower: Follower::default(),
             range: (first_bodies, last),

@@ -259,6 +259,7 @@ mod tests {
             self.batches.push(Execution {
                 sequence,
                 batch: Digest::of(b""),
+                times: UnixMillis(0).into(),
                 items: vec![item],
                 recorded: None,
             });

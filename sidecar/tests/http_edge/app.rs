@@ -416,6 +416,7 @@ impl Bench {
         Execution {
             sequence: Sequence(sequence),
             batch: Digest::of(&sequence.to_be_bytes()),
+            times: UnixMillis(1000 * sequence).into(),
             items,
             recorded: None,
         }

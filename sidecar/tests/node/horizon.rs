@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_consensus::{Blob, Follower, LedgerState, Sequence, UnixMillis};
+use byzantine_consensus::{Blob, CallTimes, Follower, LedgerState, Sequence, UnixMillis};
 use byzantine_proof::{Digest, HttpSettings, Tile};
 use byzantine_sidecar::storage::blobs::BlobStore;
 use byzantine_sidecar::storage::ledger::{Dispensable, Ledger, LedgerError};
@@ -174,6 +174,22 @@ fn fetch_hashes(taker: &Ledger, giver: &Ledger) {
         assert!(taker.take_hashes(&given).unwrap());
     }
     taker.stop_fetching_hashes().unwrap();
+}
+
+#[test]
+fn the_first_calls_above_an_anchor_have_the_times_of_the_whole_ledger() {
+    let mut pair = Pair::new(u64::MAX);
+    pair.append(1, 3);
+    let joined = pair.open("joined");
+    joined.adopt(pair.whole.tip()).unwrap();
+    let certified = pair.chain.next(2);
+    pair.whole.append(certified.clone()).unwrap();
+    joined.append(certified).unwrap();
+    let [ours, whole] = [&joined, &pair.whole].map(|it| it.calls_from(Sequence(4), 2).unwrap());
+    assert_eq!(ours, whole);
+    let behavior = HttpSettings::LATEST_BEHAVIOR;
+    let times = CallTimes::new(behavior, UnixMillis(3), UnixMillis(4), &(4..5));
+    assert_eq!(ours[0].times, times);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 mod agreement;
 mod blame;
+mod call_times;
 mod configurations;
 mod convictions;
 mod cosignatures;
@@ -27,11 +28,12 @@ mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_consensus::{Digest, ReplicaId, Sequence};
+use byzantine_consensus::{Digest, ReplicaId, Sequence, UnixMillis, View};
 
 use crate::executor::Called;
 
 pub use agreement::{rebuild, stands_at};
+pub use call_times::{AROUND_CALL_TIMES, Proposal};
 pub use configurations::Group;
 pub use directories::DirectoryChecks;
 pub use history::{Runs, witness};
@@ -99,6 +101,8 @@ pub struct Checks {
     results: BTreeMap<Sequence, BTreeMap<ReplicaId, Vec<Option<Digest>>>>,
     batches: BTreeMap<Sequence, Digest>,
     calls: BTreeMap<u64, Called>,
+    /// The timestamps that correct primaries proposed, by configuration and view.
+    timestamps: BTreeMap<(usize, View), BTreeMap<Sequence, UnixMillis>>,
     roots: BTreeMap<u64, cosignatures::Roots>,
     /// The largest size that each replica cosigned.
     largest: BTreeMap<ReplicaId, u64>,

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use byzantine_consensus::{
     Answer, Digest, Disagreement, Execution, ExecutionItem, Judgement, Membership, Outcome, Place,
-    ReadCall, Request, RequestId, Sequence, UnixMillis, VerdictWriter,
+    ReadCall, Request, RequestId, Sequence, UnixMicros, UnixMillis, VerdictWriter,
 };
 use byzantine_proof::{FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 use byzantine_recovery::RestoreFailure;
@@ -159,7 +159,7 @@ pub struct Ran {
 pub struct Called {
     pub ordinal: u64,
     pub id: RequestId,
-    pub time: UnixMillis,
+    pub time: UnixMicros,
 }
 
 impl Executor {
@@ -264,7 +264,6 @@ impl Executor {
         }
         let (mut outcomes, mut calls) = (Vec::new(), Vec::new());
         for (number, item) in execution.items.iter().enumerate() {
-            let (id, time) = (item.request_id, item.place.time);
             let refused = |kind, text| Some(self.answers.write(item, kind, text));
             outcomes.push(match item.judgement {
                 Judgement::Late => refused(LeafKind::Late, LATE.to_owned()),
@@ -272,6 +271,7 @@ impl Executor {
                     refused(LeafKind::Reused, format!("used at {sequence}/{index}"))
                 }
                 Judgement::Call(ordinal) => {
+                    let (id, time) = (item.request_id, execution.times.of(ordinal));
                     calls.push(Called { ordinal, id, time });
                     let point = accident.filter(|it| it.item == number).map(|it| it.point);
                     let Some(outcome) = self.call(ordinal, item, ledger, point)? else {
@@ -360,7 +360,8 @@ impl Executor {
         let lacking = ledger
             .since(ledger.first_bodies())
             .filter(|it| it.ordinal > applied);
-        let certified = lacking.filter_map(|it| it.calls().map(Rc::new));
+        // A bank reads no clock.
+        let certified = lacking.filter_map(|it| it.calls(it.time.into()).map(Rc::new));
         for execution in certified.chain(self.history.iter().cloned()) {
             for (index, item) in execution.items.iter().enumerate() {
                 let ordinal = self.bank.applied + 1;

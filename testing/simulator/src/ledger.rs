@@ -152,10 +152,12 @@ impl Ledger {
 
     /// The agreed time at its end.
     pub fn time(&self) -> UnixMillis {
-        self.log
-            .borrow()
-            .at(self.last())
-            .map_or_default(|it| it.time)
+        self.time_at(self.last())
+    }
+
+    /// The agreed time of a sequence, whether or not it still has that entry.
+    pub fn time_at(&self, sequence: Sequence) -> UnixMillis {
+        self.log.borrow().at(sequence).map_or_default(|it| it.time)
     }
 
     /// Its sequences from `first` on; none if that is pruned.

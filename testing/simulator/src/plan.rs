@@ -587,6 +587,9 @@ fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
 
 fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<AttackKind> {
     let mut drawn = AttackKind::draw(random);
+    if Random::new(options.seed, "attack on times").chance(40) {
+        drawn = AttackKind::SkewTimes;
+    }
     if faults.has(Fault::Context) && Random::new(options.seed, "late attack").chance(60) {
         drawn = AttackKind::LateCopies;
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use byzantine_consensus::{Execution, Judgement, Sequence, Settled, UnixMillis};
+use byzantine_consensus::{CallTimes, Execution, Judgement, Members, Sequence, SettledAnswer};
 use byzantine_recovery::{RestartPlace, RestartSchedule};
 
 use crate::fault::Fault;
@@ -67,14 +67,17 @@ impl RestartPoints {
     pub fn run(&mut self, execution: &Execution) {
         for item in &execution.items {
             if let Judgement::Call(call) = item.judgement {
-                self.observe(execution.sequence, item.place.time, &(call..call + 1));
+                self.observe(execution.sequence, execution.times, &(call..call + 1));
             }
         }
     }
 
-    pub fn follow(&mut self, ledger: &Ledger) {
+    pub fn follow(&mut self, ledger: &Ledger, members: &Members) {
         for settled in ledger.ever_since(self.read.next()) {
-            self.observe(settled.sequence, settled.time, &calls(&settled));
+            let behavior = members.behavior_at(settled.sequence);
+            let times = settled.times(behavior, ledger.time_at(settled.sequence.previous()));
+            let calls = SettledAnswer::calls_in(&settled.answers, settled.ordinal);
+            self.observe(settled.sequence, times, &calls);
             self.read = settled.sequence;
         }
     }
@@ -86,17 +89,12 @@ impl RestartPoints {
             .count_from(restored.map_or(0, |it| it.ordinal));
     }
 
-    fn observe(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
-        self.schedule.observe(sequence, time, calls);
+    fn observe(&mut self, sequence: Sequence, times: CallTimes, calls: &Range<u64>) {
+        self.schedule.observe(sequence, times, calls);
         while let Some(point) = self.schedule.point() {
             self.found.insert(point);
             self.schedule.count_from(point.ordinal);
-            self.schedule.observe(sequence, time, calls);
+            self.schedule.observe(sequence, times, calls);
         }
     }
-}
-
-fn calls(settled: &Settled) -> Range<u64> {
-    let count = settled.answers.iter().filter(|it| it.call.is_some());
-    settled.ordinal + 1 - count.count() as u64..settled.ordinal + 1
 }

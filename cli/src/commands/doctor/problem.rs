@@ -331,8 +331,8 @@ const DURABLE: &str = "a durable app gets no request again that it has stored: w
     its files before it responds, or use --state memory";
 
 const ONE_BATCH: &str = "the requests of concurrent clients follow each other without a pause, and \
-    have the same agreed time: finish all work before the response, and do not wait for the clock to \
-    advance";
+    are at most a millisecond apart on the agreed clock: finish all work before the response, and do \
+    not wait for the clock to advance";
 
 const NO_EFFECTS: &str = "only one replica gets such a request and no replay repeats it, so any \
     client could keep all replicas from restarting: make its handler draw no random numbers and \

@@ -11,6 +11,7 @@ use crate::limits::{
 };
 use crate::repair::Lack;
 use crate::timeouts::Owed;
+use crate::timestamps::Timestamps;
 use crate::{
     Abstention, Ask, Batch, BatchId, Certified, Content, Demands, Execution, ExecutionItem,
     Follower, Frame, Give, Judgement, NewView, Notice, Reason, Record, Rejection, ReplicaId,
@@ -111,6 +112,7 @@ impl Replica {
 
     fn vote(&mut self, whole: &WholeBatch) {
         self.order.vote(&self.cx, whole);
+        self.timestamps.voted(&self.cx, &whole.batch);
         if whole.id.sequence > self.state.started() {
             self.requests.proposed(&whole.batch);
         }
@@ -133,7 +135,7 @@ impl Replica {
         if let Some(content) = self.continuation(sequence) {
             return Some(content);
         }
-        let (cx, time) = (&self.cx, self.cx.time.unix);
+        let (cx, agreed) = (&self.cx, self.state.time());
         let idle = sequence == cx.certified.next();
         if let Some(text) = self.succession.wanted(cx).filter(|_| idle) {
             return Some(Content::Reconfigure(text.to_owned()));
@@ -145,9 +147,12 @@ impl Replica {
         }
         let pending = sequence.0.saturating_sub(self.state.executed().next().0);
         if self.takes_requests()
+            && self.requests.len() > 0
+            && !self.timestamps.must_wait(cx, agreed)
             && let Some(ids) = self.requests.next_batch(cx, pending)
         {
             cx.tell(Notice::Proposed(sequence, ids.len()));
+            let time = self.timestamps.next(cx, agreed, ids.len());
             return Some(Content::Requests { time, ids });
         }
         if idle && self.requests.len() == 0 && self.lull.wants_empty_batch(cx, sequence) {
@@ -210,7 +215,7 @@ impl Replica {
             Content::Requests { time, .. } => {
                 ensure(!cx.members.paused, Rejection::Request)?;
                 ensure(time.after(timeout + bound) >= came, Rejection::Clock)?;
-                time <= cx.time.unix.after(bound) && !reserved && fits()
+                cx.is_within_bound(time) && !reserved && fits()
             }
             Content::Empty => !reserved && fits(),
             Content::Resolve(_) => self.answers.may_resolve(cx, &whole.batch)?,
@@ -287,7 +292,9 @@ impl Replica {
     pub(super) fn follow(&mut self, certified: &Certified, recorded: bool) {
         let (started, all) = (self.state.started(), certified.sequences.iter());
         for settled in all.filter(|it| it.sequence > started) {
-            let whole = Batch::decode(&settled.batch).zip(settled.calls());
+            let behavior = self.cx.members.behavior_at(settled.sequence);
+            let times = settled.times(behavior, self.state.time());
+            let whole = Batch::decode(&settled.batch).zip(settled.calls(times));
             let (batch, mut calls) = whole.expect("a certified entry with its bodies can be read");
             self.state.follow(settled);
             let with_leaf = settled.answers.iter().map(|it| it.request_id).collect();
@@ -444,6 +451,7 @@ impl Replica {
         self.views.leave(&self.cx, ended);
         self.cx.view = self.views.view();
         self.order.leave_view();
+        self.timestamps = Timestamps::default();
         self.requests.leave_view(&self.cx);
         self.timeouts.leave_view();
         self.pace.leave_view(&self.cx);

@@ -27,7 +27,7 @@ pub enum Content {
     Empty,
     /// Requests by id.
     Requests {
-        /// The primary's clock.
+        /// The primary's clock, or a little later.
         time: UnixMillis,
         /// One at least, none twice.
         #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]

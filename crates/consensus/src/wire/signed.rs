@@ -195,6 +195,11 @@ impl Members {
         self.earlier.get(ended).map(AsRef::as_ref)
     }
 
+    /// The behavior version of the configuration that orders a sequence.
+    pub fn behavior_at(&self, sequence: Sequence) -> u32 {
+        self.earlier(sequence).map_or(self, |it| &it.0).behavior
+    }
+
     /// Whether a text is the origin of this epoch or of an earlier one.
     pub(crate) fn has_origin(&self, text: &str) -> bool {
         let mut all = self.earlier.iter().map(|it| &it.0).chain([self]);

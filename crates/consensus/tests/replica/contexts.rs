@@ -21,7 +21,7 @@ fn payment_at(host: &str) -> Request {
 /// The contexts with which a replica's ledger would replay its calls.
 fn replayed(group: &Group, id: usize) -> Vec<Vec<u8>> {
     let sequences = group.nodes[id].host.ledger.sequences.iter();
-    let items = sequences.flat_map(|settled| settled.calls().unwrap().items);
+    let items = sequences.flat_map(|settled| settled.call_items().unwrap());
     let context = |request: Request| request.context().unwrap().to_vec();
     items.map(|item| context(item.request)).collect()
 }

@@ -9,6 +9,7 @@ mod answers;
 mod approving;
 mod attacks;
 mod auditing;
+mod call_times;
 mod contexts;
 mod cost;
 mod expiry;

@@ -81,7 +81,7 @@ fn log(group: &Group) -> Vec<String> {
     let all = group.nodes[1].host.ledger.sequences.iter();
     let calls = all
         .filter(|it| it.sequence.0 >= FIRST)
-        .map(|it| it.calls().unwrap().items);
+        .map(|it| it.call_items().unwrap());
     calls
         .map(|items| items.iter().map(|it| name(&it.request)).collect())
         .collect()

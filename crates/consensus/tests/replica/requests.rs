@@ -135,7 +135,9 @@ fn a_request_runs_again_once_it_is_forgotten_and_no_sooner() {
             method: method.into(),
             ..post("a", "/")
         };
-        for (pause, dropped) in [(0, None), (remembered, Some(Dropped::Answered)), (1, None)] {
+        // The request runs a millisecond after the batch before it, and so ahead of the clock.
+        let last = remembered + 1;
+        for (pause, dropped) in [(0, None), (last, Some(Dropped::Answered)), (1, None)] {
             group.jump(pause);
             group.serve(0, 1);
             assert_eq!(ask(&mut group, 1, &request), dropped, "{method}");

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use byzantine_behavior::LATEST;
 use byzantine_consensus::limits::BATCH_REQUESTS;
-use byzantine_consensus::{Answer, Event, Finding, Frame, Notice, Rejection, Sequence};
+use byzantine_consensus::{Answer, Event, Finding, Frame, Notice, Rejection, Sequence, UnixMicros};
 
 use crate::group::forge::digest;
 use crate::group::{Group, app, millis, post, replica_id};
@@ -43,6 +43,7 @@ fn run(group: &mut Group, words: &[&str]) -> Vec<String> {
         [] | ["#", ..] => vec![],
         ["talk"] => talk(group),
         ["standing"] => merged((0..group.nodes.len()).map(|id| (id, standing(group, id)))),
+        ["times"] => merged((0..group.nodes.len()).map(|id| (id, times(group, id)))),
         ["answers", id] => answers(group, id.parse().unwrap()),
         ["recover", survivors @ ..] => vec![recover(group, survivors)],
         _ => {
@@ -86,6 +87,7 @@ fn act(group: &mut Group, words: &[&str]) {
         "stabilize" => group.stabilize(),
         "advance" => group.advance(last()),
         "jump" => group.jump(last()),
+        "set-back" => group.origin.0 -= last(),
         "latency" => group.network.latency = millis(last()),
         "isolate" => group.network.isolate(ids[0]),
         "cut" => group.network.cut(ids[0], ids[1]),
@@ -179,6 +181,17 @@ fn standing(group: &Group, id: usize) -> String {
         tree.size(),
         tree.root(),
     )
+}
+
+/// The time of each call that a member's app was given, in milliseconds from the present.
+fn times(group: &Group, id: usize) -> String {
+    let now = group.time().unix.micros().0;
+    let text = |time: &UnixMicros| {
+        let (sign, distance) = (if time.0 < now { '-' } else { '+' }, time.0.abs_diff(now));
+        format!("{sign}{}.{:03}", distance / 1000, distance % 1000)
+    };
+    let all: Vec<_> = group.nodes[id].host.app.times.values().map(text).collect();
+    all.join(" ")
 }
 
 /// A line for each answer in one member's ledger.

@@ -49,7 +49,7 @@ fn jump_to(group: &mut Group, time: u64) {
 /// The times of the ticks that replica 1 has certified calls for.
 fn ran(group: &Group) -> Vec<u64> {
     let sequences = group.nodes[1].host.ledger.sequences.iter();
-    let calls = sequences.flat_map(|it| it.calls().unwrap().items);
+    let calls = sequences.flat_map(|it| it.call_items().unwrap());
     calls
         .filter_map(|it| Some(it.request.tick()?.at_ms()))
         .collect()
@@ -119,10 +119,11 @@ fn a_tick_runs_once_a_second_after_its_time() {
 #[test]
 fn a_tick_that_is_early_repeated_or_late_makes_no_leaf_and_takes_no_key() {
     let mut group = scheduled();
-    jump_to(&mut group, FIRST + 999);
-    for at in [FIRST - HOUR, FIRST, FIRST + HOUR] {
+    jump_to(&mut group, FIRST + 997);
+    for at in [FIRST - HOUR, FIRST + HOUR, FIRST] {
         order(&mut group, &tick(&hourly(), at));
     }
+    assert_eq!(group.standing(1).time.0, FIRST + 999);
     assert_eq!(group.statuses(1), []);
     group.advance(SOON);
     group.crash(0);

@@ -72,6 +72,7 @@ fn readers_are_blamed_only_if_no_other_answer_differs() {
         comparison.started(&Execution {
             sequence: FIRST,
             batch: Digest::of(b""),
+            times: UnixMillis(0).into(),
             items: vec![item(0), item(1)],
             recorded: Some(outcomes.to_vec()),
         });
@@ -89,6 +90,7 @@ fn a_write_has_failed_here_only_if_two_members_have_executed_it() {
         comparison.started(&Execution {
             sequence: FIRST,
             batch: Digest::of(b""),
+            times: UnixMillis(0).into(),
             items: vec![write],
             recorded: Some(vec![Some(answer(500, &[], "ours"))]),
         });
@@ -123,6 +125,7 @@ impl Comparison {
         self.started(&Execution {
             sequence,
             batch: Digest::of(b""),
+            times: UnixMillis(0).into(),
             items: (first..).take(ours.len()).map(item).collect(),
             recorded: None,
         });
@@ -233,6 +236,7 @@ fn the_own_app_is_outvoted_on_what_it_answered_before_a_restart() {
         comparison.started(&Execution {
             sequence: FIRST,
             batch: Digest::of(b""),
+            times: UnixMillis(0).into(),
             items: vec![item(0)],
             recorded: Some(ours.iter().cloned().map(Some).collect()),
         });

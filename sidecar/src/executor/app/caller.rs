@@ -367,7 +367,7 @@ impl Caller {
         occasion: Occasion,
     ) -> io::Result<Option<Outgoing>> {
         let request = self.request(execution, item, ordinal)?;
-        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs, occasion);
+        Stamp::of_call(execution, item.place, ordinal).begin(&mut self.inputs, occasion);
         // A reader's calls count as replays only so that its connections are blocked.
         let shown = if self.is_reader {
             Occasion::New
@@ -423,7 +423,7 @@ impl Caller {
         let outcalls = self.outcalls.as_ref();
         let attempt = outcalls.map(|it| Box::new(it.attempt(execution, item, Arc::clone(&rules))));
         let (request, host, rules) = (&item.request, &rules.host, rules.responder.rules());
-        let stamp = Stamp::new(execution.batch, item.place, ordinal);
+        let stamp = Stamp::of_call(execution, item.place, ordinal);
         let Some(head) = stamp.request(&self.inputs, rules, host, request, ()) else {
             return Ok(None);
         };

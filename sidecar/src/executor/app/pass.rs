@@ -135,7 +135,7 @@ impl PreparedCall {
             ordinal,
             base: rules.responder.rules().check(&item.request).ok()?,
             request: app.request(batch, item, ordinal).ok()??,
-            moment: Stamp::new(batch.batch, item.place, ordinal).moment(app.inputs()),
+            moment: Stamp::of_call(batch, item.place, ordinal).moment(app.inputs()),
         })
     }
 }

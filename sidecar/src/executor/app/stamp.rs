@@ -3,7 +3,9 @@
 mod legacy;
 
 use byzantine_behavior::Feature;
-use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
+use byzantine_consensus::{
+    Execution, ExecutionItem, Judgement, Place, Request, RequestId, UnixMicros,
+};
 use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
 use http::{HeaderName, HeaderValue, header};
 
@@ -26,7 +28,7 @@ const OWN_FIELDS: usize = 10;
 /// What replicas tell the app besides the request; equal on all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::executor) struct Stamp {
-    time: UnixMillis,
+    time: UnixMicros,
     /// Anybody can compute it from the log.
     public_seed: Digest,
     ordinal: u64,
@@ -34,19 +36,31 @@ pub(in crate::executor) struct Stamp {
 
 impl Stamp {
     /// For the item at `place` of a batch, which is call number `ordinal`.
+    pub(in crate::executor) fn of_call(batch: &Execution, place: Place, ordinal: u64) -> Self {
+        Self {
+            time: batch.times.of(ordinal),
+            ..Self::new(batch.batch, place, ordinal)
+        }
+    }
+
+    /// For a call that has the time of its `place`.
     pub(in crate::executor) fn new(batch: Digest, place: Place, ordinal: u64) -> Self {
         let index = place.index.to_be_bytes();
         Self {
-            time: place.time,
+            time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
             ordinal,
         }
     }
 
     /// For a call that is in no batch.
-    pub(in crate::executor) const fn given(time: u64, public_seed: Digest, ordinal: u64) -> Self {
+    pub(in crate::executor) const fn given(
+        time: UnixMicros,
+        public_seed: Digest,
+        ordinal: u64,
+    ) -> Self {
         Self {
-            time: UnixMillis(time),
+            time,
             public_seed,
             ordinal,
         }
@@ -56,7 +70,7 @@ impl Stamp {
     pub(in crate::executor) fn of_read(id: RequestId, place: Place) -> Self {
         let sequence = place.sequence.0.to_be_bytes();
         Self {
-            time: place.time,
+            time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-read-seed/v1", &[&sequence, id.0.as_bytes()]),
             ordinal: 0,
         }
@@ -69,7 +83,7 @@ impl Stamp {
 
     /// The first step of `begin`, for a caller that needs the two steps apart.
     pub(in crate::executor) fn moment(&self, inputs: &Inputs) -> Moment {
-        inputs.moment(self.time.0, &self.public_seed)
+        inputs.moment(self.time, &self.public_seed)
     }
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,
@@ -92,7 +106,7 @@ impl Stamp {
         let fields = OWN_FIELDS + request.headers.len();
         builder.headers_mut()?.try_reserve(fields).ok()?;
         // First: by it an unmodified app is seen to read a request.
-        builder = builder.header(TIME, self.time.0);
+        builder = builder.header(TIME, self.time.millis().0);
         for (name, value) in rules.site_fields(request, fixed_host) {
             builder = builder.header(HeaderName::from_static(name), value);
         }
@@ -154,9 +168,7 @@ pub(in crate::executor) fn shown(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use byzantine_consensus::Body;
-
-    use byzantine_consensus::Sequence;
+    use byzantine_consensus::{Body, Sequence, UnixMillis};
 
     use super::*;
 

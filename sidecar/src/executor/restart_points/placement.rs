@@ -100,8 +100,8 @@ impl Placement {
             else {
                 return None;
             };
-            let (sequence, time, calls) = call_range(batch)?;
-            let place = RestartPlace::after_request(ordinal(item)?, (sequence, time, &calls));
+            let (sequence, times, calls) = call_range(batch)?;
+            let place = RestartPlace::after_request(ordinal(item)?, (sequence, times, &calls));
             Some((digest, place.into()))
         })
     }
@@ -165,7 +165,9 @@ impl Placement {
             history.call_ranges(sequence, 1)
         };
         let ranges = run_blocking(read).await.unwrap_or_default();
-        ranges.first().map_or(0, |(_, time, _)| time.0)
+        ranges
+            .first()
+            .map_or(0, |(_, times, _)| times.of(call).millis().0)
     }
 
     fn announce(&self) {
@@ -223,8 +225,8 @@ fn read_on(history: &dyn History, mut finder: PointFinder) -> Result<PointFinder
     let mut next: Option<Sequence> = finder.schedule().needed_sequence();
     while let Some(first) = next.take().filter(|_| finder.point().is_none()) {
         let ranges = history.call_ranges(first, READ_AT_ONCE)?;
-        for (sequence, time, calls) in &ranges {
-            finder.observe_calls(*sequence, *time, calls);
+        for (sequence, times, calls) in &ranges {
+            finder.observe_calls(*sequence, *times, calls);
             next = (ranges.len() == READ_AT_ONCE).then(|| sequence.next());
         }
     }

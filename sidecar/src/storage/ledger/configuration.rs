@@ -36,7 +36,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Takes the configurations by which checkpoints are signed, and writes nothing.
+    /// Takes the configurations by which checkpoints are signed and calls get their times, and writes
+    /// nothing.
     pub fn sign_by(&self, chain: &Chain) {
         *lock(&self.chain) = Some(chain.clone());
     }

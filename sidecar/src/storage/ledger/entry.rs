@@ -50,6 +50,12 @@ impl StoredEntry {
         }
     }
 
+    /// The time of an encoded entry, which is not decoded any further.
+    pub(super) fn time_in(mut bytes: &[u8]) -> Option<UnixMillis> {
+        let (_, time) = <(Sequence, UnixMillis)>::deserialize(&mut bytes).ok()?;
+        Some(time)
+    }
+
     /// As a replica is given it that follows without bodies.
     pub(super) fn bare(self) -> Entry {
         Entry {

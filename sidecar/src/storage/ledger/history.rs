@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use byzantine_consensus::{Answer, Execution, Judgement, Sequence, UnixMillis};
+use byzantine_consensus::{Answer, CallTimes, Execution, Judgement, Sequence};
 use byzantine_proof::TlogProof;
 
 use crate::error::LedgerError;
@@ -24,19 +24,19 @@ impl Proved {
     }
 }
 
-/// A committed sequence, its agreed time and its calls. Without calls, the range is empty and starts at
+/// A committed sequence, the times of its calls, and those calls. Without calls, the range is empty and starts at
 /// the number of the next one.
-pub type CallRange = (Sequence, UnixMillis, Range<u64>);
+pub type CallRange = (Sequence, CallTimes, Range<u64>);
 
 /// `None` for a batch without calls.
 pub(crate) fn call_range(execution: &Execution) -> Option<CallRange> {
     let mut calls = execution.items.iter().filter_map(|it| match it.judgement {
-        Judgement::Call(ordinal) => Some((it.place.time, ordinal)),
+        Judgement::Call(ordinal) => Some(ordinal),
         _ => None,
     });
-    let (time, first) = calls.next()?;
-    let last = calls.next_back().map_or(first, |(_, ordinal)| ordinal);
-    Some((execution.sequence, time, first..last + 1))
+    let first = calls.next()?;
+    let last = calls.next_back().unwrap_or(first);
+    Some((execution.sequence, execution.times, first..last + 1))
 }
 
 /// Every app call ever executed here, in order, for apps that are rebuilt by replay.

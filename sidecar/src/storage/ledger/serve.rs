@@ -194,7 +194,10 @@ impl History for Ledger {
         self.check_bodies(sequence)?;
         let mut calls = Vec::new();
         for row in read.open_table(REQUESTS)?.range(sequence.0..)? {
-            let execution = self.whole(&read, Sequence(row?.0.value()))?.calls();
+            let settled = self.whole(&read, Sequence(row?.0.value()))?;
+            let previous = self.time_before(&read, settled.sequence)?;
+            let times = settled.times(self.behavior_at(settled.sequence), previous);
+            let execution = settled.calls(times);
             let execution = execution.ok_or_else(|| self.damaged("an entry cannot be read"))?;
             if !execution.items.is_empty() {
                 calls.push(execution);

@@ -125,6 +125,7 @@ catalogue! {
     FalseTicks "false-ticks" false_ticks();
     FalseRecords "false-records" false_records();
     LateCopies "late-copies" late_copies();
+    SkewTimes "skew-times" proposals::skew_times();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

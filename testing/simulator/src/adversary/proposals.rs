@@ -7,6 +7,7 @@ use super::rewriting::{reorders, rewrites_for};
 use super::simple::{adds, follows, to_all, withholds};
 use super::votes::prepares_too;
 use super::{Attack, second_half};
+use crate::plan::MILLISECOND;
 
 /// In milliseconds.
 const DAY: u64 = 86_400_000;
@@ -42,6 +43,21 @@ pub(super) fn reorder_clients() -> impl Attack {
 /// A primary that proposes times far ahead, and times that go back a little.
 pub(super) fn wrong_time() -> impl Attack {
     reorders(|scene, time, _| time.0 = scene.random.pick(&[time.0 + 2 * DAY, time.0 - 150, time.0]))
+}
+
+/// A primary that repeats its last timestamp, leaves one millisecond after it, or moves it as far
+/// either way as backups accept.
+pub(super) fn skew_times() -> impl Attack {
+    let mut last = None;
+    reorders(move |scene, time, _| {
+        let (own, bound) = (time.0, scene.plan.clock_bound / MILLISECOND);
+        let before = last.unwrap_or(own);
+        let (early, late) = (scene.clock.0 - bound, scene.clock.0 + bound);
+        time.0 = scene
+            .random
+            .pick(&[before, before, before + 1, before + 1, early, late, own]);
+        last = Some(time.0);
+    })
 }
 
 /// A primary that proposes last week's time, at which no end of a key has come yet.

@@ -24,13 +24,14 @@ impl Checks {
     /// A correct replica's app was called.
     pub fn called(&mut self, call: Called) -> Result<(), Violation> {
         let first = *self.calls.entry(call.ordinal).or_insert(call);
-        Violation::unless(first == call, "exactly-once", || {
-            format!("both {first:?} and {call:?}")
-        })
+        let both = || format!("both {first:?} and {call:?}");
+        Violation::unless(first.id == call.id, "exactly-once", both)?;
+        Violation::unless(first.time == call.time, "call-times", both)
     }
 
     /// What apps ran is what the log says.
     pub fn ran_the_log(&mut self, log: &[Rc<Settled>]) -> Result<(), Violation> {
+        let times = self.call_times(log);
         for settled in log {
             let (sequence, digest) = (settled.sequence, BatchId::digest_of(&settled.batch));
             self.started(BatchId { sequence, digest })?;
@@ -42,7 +43,7 @@ impl Checks {
                 self.called(Called {
                     ordinal,
                     id,
-                    time: settled.time,
+                    time: times[&ordinal],
                 })?;
             }
         }

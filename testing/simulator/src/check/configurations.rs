@@ -19,6 +19,8 @@ pub struct Group {
     pub tolerated: usize,
     /// Whether rules 87 and 88 apply.
     pub needs_quorums: bool,
+    /// Whether rules 103 and 104 apply.
+    pub has_call_times: bool,
     pub paused: bool,
 }
 

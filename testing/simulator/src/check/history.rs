@@ -23,7 +23,7 @@ pub fn witness(
     let (mut bank, mut runs) = (Bank::default(), Runs::new());
     for settled in log {
         let missing = || Violation::new("validity", "the log has a call without its request");
-        for item in settled.calls().ok_or_else(missing)?.items {
+        for item in settled.call_items().ok_or_else(missing)? {
             bank.call(&item.request);
             is_the_banks(&settled.answers[item.place.index as usize], &bank, odd_apps)?;
             runs.entry(item.request_id)

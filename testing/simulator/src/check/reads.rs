@@ -13,7 +13,7 @@ use crate::client::Call;
 pub fn bank_after(log: &[Rc<Settled>], last: Sequence) -> Bank {
     let mut bank = Bank::default();
     let earlier = log.iter().take_while(|it| it.sequence <= last);
-    for item in earlier.filter_map(|it| it.calls()).flat_map(|it| it.items) {
+    for item in earlier.filter_map(|it| it.call_items()).flatten() {
         bank.call(&item.request);
     }
     bank

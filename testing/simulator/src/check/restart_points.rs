@@ -1,9 +1,9 @@
 //! Rule 66: every correct machine finds the restart points that the whole log has, and no others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use byzantine_consensus::{Sequence, Settled, UnixMillis};
+use byzantine_consensus::{Sequence, Settled, UnixMicros, UnixMillis};
 use byzantine_recovery::RestartPlace;
 
 use super::Violation;
@@ -20,7 +20,8 @@ pub struct LoggedPoints {
 }
 
 impl LoggedPoints {
-    pub fn of(log: &[Rc<Settled>], rule: RestartRule) -> Self {
+    /// `times` has the time of each call.
+    pub fn of(log: &[Rc<Settled>], times: &BTreeMap<u64, UnixMicros>, rule: RestartRule) -> Self {
         let (mut logged, mut count) = (Self::default(), 0);
         let mut previous: Option<&Settled> = None;
         for settled in log {
@@ -32,7 +33,9 @@ impl LoggedPoints {
             for call in calls {
                 if count == rule.at_most {
                     let before = settled.sequence.previous();
-                    logged.points.push((call - 1, before, settled.time));
+                    logged
+                        .points
+                        .push((call - 1, before, times[&call].millis()));
                     (logged.forced, count) = (logged.forced + 1, 0);
                 }
                 count += 1;

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::workers::{Until, run_all};
 use super::{Output, Verdict, reproduction};
 use crate::adversary::AttackKind;
-use crate::check::AROUND_EXPIRY;
+use crate::check::{AROUND_CALL_TIMES, AROUND_EXPIRY};
 use crate::directory::AROUND_DIRECTORIES;
 use crate::fault::Faults;
 use crate::pages::{AROUND_PAGES, PAGES, State};
@@ -75,6 +75,9 @@ pub(super) struct Swarm {
     /// The behavior version that services keep, if not the current one
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=i64::from(LATEST)))]
     behavior: Option<u32>,
+    /// Services adopt the current version instead of keeping that one
+    #[arg(long, requires = "behavior", conflicts_with_all = ["pages", "outcalls"])]
+    adopt: bool,
     /// State types of apps with pages that differ, with commas between them; runs take turns
     #[arg(long, value_delimiter = ',')]
     pages: Vec<State>,
@@ -126,10 +129,10 @@ impl Swarm {
         let behavior = kept.unwrap_or(drawn.behavior);
         let needs_bank =
             self.reconfigure || self.bounded || self.ticks || self.outcalls || self.with.is_some();
-        let may_differ = behavior >= QUORUM_BEHAVIOR && !needs_bank;
+        let may_differ = behavior >= QUORUM_BEHAVIOR && !needs_bank && !self.adopt;
         Options {
             behavior,
-            adopts: drawn.adopts && kept.is_none(),
+            adopts: self.adopt || (drawn.adopts && kept.is_none()),
             pages: pages.or(drawn.pages.filter(|_| may_differ)),
             requests: self.requests.unwrap_or(drawn.requests),
             allowed: allowed(self.only, self.without),
@@ -144,7 +147,8 @@ impl Swarm {
             },
             bounded: self.bounded || drawn.bounded,
             ticks: self.ticks || drawn.ticks,
-            outcalls: self.outcalls || (drawn.outcalls && behavior >= QUORUM_BEHAVIOR),
+            outcalls: self.outcalls
+                || (drawn.outcalls && behavior >= QUORUM_BEHAVIOR && !self.adopt),
             ..drawn
         }
     }
@@ -196,6 +200,7 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(AROUND_SNAPSHOTS)
         .chain([COPIED, "voids", "call voided", BOUNDED])
         .chain(AROUND_HORIZONS)
+        .chain(AROUND_CALL_TIMES)
         .chain([TICKS])
         .chain(AROUND_TICKS)
         .chain([OUTCALLS])

@@ -69,7 +69,7 @@ impl Node {
         };
         process.has_turned = true;
         if let Some(points) = &mut self.points {
-            points.follow(&self.ledger);
+            points.follow(&self.ledger, &self.role.members);
         }
         let mut events = std::mem::take(&mut self.inbox);
         // Not at once, so that a journal begins anew in every kind of turn.

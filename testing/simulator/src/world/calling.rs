@@ -189,7 +189,8 @@ impl World {
     fn outcome(&self, slot: usize, outcall: Outcall) -> Option<Option<RequestId>> {
         let (node, sequence) = (&self.places[slot].node, outcall.sequence());
         let calls = if sequence <= node.ledger.last() {
-            self.log.borrow().at(sequence)?.calls().map(Into::into)
+            let settled = self.log.borrow().at(sequence).cloned()?;
+            settled.calls(settled.time.into()).map(Into::into)
         } else if sequence <= node.replica()?.standing().committed {
             node.executor.batch_at(sequence)
         } else {

@@ -219,6 +219,9 @@ impl World {
         self.checks
             .judged(&log, wall_clock(self.now, self.days + ahead).0)?;
         self.checks.ran_the_log(&log)?;
+        for event in self.checks.calls_keep_time(&log)? {
+            self.trace.count(event);
+        }
         self.checks.follows_its_configurations(&log)?;
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
@@ -264,13 +267,19 @@ impl World {
             return Ok(());
         };
         let log = self.log.borrow().sequences().to_vec();
+        let times = self.checks.call_times(&log);
         for slot in self.whole() {
-            let Node { ledger, points, .. } = &mut self.places[slot].node;
+            let Node {
+                ledger,
+                points,
+                role,
+                ..
+            } = &mut self.places[slot].node;
             let points = points.as_mut().expect("every machine has the rule");
-            points.follow(ledger);
-            LoggedPoints::of(&log, rule).check(points.found())?;
+            points.follow(ledger, &role.members);
+            LoggedPoints::of(&log, &times, rule).check(points.found())?;
         }
-        let logged = LoggedPoints::of(&log, rule);
+        let logged = LoggedPoints::of(&log, &times, rule);
         for (event, occurred) in [
             (Fault::IdlePoints.name(), logged.idle > 0),
             ("forced point", logged.forced > 0),

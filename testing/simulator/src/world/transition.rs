@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Ending, Members, Membership, ReplicaId};
 use byzantine_proof::Chain;
 
@@ -76,6 +77,7 @@ impl Stage {
             machines: self.roster.slots.iter().copied().map(replica_id).collect(),
             tolerated: self.plan.faulty,
             needs_quorums: self.roster.configuration.http().behavior >= QUORUM_BEHAVIOR,
+            has_call_times: Feature::CallTimes.is_in(self.roster.configuration.http().behavior),
             paused: self.roster.configuration.switch().is_some(),
         }
     }

@@ -75,7 +75,7 @@ impl Voting {
     /// Notes the calls and votes of the next sequence, whose members have these keys.
     fn note(&mut self, settled: &Settled, keys: &[usize], (epoch, quorum): (u64, usize)) {
         let mut dispensable = Vec::new();
-        for item in settled.calls().into_iter().flat_map(|it| it.items) {
+        for item in settled.call_items().into_iter().flatten() {
             let position = Position::new(settled.sequence.0, item.place.index);
             let number = item
                 .request

@@ -2,12 +2,12 @@
 
 use byzantine_consensus::limits::KEY_GRACE;
 use byzantine_consensus::{
-    Batch, Dropped, Found, Frame, Notice, RequestId, Sequence, View, key_end,
+    Batch, Content, Dropped, Found, Frame, Notice, RequestId, Sequence, View, key_end,
 };
 
 use super::{Stage, World};
-use crate::check::Violation;
-use crate::node::{Ended, Turn};
+use crate::check::{Proposal, Violation};
+use crate::node::{Ended, Turn, wall_clock};
 use crate::trace::{describe, label, tell};
 
 /// Views that may pass after the healing of a run of usual length. A liar in turn leads and is left
@@ -83,6 +83,9 @@ impl World {
         let is_genuine = |result: &_| node.role.members.check(result).is_ok();
         self.checks.signed((by, epoch), frame, is_genuine)?;
         self.witness(slot, frame);
+        if let Some(proposal) = self.proposal(slot, frame) {
+            self.checks.proposed(proposal);
+        }
         self.watch_result(slot, frame);
         if let (Some(calling), Frame::Attest(says)) = (&mut self.calling, frame) {
             calling.checks.cosigned(says.sequence);
@@ -112,7 +115,10 @@ impl World {
                 self.needs_few_views(*view)
             }
             Notice::Dropped(id, Dropped::Gone) => self.is_long_over(slot, *id),
-            Notice::Proposed(sequence, _) => self.proposes_news(slot, *sequence, turn),
+            Notice::Proposed(sequence, _) => {
+                self.leaves_room(slot, *sequence, turn)?;
+                self.proposes_news(slot, *sequence, turn)
+            }
             Notice::VotesAgain(_) => {
                 if !self.excused.contains(&slot) {
                     self.checks.impaired.remove(&place.node.machine);
@@ -121,6 +127,37 @@ impl World {
             }
             _ => self.checks.noticed(place.node.speaker(), notice),
         }
+    }
+
+    /// The batch of requests that a frame proposes, if it is this replica's own.
+    fn proposal(&self, slot: usize, frame: &Frame) -> Option<Proposal> {
+        let node = &self.places[slot].node;
+        let (signed, bytes) = match frame {
+            Frame::PrePrepare(signed, bytes) if signed.sender == node.id() => (signed, bytes),
+            _ => return None,
+        };
+        let Content::Requests { time, .. } = Batch::decode(bytes)?.content else {
+            return None;
+        };
+        Some(Proposal {
+            configuration: node.speaker().configuration,
+            view: signed.body.view,
+            sequence: signed.body.sequence,
+            time,
+        })
+    }
+
+    fn leaves_room(&self, slot: usize, sequence: Sequence, turn: &Turn) -> Result<(), Violation> {
+        let node = &self.places[slot].node;
+        let own = turn.frames().filter_map(|(_, it)| self.proposal(slot, it));
+        let (Some(fresh), Some(replica)) =
+            (own.rev().find(|it| it.sequence == sequence), node.replica())
+        else {
+            return Ok(());
+        };
+        let limit = wall_clock(self.now, node.skew).after(node.role.config.clock_bound);
+        self.checks
+            .leaves_room(fresh, replica.standing().time, limit)
     }
 
     /// A fresh batch names no request that its primary's ledger answers.

@@ -354,7 +354,7 @@ impl<'a> Replays<'a> {
         {
             return Err(adopted(ordinal(item), files).into());
         }
-        if let Some(point) = running.rerun.stop_before(item) {
+        if let Some(point) = running.rerun.stop_before(batch, item) {
             running.restart(point).await?;
         }
         let call = ordinal(item);

@@ -105,7 +105,7 @@ async fn accepted_host(
     for other in [GATEWAY].into_iter().chain(others).chain([&*own_port]) {
         let value = HeaderValue::from_str(other).expect("these are printable");
         let outcome = instance
-            .send_with(exchange, &value, instance.next_time())
+            .send_with(exchange, &value, instance.next_time().micros())
             .await?;
         if outcome.is_final() {
             break;

@@ -2,9 +2,11 @@
 //!
 //! They follow the rounds: errors, a HEAD, and then all of the user's requests from concurrent
 //! clients. Replicas put concurrent requests into one batch, so the app gets them without a pause
-//! and at one agreed time.
+//! and a millisecond of agreed time apart.
 
 use bytes::Bytes;
+use byzantine_behavior::LATEST;
+use byzantine_consensus::{CallTimes, UnixMillis};
 
 use super::instance::{Instance, missing};
 use super::settings::Settings;
@@ -66,11 +68,18 @@ pub(crate) fn probes(settings: &Settings) -> impl Iterator<Item = Exchange> {
 
 /// Sends the added requests, and stops early if the instance hangs or exits.
 pub(crate) async fn send(instance: &mut Instance<'_>) -> Result<Vec<Outcome>, CliError> {
-    let (settings, mut outcomes, mut batch_time) = (instance.settings(), Vec::new(), None);
-    for Added { exchange, probe } in requests(settings) {
-        let time = match probe {
-            Some(_) => instance.next_time(),
-            None => *batch_time.get_or_insert(instance.next_time()),
+    let (settings, mut outcomes) = (instance.settings(), Vec::new());
+    let all = requests(settings);
+    let concurrent = all.iter().filter(|it| it.probe.is_some()).count() as u64..all.len() as u64;
+    let (mut previous, mut batch) = (UnixMillis(0), None);
+    for (number, Added { exchange, probe }) in (0..).zip(all) {
+        let next = instance.next_time();
+        let time = if probe.is_some() {
+            previous = next;
+            next.micros()
+        } else {
+            let times = CallTimes::new(LATEST, previous, next, &concurrent);
+            batch.get_or_insert(times).of(number)
         };
         outcomes.push(instance.send_with(&exchange, &settings.host, time).await?);
         if outcomes.last().is_some_and(Outcome::is_final) {

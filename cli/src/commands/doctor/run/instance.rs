@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::Sequence;
+use byzantine_consensus::{UnixMicros, UnixMillis};
 use byzantine_determinism::reader::ReaderRecord;
 use byzantine_resource::Determinism;
 use byzantine_sidecar::executor::{Idleness, SoloApp};
@@ -260,14 +261,14 @@ impl<'a> Instance<'a> {
     }
 
     /// The agreed time of the next request.
-    pub(crate) fn next_time(&self) -> u64 {
-        self.settings.time(self.ordinal + 1) + self.skipped
+    pub(crate) fn next_time(&self) -> UnixMillis {
+        UnixMillis(self.settings.time(self.ordinal + 1) + self.skipped)
     }
 
     /// Sends one request as the next in the order.
     pub(crate) async fn send(&mut self, exchange: &Exchange) -> Result<Outcome, CliError> {
         let (host, time) = (&self.settings.host, self.next_time());
-        self.send_with(exchange, host, time).await
+        self.send_with(exchange, host, time.micros()).await
     }
 
     /// Sends a request with the number `ordinal`, whichever number this instance got last.
@@ -286,7 +287,7 @@ impl<'a> Instance<'a> {
         &mut self,
         exchange: &Exchange,
         host: &HeaderValue,
-        time: u64,
+        time: UnixMicros,
     ) -> Result<Outcome, CliError> {
         self.ordinal += 1;
         let (settings, ordinal) = (self.settings, self.ordinal);
@@ -325,7 +326,7 @@ impl<'a> Instance<'a> {
         &mut self,
         exchange: &Exchange,
     ) -> Result<Option<http::Request<Bytes>>, CliError> {
-        let (settings, time, ordinal) = (self.settings, self.next_time(), self.ordinal + 1);
+        let (settings, time, ordinal) = (self.settings, self.next_time().0, self.ordinal + 1);
         self.ordinal = ordinal;
         if settings.omits(exchange, ordinal).is_some() {
             return Ok(None);

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_consensus::UnixMillis;
 use http::{HeaderMap, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
@@ -213,7 +214,9 @@ async fn serve(
         return Ok(());
     };
     let time = now_ms().max(recording.times().pop().unwrap_or(recording.start));
-    let outcome = instance.send_with(&exchange, &settings.host, time).await?;
+    let outcome = instance
+        .send_with(&exchange, &settings.host, UnixMillis(time).micros())
+        .await?;
     if outcome.is_omitted() {
         output::note(format_args!("  {exchange}: {outcome}"));
         let response = instance.pass(&exchange).await?;

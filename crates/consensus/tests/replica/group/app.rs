@@ -1,11 +1,11 @@
 //! An app that answers with the number of the call, and what is said where apps differ.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use byzantine_consensus::{
     Answer, Disagreement, Event, Execution, ExecutionItem, Held, Judgement, Outcome, Place,
-    PromisedAnswer, ReadCall, Request, RequestId, Sequence, VerdictWriter,
+    PromisedAnswer, ReadCall, Request, RequestId, Sequence, UnixMicros, VerdictWriter,
 };
 use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 
@@ -13,6 +13,8 @@ use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf}
 #[derive(Default)]
 pub struct App {
     pub calls: Vec<RequestId>,
+    /// The time of each call, which must be the same whenever it is given again.
+    pub times: BTreeMap<u64, UnixMicros>,
     /// Whether it answers like no other app, except under `/even`.
     pub odd: bool,
     /// The requests whose target starts with this lose their answers.
@@ -43,6 +45,12 @@ impl App {
             "sequences run in order, once each"
         );
         self.given = execution.sequence;
+        for item in &execution.items {
+            if let Judgement::Call(ordinal) = item.judgement {
+                let time = execution.times.of(ordinal);
+                assert_eq!(*self.times.entry(ordinal).or_insert(time), time);
+            }
+        }
         self.queue.push_back(execution);
     }
 

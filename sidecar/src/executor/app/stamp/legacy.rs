@@ -24,7 +24,7 @@ impl Stamp {
             .header(header::HOST, &call.host)
             .header(header::ACCEPT_ENCODING, "identity")
             .header(KEY_HEADER, key.to_string())
-            .header("byzantine-time", self.time.0)
+            .header("byzantine-time", self.time.millis().0)
             .header("byzantine-seed", call.seed.to_string())
             .header("byzantine-ordinal", self.ordinal);
         for (name, value) in request.fields() {
