@@ -8,6 +8,7 @@ mod bad_input;
 mod banks;
 mod behavior;
 mod blame;
+mod call_times;
 mod chosen_files;
 mod clock;
 mod commands;
