@@ -88,8 +88,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(404, REPLICA if FLAW == "missing" else "")
         else:
             now = float(self.headers["Byzantine-Time"] or "nan")
-            is_repeated, times["last"] = now == times["last"], now
-            self.respond(200, REPLICA if FLAW == "batch" and is_repeated else "ok")
+            is_close, times["last"] = now - times["last"] == 1, now
+            self.respond(200, REPLICA if FLAW == "batch" and is_close else "ok")
 
     def do_HEAD(self) -> None:
         if FLAW == "head":

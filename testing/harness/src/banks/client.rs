@@ -37,7 +37,7 @@ pub struct BankClient {
 pub struct Answer {
     /// The batch and the index in it, which order all requests of one bank.
     pub position: (u64, u32),
-    /// The agreed time, in milliseconds since 1970.
+    /// The time that the bank saw, in milliseconds since 1970. The proof's may be later.
     pub time: u64,
     pub status: u16,
     pub json: Value,
@@ -166,9 +166,11 @@ impl BankClient {
         let verified = verify(&self.policy, &response.received(), &conditions);
         let verified = verified.map_err(|error| format!("{}: {error}", received.status))?;
         let json = serde_json::from_slice(&verified.body);
+        let stated = verified.fields.iter().find(|it| it.name == "bank-time");
+        let stated = stated.and_then(|it| str::from_utf8(&it.value).ok()?.parse().ok());
         Ok(Answer {
             position: (verified.leaf.sequence, verified.leaf.index),
-            time: verified.leaf.time_ms,
+            time: stated.unwrap_or(verified.leaf.time_ms),
             status: verified.leaf.status,
             json: json.unwrap_or_else(|_| panic!("not JSON: {}", received.text())),
             saved,

@@ -126,5 +126,10 @@ async fn respond(
         eprintln!("bank: the database failed: {error}; free space or repair the disk");
         exit(1)
     });
-    Ok(answer.into_response()?.map(Full::new))
+    let mut response = answer.into_response()?;
+    // A proof has the time of the whole batch, which may be later.
+    if let Some(time) = request.headers().get("byzantine-time") {
+        response.headers_mut().insert("bank-time", time.clone());
+    }
+    Ok(response.map(Full::new))
 }
