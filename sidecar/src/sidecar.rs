@@ -112,7 +112,8 @@ pub async fn serve_until(
     let lock = directory::claim(&config.data, behavior)?;
     let ports = UpstreamPorts::open(&config.outbound.upstreams)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
-    let inputs = Inputs::open_version(&config.app, behavior, executor::has_own_keys(&config))?;
+    let library = behavior.library(config.app.label());
+    let inputs = Inputs::open_version(&config.app, library, executor::has_own_keys(&config))?;
     let inputs = inputs.watching_outbound(&config)?;
     crate::executor::determinism::install_launcher(&config)?;
     state_roots::create(&config)?;

@@ -216,7 +216,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if plan.service.spec.http.public_ledger {
         Base::publish_digests(run.path())?;
     }
-    if let Some(warning) = launch::launcher_warning(&plan, &run)? {
+    if let Some(warning) = launch::launcher_warning(next.as_ref().unwrap_or(&serving))? {
         output::warn(warning);
     }
     let started = Start {

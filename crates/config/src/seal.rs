@@ -7,8 +7,13 @@
 //! ```
 //!
 //! With readers, the fingerprint of their paths follows the restart rule, as in `-r8a5eda`.
+//!
+//! The number of a library version follows the state type, as in `durable9`. `dir` then becomes `d`, as
+//! in `d9`, because the longest labels have no character to spare.
 
 use std::fmt;
+
+use byzantine_behavior::{LibraryVersion, Version};
 
 use crate::app::StateKind;
 use crate::readers::{FINGERPRINT_DIGITS, ReaderPaths};
@@ -16,10 +21,15 @@ use crate::readers::{FINGERPRINT_DIGITS, ReaderPaths};
 /// Hexadecimal digits of the secret's fingerprint. They detect mistakes, and authenticate nothing.
 const DIGITS: usize = 8;
 
+/// Sidecars without this behavior version cannot read a seal that states a library.
+const FIRST_STATED: LibraryVersion = LibraryVersion::V9;
+
 /// The settings that only a switch can change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seal {
     kind: StateKind,
+    /// Absent for the library that the service was created with.
+    library: Option<LibraryVersion>,
     /// `restartEvery` and `restartAtMost` of a `Directory` app.
     restarts: Option<(u64, Option<u64>)>,
     /// The fingerprint of the paths that run on readers.
@@ -41,6 +51,7 @@ impl Seal {
     pub fn new(kind: StateKind, secret: &str) -> Self {
         Self {
             kind,
+            library: None,
             restarts: None,
             readers: None,
             secret: secret.chars().take(DIGITS).collect(),
@@ -62,17 +73,42 @@ impl Seal {
         self
     }
 
+    /// States the library, or with `None` that it is the one which the service was created with.
+    ///
+    /// # Panics
+    /// If no seal [can state](Self::can_state) it.
+    #[must_use]
+    pub fn with_library(mut self, library: Option<LibraryVersion>) -> Self {
+        assert!(library.is_none_or(Self::can_state), "{library:?}");
+        self.library = library;
+        self
+    }
+
+    /// States the library that `label` states, if any.
+    #[must_use]
+    pub fn with_library_of(self, label: &str) -> Self {
+        self.with_library(Self::of_label(label).and_then(|it| it.library))
+    }
+
+    /// Whether every sidecar that has this library reads a seal that states it.
+    pub fn can_state(library: LibraryVersion) -> bool {
+        library >= FIRST_STATED
+    }
+
     /// Reads the text that it displays as, and no other spelling.
     pub fn parse(text: &str) -> Option<Self> {
         let (settings, secret) = text.rsplit_once("-s")?;
         let parts = settings.split_once("-r");
         let (settings, readers) = parts.map_or((settings, None), |(it, end)| (it, Some(end)));
-        let (kind, restarts) = match settings.split('-').collect::<Vec<_>>()[..] {
+        let mut words: Vec<_> = settings.split('-').collect();
+        let (word, library) = split_library(words[0])?;
+        words[0] = word;
+        let (kind, restarts) = match words[..] {
             ["none"] => (StateKind::None, None),
             ["memory"] => (StateKind::Memory, None),
             ["durable"] => (StateKind::Durable, None),
-            ["dir", every] => (StateKind::Directory, Some((every.parse().ok()?, None))),
-            ["dir", every, at_most] => {
+            ["dir" | "d", every] => (StateKind::Directory, Some((every.parse().ok()?, None))),
+            ["dir" | "d", every, at_most] => {
                 let rule = (every.parse().ok()?, Some(at_most.parse().ok()?));
                 (StateKind::Directory, Some(rule))
             }
@@ -84,6 +120,7 @@ impl Seal {
             && readers.is_none_or(|it| restarts.is_some() && has_digits(it, FINGERPRINT_DIGITS));
         let seal = Self {
             kind,
+            library,
             restarts,
             readers: readers.map(str::to_owned),
             secret: secret.to_owned(),
@@ -119,15 +156,32 @@ impl Seal {
         self.readers.as_deref()
     }
 
+    /// The library that it states. [`library_of`](crate::library_of) gives that of any version.
+    pub const fn library(&self) -> Option<LibraryVersion> {
+        self.library
+    }
+
     /// The start of the secret's fingerprint.
     pub fn secret(&self) -> &str {
         &self.secret
     }
 
-    /// Whether the two differ in nothing but the secret.
+    /// Whether the two differ in nothing but the secret and the library.
     pub fn has_settings_of(&self, other: &Self) -> bool {
         (self.kind, self.restarts, &self.readers) == (other.kind, other.restarts, &other.readers)
     }
+}
+
+/// The word for the state type, and the library whose number follows it.
+fn split_library(text: &str) -> Option<(&str, Option<LibraryVersion>)> {
+    let Some(start) = text.find(|it: char| it.is_ascii_digit()) else {
+        return Some((text, None));
+    };
+    let (word, number) = text.split_at(start);
+    let number = number.parse().ok();
+    let version = number.filter(|it| byzantine_behavior::is_known(*it))?;
+    let library = Version::of(version).library;
+    Seal::can_state(library).then_some((word, Some(library)))
 }
 
 impl fmt::Display for Seal {
@@ -136,8 +190,12 @@ impl fmt::Display for Seal {
             StateKind::None => "none",
             StateKind::Memory => "memory",
             StateKind::Durable => "durable",
+            StateKind::Directory if self.library.is_some() => "d",
             StateKind::Directory => "dir",
         })?;
+        if let Some(library) = self.library {
+            write!(out, "{}", library.number())?;
+        }
         match self.restarts {
             Some((every, Some(at_most))) => write!(out, "-{every}-{at_most}")?,
             Some((every, None)) => write!(out, "-{every}")?,
@@ -211,6 +269,36 @@ mod tests {
     }
 
     #[test]
+    fn a_library_follows_the_state_type() {
+        let library = Some(LibraryVersion::V9);
+        for (kind, label) in [
+            (StateKind::None, "v2.none9-s00000000"),
+            (StateKind::Memory, "v2.memory9-s00000000"),
+            (StateKind::Durable, "v2.durable9-s00000000"),
+            (StateKind::Directory, "v2.d9-10-s00000000"),
+        ] {
+            let plain = Seal::new(kind, &"0".repeat(16)).restarting(10, None);
+            let seal = plain.clone().with_library(library);
+            assert_eq!(seal.label("v2", None), label);
+            assert!(seal.has_settings_of(&plain));
+            assert_eq!(plain.with_library_of(label), seal);
+            assert_eq!(Seal::of_label(label), Some(seal));
+        }
+        assert_eq!(Seal::of_label(LABEL).unwrap().library(), None);
+    }
+
+    #[test]
+    fn a_library_has_one_spelling_and_is_one_that_a_seal_can_state() {
+        let others = ["d-10", "dir9-10", "d09-10", "d8-10", "d0-10", "d999-10"];
+        for text in others
+            .into_iter()
+            .chain(["d9", "9", "memory9x", "memory+9"])
+        {
+            assert_eq!(Seal::parse(&format!("{text}-s00000000")), None, "{text}");
+        }
+    }
+
+    #[test]
     fn the_paths_of_readers_are_a_setting() {
         let plain = directory(5000, None);
         let seal = plain.clone().reading(Some(&ReaderPaths::default()));
@@ -244,13 +332,16 @@ mod tests {
         let seal = directory(1_000_000_000, Some(1_000_000_000));
         let label = seal.label("v1767000000.1234", Some(SecretName::new(9999, 999)));
         assert!(is_version_label(&label), "{label}");
+        let stating = seal.clone().with_library(Some(LibraryVersion::LATEST));
+        assert!(stating.to_string().len() <= seal.to_string().len());
     }
 
     #[test]
     fn a_mutated_label_has_no_seal_or_ends_in_its_spelling() {
         let (mut random, mut accepted) = (fastrand::Rng::with_seed(68), 0);
-        for _ in 0..5000 {
-            let mut bytes = LABEL.as_bytes().to_vec();
+        let labels = [LABEL, "v3-5f0c1e7a.g2e1.d9-5000-50000-s1a2b3c4d"];
+        for label in labels.repeat(2500) {
+            let mut bytes = label.as_bytes().to_vec();
             for _ in 0..random.usize(1..3) {
                 let place = random.usize(..bytes.len());
                 bytes[place] = random.choice(*b"019+-.aesgF").unwrap();

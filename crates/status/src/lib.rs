@@ -74,6 +74,9 @@ pub struct Status {
     /// The later version that this member is about to adopt, and what delays that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behavior_adoption: Option<BehaviorAdoption>,
+    /// The library version of its app version; 0 if the replica does not report one.
+    #[serde(default)]
+    pub library: u32,
     /// Which replica speaks.
     pub replica: u8,
     /// Its view.

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
-use byzantine_behavior::Feature;
+use byzantine_behavior::{Feature, LibraryVersion, Version};
 
 use super::sidecar_status::{Divergence, PeerReport, Report};
 
@@ -58,6 +58,19 @@ impl<'a> Facts<'a> {
         let version = |report: &Report| NonZero::new(report.behavior).map_or(1, NonZero::get);
         let reported = self.named(|report| BTreeSet::from([version(report)]));
         reported.first().copied()
+    }
+
+    /// The library of the serving app version, which has this label, if f+1 sidecars report it.
+    pub(crate) fn library(&self, label: &str) -> Option<LibraryVersion> {
+        let reported = self.named(|report| {
+            let serves = report
+                .app_version
+                .as_ref()
+                .is_some_and(|it| it.label == label);
+            let known = serves && byzantine_behavior::is_known(report.library);
+            known.then_some(report.library).into_iter().collect()
+        });
+        reported.first().map(|it| Version::of(*it).library)
     }
 
     /// Whether the sidecars are older than release 0.4.0. `None` unless f+1 members agree.

@@ -22,6 +22,8 @@ pub struct Report {
     pub replica: u32,
     /// The behavior version that it runs; 0 if it reports none.
     pub behavior: u32,
+    /// The library version of its app version; 0 if it reports none.
+    pub library: u32,
     /// Its app.
     pub app: AppReport,
     /// The snapshots of its `Directory` app.

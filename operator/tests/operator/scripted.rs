@@ -18,6 +18,7 @@ mod gateways;
 mod incarnations;
 mod kubelet;
 mod last_copies;
+mod library;
 mod members;
 mod operations;
 mod ordinary;

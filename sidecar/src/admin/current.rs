@@ -112,6 +112,7 @@ impl ConfiguredAdmin {
             successor: snapshot.successor.filter(|it| is_current(it.number)),
         });
         status.app_version = Some(self.version.borrow().clone());
+        status.library = self.settings.library().number();
         status.fingerprint.clone_from(&self.fingerprint);
         if let Some(next) = self.settings.next_secret() {
             status.fingerprint.insert("nextSecret".to_owned(), next);

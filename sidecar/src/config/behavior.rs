@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use byzantine_behavior::{Feature, Version};
+use byzantine_behavior::{Feature, LibraryVersion, Version};
 use byzantine_config::{Config, ConfigError, Http, StateKind};
 use byzantine_proof::HttpSettings;
 
@@ -60,9 +60,9 @@ impl Behavior {
         self as u32 + 1
     }
 
-    /// What the library and the launcher do in a service that was created with this version.
-    pub const fn determinism(self) -> byzantine_determinism::Behavior {
-        Version::of(self.number()).library
+    /// The library of the app version with this label, in a service that was created with this version.
+    pub fn library(self, label: &str) -> LibraryVersion {
+        byzantine_config::library_of(label, Version::of(self.number()).library)
     }
 
     /// Whether this version has a feature.

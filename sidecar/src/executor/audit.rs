@@ -12,6 +12,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_config::{Connections, Reader, ReaderPaths};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
@@ -29,7 +30,7 @@ use super::app::outcalls::ports::Ports;
 use super::app::stamp::ordinal;
 use super::determinism::{Inputs, Occasion};
 use super::replay::check::{Expected, recorded};
-use crate::config::{Behavior, Config};
+use crate::config::Config;
 use crate::error::SidecarError;
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::message::void_vote::for_sidecars;
@@ -62,7 +63,11 @@ impl Rerun {
     }
 
     /// Prepares the app's start: its time and randomness, and the files of a `Directory` app.
-    pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
+    pub fn open(
+        config: &Config,
+        library: LibraryVersion,
+        chain: &Chain,
+    ) -> Result<Self, SidecarError> {
         config.check()?;
         let rules = Arc::new(RulesHistory::new(HttpRules::of(config, chain.at(0))?));
         rules.follow(config, chain)?;
@@ -73,7 +78,7 @@ impl Rerun {
         let (address, host) = (app.address.clone(), first.host.clone());
         let client = AppClient::new(address, host, responder.clone(), app.timeout);
         client.follow(rules);
-        let mut inputs = Inputs::open(&app, behavior)?.watching_outbound(config)?;
+        let mut inputs = Inputs::open(&app, library)?.watching_outbound(config)?;
         let mut directory = None;
         if let Some(settings) = &restart_record::settings(config)? {
             let store = DirectorySnapshots::open(&config.data, settings)?;

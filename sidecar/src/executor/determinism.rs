@@ -8,13 +8,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_config::{Config, Upstream};
 use byzantine_consensus::{Execution, UnixMicros};
 use byzantine_determinism::reader::ReaderRecord;
 use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start, UpstreamFile};
 use byzantine_proof::Digest;
 
-use crate::config::Behavior;
 use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 use crate::storage::directory_snapshots::RestartPoint;
@@ -67,7 +67,7 @@ pub struct Inputs {
     first_start: u64,
     /// What it finds at its next start, or found at its last.
     start: Start,
-    behavior: Behavior,
+    behavior: LibraryVersion,
     policy: OutboundPolicy,
 }
 
@@ -76,14 +76,14 @@ impl Inputs {
     ///
     /// # Errors
     /// [`SidecarError::Secret`] or [`SidecarError::Page`].
-    pub fn open(app: &App, behavior: Behavior) -> Result<Self, SidecarError> {
+    pub fn open(app: &App, behavior: LibraryVersion) -> Result<Self, SidecarError> {
         Self::open_version(app, behavior, false)
     }
 
     /// Like `open`, for an app version that may have keys of its own.
     pub(crate) fn open_version(
         app: &App,
-        behavior: Behavior,
+        behavior: LibraryVersion,
         has_own_keys: bool,
     ) -> Result<Self, SidecarError> {
         let secret = Secret::read(&app.secret)?;
@@ -221,7 +221,7 @@ impl Inputs {
             reader: None,
             first_start: 0,
             start: Start::Fresh,
-            behavior: Behavior::LATEST,
+            behavior: LibraryVersion::LATEST,
             policy: OutboundPolicy::default(),
         }
     }
@@ -357,7 +357,7 @@ pub(crate) fn install_launcher(config: &Config) -> Result<(), SidecarError> {
 
 /// An app that is rebuilt by replay must start alike each time. One that keeps its data would make
 /// the same identifiers again, so each of its starts is another.
-fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<Page>> {
+fn prepare(app: &App, secret: &Secret, behavior: LibraryVersion) -> io::Result<Option<Page>> {
     let Some(provided) = &app.determinism else {
         return Ok(None);
     };
@@ -369,7 +369,7 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
         StateKind::None | StateKind::Durable => Start::Fresh,
     };
     byzantine_determinism::install(&provided.library)?;
-    Page::open(&provided.page, &start, app.timeout, behavior.determinism()).map(Some)
+    Page::open(&provided.page, &start, app.timeout, behavior).map(Some)
 }
 
 #[cfg(test)]

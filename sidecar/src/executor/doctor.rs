@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_behavior::LibraryVersion;
 use byzantine_config::Upstream;
 use byzantine_consensus::{Answer, Place, Request, Sequence, UnixMicros, UnixMillis};
 use byzantine_determinism::{OutboundPolicy, Page, UpstreamFile};
@@ -29,7 +30,7 @@ use super::app::outcalls::ports::{Desk, Ports};
 use super::app::outgoing::Outgoing;
 use super::app::stamp::Stamp;
 use super::determinism::{Inputs, Occasion};
-use crate::config::{App, Behavior};
+use crate::config::App;
 use crate::error::SidecarError;
 use crate::message::outcall::{OutcallRequest, OutcallResponse};
 use crate::message::problem::{Problem, ProblemKind};
@@ -142,7 +143,7 @@ impl SoloApp {
             outcalls: Mutex::default(),
             caller: Caller::new(CallerParts {
                 client: AppClient::new(address, host, responder.clone(), app.timeout),
-                inputs: Inputs::open(&app, Behavior::LATEST)?.watching(&app, outbound)?,
+                inputs: Inputs::open(&app, LibraryVersion::LATEST)?.watching(&app, outbound)?,
                 responder: responder.clone(),
                 blobs: Arc::clone(&blobs),
                 observer: Box::new(|_| {}),

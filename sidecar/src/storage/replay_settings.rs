@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_config::{Connections, ReaderPaths, Seal};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
@@ -205,6 +206,11 @@ impl ReplaySettings {
             settings.state.snapshot_path = None;
         }
         Some(settings)
+    }
+
+    /// The library of the version with this label.
+    pub fn library(&self, label: &str) -> LibraryVersion {
+        self.behavior().library(label)
     }
 
     /// The behavior version that the service was created with.

@@ -5,13 +5,15 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use byzantine_config::{Config, Seal, StateKind};
+use byzantine_behavior::LibraryVersion;
+use byzantine_config::{Config, Seal, StateKind, next_library};
 use byzantine_consensus::Sequence;
 use byzantine_determinism::Secret;
-use byzantine_proof::{Chain, Digest, Handover, Switch};
+use byzantine_proof::{Chain, Configuration, Digest, Handover, Switch};
 use byzantine_recovery::Pause;
 
 use super::inputs_record;
+use crate::config::Behavior;
 use crate::error::SidecarError;
 
 /// In the data directory: the settings of the versions whose labels have no seal.
@@ -36,6 +38,11 @@ pub(crate) struct VersionSettings {
     own: Seal,
     /// What its label says.
     sealed: Option<Seal>,
+    label: String,
+    /// The behavior version that the service was created with.
+    created: Behavior,
+    /// Whether the app runs with the library at all.
+    is_provided: bool,
     /// Whether its secret is declared to replace the lost one that the label names.
     replaces_secret: bool,
     confirmed: Option<String>,
@@ -74,6 +81,7 @@ pub fn secret_fingerprint(secret: &Secret) -> String {
 /// The seal that a configuration and its secret give.
 pub(crate) fn seal_of(config: &Config, secret: &Secret) -> Seal {
     let seal = Seal::new(config.app.state.kind, &secret_fingerprint(secret));
+    let seal = seal.with_library_of(config.app.label());
     match &config.directory {
         Some(it) => seal
             .restarting(it.restart_every, it.restart_at_most)
@@ -112,12 +120,19 @@ impl VersionSettings {
         Ok(Self {
             own: seal_of(config, &Secret::read(&config.app.secret)?),
             sealed,
+            label: config.app.label().to_owned(),
+            created: Behavior::of(config)?,
+            is_provided: config.app.determinism.is_some(),
             replaces_secret,
             confirmed: given.or_else(|| read(&record)),
             compare_paths: directory.map_or_else(Vec::new, |it| it.compare_paths.clone()),
             data: config.data.clone(),
             next_secret: config.app.secret.with_file_name(NEXT_SECRET),
         })
+    }
+
+    pub(crate) fn library(&self) -> LibraryVersion {
+        self.created.library(&self.label)
     }
 
     pub(crate) fn compare_paths(&self) -> &[String] {
@@ -156,6 +171,27 @@ impl VersionSettings {
         }
     }
 
+    /// Rule 103: why this version's library must not follow the serving one in that way.
+    fn wrong_library(&self, current: &Configuration, handover: Handover) -> Option<String> {
+        let serving = self.created.library(current.app());
+        let due = next_library(current, serving, &self.label, handover);
+        if self.library() == due || (self.library() == serving && !self.is_provided) {
+            return None;
+        }
+        let (seal, number) = (self.own.clone(), due.number());
+        Some(if due == serving {
+            let seal = seal.with_library_of(current.app());
+            format!("This switch must keep library version {number}. End the label in .{seal}.")
+        } else {
+            format!(
+                "A switch by snapshot takes library version {number}, which refuses the app's \
+                 connections to other services unless spec.outbound.direct is Allow. End the label \
+                 in .{}.",
+                seal.with_library(Some(due))
+            )
+        })
+    }
+
     /// Rules 68, 69, 75 and 76: why this version must not take over from the service's in that way.
     pub(crate) fn obstacle(
         &self,
@@ -163,8 +199,9 @@ impl VersionSettings {
         handover: Handover,
         first_bodies: Sequence,
     ) -> Option<String> {
-        if let Some(misfit) = self.misfit() {
-            return Some(misfit);
+        let misfit = self.misfit();
+        if let Some(why) = misfit.or_else(|| self.wrong_library(chain.current(), handover)) {
+            return Some(why);
         }
         let serving = Seal::of_label(chain.current().app());
         if self.sealed.is_none() {
@@ -254,7 +291,64 @@ fn keep(path: &Path, text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_config::Operation;
+    use byzantine_proof::{Membership, ReplicaId, ServiceName};
+    use byzantine_test_support::http_settings;
+
     use super::*;
+    use crate::storage::keystore::Keystore;
+
+    /// Why a `Memory` version must not follow the first one, in a service that was `created` with one
+    /// behavior version and has `adopted` another.
+    fn objection([created, adopted]: [Behavior; 2], label: &str, handover: Handover) -> String {
+        let directory = tempfile::tempdir().unwrap();
+        let member = Keystore::generate(directory.path()).unwrap();
+        let service = ServiceName::new("app", "local", "test.example").unwrap();
+        let membership = Membership::new(service, 0, 0, 1, vec![member.member(ReplicaId(0))]);
+        let mut http = http_settings();
+        http.behavior = adopted.number();
+        let settings = VersionSettings {
+            own: Seal::new(StateKind::Memory, "1a2b3c4d").with_library_of(label),
+            sealed: Seal::of_label(label),
+            label: label.to_owned(),
+            created,
+            is_provided: true,
+            replaces_secret: false,
+            confirmed: None,
+            compare_paths: Vec::new(),
+            data: directory.path().to_owned(),
+            next_secret: PathBuf::new(),
+        };
+        let chain = Chain::new(membership.unwrap(), http);
+        (settings.obstacle(&chain, handover, Sequence(1))).unwrap_or_default()
+    }
+
+    /// Adoption: an administrator who writes the labels is told the seal that is due.
+    #[test]
+    fn only_a_switch_by_snapshot_changes_the_library_and_it_must() {
+        use Behavior::{V7, V8, V9};
+        use Handover::{Replay, Snapshot};
+        let (later, purge) = ("v2.memory9-s1a2b3c4d", Operation::purge_name("v2"));
+        for (versions, label, handover) in [
+            ([V8, V9], later, Snapshot),
+            ([V8, V9], "v2", Replay),
+            ([V8, V9], &purge, Snapshot),
+            ([V7, V8], "v2", Snapshot),
+            ([V9, V9], "v2", Snapshot),
+            ([V9, V9], later, Replay),
+        ] {
+            assert_eq!(objection(versions, label, handover), "", "{label}");
+        }
+        for (versions, label, handover, due) in [
+            ([V8, V9], "v2", Snapshot, "memory9"),
+            ([V8, V9], "v2.memory-s1a2b3c4d", Snapshot, "memory9"),
+            ([V8, V9], later, Replay, "memory"),
+            ([V8, V8], later, Snapshot, "memory"),
+        ] {
+            let why = objection(versions, label, handover);
+            assert!(why.ends_with(&format!(" in .{due}-s1a2b3c4d.")), "{why}");
+        }
+    }
 
     const fn conversion(is_confirmed: bool) -> Conversion {
         Conversion {

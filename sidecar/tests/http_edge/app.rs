@@ -579,7 +579,7 @@ fn start_executor(
             rules().of_version(storage.behavior),
             [],
         ),
-        inputs: Inputs::open(&app, storage.behavior).unwrap(),
+        inputs: Inputs::open(&app, storage.behavior.library(app.label())).unwrap(),
         app,
         host: "wallet.bank".into(),
         max_body_bytes: MAX_BODY,

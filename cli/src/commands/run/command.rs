@@ -68,13 +68,13 @@ impl Place {
         control: &Control,
         (output, errors): (OwnedFd, &OwnedFd),
     ) -> io::Result<u8> {
-        let Version { plan, run, .. } = &self.version;
-        let mut plan = plan.clone();
+        let mut version = self.version.clone();
+        let plan = &mut version.plan;
         let text = std::fs::read_to_string(&files.words)?;
         let template = template(&text, plan.command.layout(), plan.project.directory())
             .map_err(io::Error::other)?;
         plan.command = template.with(plan.command.opt_outs());
-        let own = launch::app(&plan, run, self.port, self.replica, None);
+        let own = launch::app(&version, self.port, self.replica, None);
         let own = own.map_err(|error| io::Error::other(error.to_string()))?;
         let shared = own.with_shared_port();
         let launch = shared.as_ref().map_or(&own, |(it, _)| it);

@@ -44,9 +44,8 @@ pub(super) fn write(
     config.ledger.archive = super::archive::prepare(plan, replica)?;
     let checked = config.check();
     checked.map_err(byzantine_sidecar::SidecarError::from)?;
-    let behavior = super::creation::behavior(&plan.directory)?;
     // The app may start before its sidecar.
-    let inputs = Inputs::open(&config.app, behavior.unwrap_or_default())?;
+    let inputs = Inputs::open(&config.app, version.library()?)?;
     inputs.watching_outbound(config)?.forget_outbound()?;
     Ok(files::write_record(&home.configuration(), &file)?)
 }

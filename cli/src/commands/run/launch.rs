@@ -3,15 +3,16 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use byzantine_behavior::Feature;
+use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::StateDirectory;
 use byzantine_resource::{Determinism, StateType};
-use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
+use byzantine_sidecar::config::APP_VOLUME_VARIABLE;
 use byzantine_sidecar::executor::OUTPUT_PIPES_VARIABLE;
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
-use super::{creation, legacy, replay};
+use super::version::Version;
+use super::{legacy, replay};
 use crate::error::CliError;
 use crate::host::app::launch::{AppLaunch, Preload, Variables, Workspace};
 use crate::host::app::launcher;
@@ -27,12 +28,12 @@ const USE_HEADERS: &str = "next: read them from the request headers Byzantine-Ti
 
 /// The app of a replica, or one of its readers, under its guard.
 pub(super) fn app(
-    plan: &Plan,
-    run: &RunDirectory,
+    version: &Version,
     port: u16,
     replica: usize,
     reader: Option<&ReaderFiles>,
 ) -> Result<Launch, CliError> {
+    let Version { plan, run, .. } = version;
     let directory = run.replica(replica);
     let copy = run.project_copy(replica);
     let workspace = copy
@@ -41,7 +42,7 @@ pub(super) fn app(
     let mut variables = upstream_ports::closed(&plan.removed_upstreams);
     variables.extend(self::variables(plan, replica));
     variables.extend(run.wiring(plan, replica)?.variables);
-    let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
+    let behavior = version.library()?;
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))
         .marking_output()
@@ -94,12 +95,10 @@ pub(super) fn sidecar(plan: &Plan, run: &RunDirectory, replica: usize) -> Launch
 }
 
 /// Why the app will have its own time and randomness although it should get the agreed ones.
-pub(super) fn launcher_warning(
-    plan: &Plan,
-    run: &RunDirectory,
-) -> Result<Option<String>, CliError> {
+pub(super) fn launcher_warning(version: &Version) -> Result<Option<String>, CliError> {
+    let Version { plan, run, .. } = version;
     let program = plan.command.program();
-    let behavior = creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST);
+    let behavior = version.library()?;
     let reason = preload(plan, run, 0, behavior).and_then(|preload| {
         if preload.behavior.has(Feature::Launcher) {
             launcher::obstacle(&preload.page, program, preload.behavior)
@@ -112,7 +111,12 @@ pub(super) fn launcher_warning(
     }))
 }
 
-fn preload(plan: &Plan, run: &RunDirectory, replica: usize, behavior: Behavior) -> Option<Preload> {
+fn preload(
+    plan: &Plan,
+    run: &RunDirectory,
+    replica: usize,
+    behavior: LibraryVersion,
+) -> Option<Preload> {
     (plan.service.spec.app.determinism() != Determinism::Own).then(|| Preload {
         library: run.library(replica),
         page: run.replica(replica).page(),

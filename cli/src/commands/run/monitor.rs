@@ -115,7 +115,7 @@ impl ProcessMonitor {
             replica,
             phase,
             status: status_page(version, replica)?,
-            launch: launch::app(plan, run, port, replica, None)?,
+            launch: launch::app(version, port, replica, None)?,
             ending: Ending::Input,
             stop_timeout: APP_STOP_TIMEOUT,
             until: Phase::StoppingApps,

@@ -83,15 +83,14 @@ impl ReaderMonitor {
         place: Place,
         shared: &Arc<Shared>,
     ) -> Result<Self, CliError> {
-        let Version { plan, run, .. } = version;
         Ok(Self {
             replica,
             control: Control::of(place.files.directory()),
-            launch: launch::app(plan, run, place.port, replica, Some(&place.files))?,
+            launch: launch::app(version, place.port, replica, Some(&place.files))?,
             place,
             shared: Arc::clone(shared),
             failures: 0,
-            has_manifest: plan.has_manifest,
+            has_manifest: version.plan.has_manifest,
         })
     }
 

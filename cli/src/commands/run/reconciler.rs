@@ -119,8 +119,9 @@ impl Reconciler {
 
     /// Makes the changes that the options ask for, and then those of other commands.
     pub(super) async fn run(&mut self, changes: Option<Changes>) {
-        let label = self.next.as_ref().unwrap_or(&self.serving).label.clone();
-        let serves_manifest = |it: &Self| it.serving.label == label && it.unrelayed().is_empty();
+        let old = self.next.is_some().then(|| self.serving.label.clone());
+        let serves_manifest =
+            |it: &Self| old.as_ref() != Some(&it.serving.label) && it.unrelayed().is_empty();
         if self.is_switch_approved() {
             self.switch().await;
         }

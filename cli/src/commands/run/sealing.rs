@@ -1,9 +1,10 @@
-//! Changes of the state type, the restart rule and the secret: whether a switch can make them, and
+//! Changes of the state type, the restart rule, the secret and the library: whether a switch can make them, and
 //! the label and the secret of the version that has them.
 
 use std::path::{Path, PathBuf};
 
-use byzantine_config::{Command, Operation, SecretName};
+use byzantine_behavior::LibraryVersion;
+use byzantine_config::{Command, Operation, Seal, SecretName};
 use byzantine_determinism::Secret;
 use byzantine_proof::Configuration;
 use byzantine_sidecar::SidecarError;
@@ -83,9 +84,26 @@ pub(super) fn new_label(
         files::write_private(&file, Secret::new(bytes).to_hex().as_bytes())?;
         byzantine_files::sync_directory(&plan.directory).map_err(files::write_error(&file))?;
     }
+    let seal = seal(plan, secret)?.with_library_of(current.app());
+    Ok(seal.label(&name, secret))
+}
+
+/// The label with the same name and secret, and a seal that states this library.
+pub(super) fn with_library(
+    label: &str,
+    plan: &Plan,
+    library: LibraryVersion,
+) -> Result<String, CliError> {
+    let name = label.split_once('.').map_or(label, |(name, _)| name);
+    let secret = SecretName::of_label(label);
+    let seal = seal(plan, secret)?.with_library(Some(library));
+    Ok(seal.label(name, secret))
+}
+
+fn seal(plan: &Plan, secret: Option<SecretName>) -> Result<Seal, CliError> {
     let read = Secret::read(&named_file(&plan.directory, secret));
     let fingerprint = secret_fingerprint(&read.map_err(SidecarError::from)?);
-    Ok(new.seal(&fingerprint).label(&name, secret))
+    Ok(plan.settings().seal(&fingerprint))
 }
 
 /// The version's number, and a random part, since each attempt needs a label of its own.

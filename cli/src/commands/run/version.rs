@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use byzantine_config::Operation;
+use byzantine_behavior::LibraryVersion;
+use byzantine_config::{Operation, next_library};
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{Application, StateType};
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::storage::directory_snapshots::Listing;
 use byzantine_switch::Terms;
 
@@ -159,6 +161,7 @@ impl Version {
             let (problem, next) = (hold.to_string(), hold.next_step());
             return Err(CliError::Usage { problem, next });
         }
+        next.label = next.label_after(self, current)?;
         if request.takes_project {
             let mut scan = creation::scan(&plan.service, &plan.project, directory)?;
             variables::compare(plan, directory, &mut scan);
@@ -170,6 +173,36 @@ impl Version {
         }
         Description::of(plan, &next.label).write(&directory.join(NEXT_VERSION_FILE))?;
         Ok(next)
+    }
+
+    /// The version of the preloaded library and the launcher that it runs with.
+    pub(super) fn library(&self) -> Result<LibraryVersion, CliError> {
+        let created = creation::behavior(&self.plan.directory)?;
+        Ok(created.unwrap_or(Behavior::LATEST).library(&self.label))
+    }
+
+    /// Rule 103: gives this next version the library that is due after `old` in `current`. The service
+    /// may have adopted a behavior version since the run began.
+    pub(super) fn follow(&mut self, old: &Self, current: &Configuration) -> Result<(), CliError> {
+        let (label, file) = (
+            self.label_after(old, current)?,
+            self.run.path().join(NEXT_VERSION_FILE),
+        );
+        if let Some(mut stored) = Description::read(&file)?.filter(|_| label != self.label) {
+            stored.label = label;
+            stored.write(&file)?;
+            self.label = stored.label;
+        }
+        Ok(())
+    }
+
+    fn label_after(&self, old: &Self, current: &Configuration) -> Result<String, CliError> {
+        let serving = old.library()?;
+        let handover = self.terms(old).allowing_replay().handover();
+        match handover.map(|it| next_library(current, serving, &self.label, it)) {
+            Ok(due) if due != serving => sealing::with_library(&self.label, &self.plan, due),
+            _ => Ok(self.label.clone()),
+        }
     }
 
     /// Rule 95: this next version, without the files of its base that a snapshot replaces or deletes.

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use byzantine_sidecar::Behavior;
+use byzantine_behavior::{LATEST, LibraryVersion, Version, is_known};
 use clap::Args;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
@@ -82,9 +82,9 @@ pub(crate) struct GuardArguments {
     /// Let the daemons in that namespace save their data when the app ends
     #[arg(long)]
     durable: bool,
-    /// The service's behavior version, which decides which programs the launcher serves
+    /// The app's library version, which decides which programs the launcher serves
     #[arg(long, value_parser = behavior, default_value = "2")]
-    behavior: Behavior,
+    behavior: LibraryVersion,
     /// Only try the namespaces, and print why they fail
     #[arg(long)]
     probe: bool,
@@ -93,9 +93,10 @@ pub(crate) struct GuardArguments {
     command: Vec<OsString>,
 }
 
-fn behavior(number: &str) -> Result<Behavior, String> {
-    let known = number.parse().ok().and_then(Behavior::from_number);
-    known.ok_or_else(|| format!("use a version from 1 to {}", Behavior::LATEST))
+fn behavior(number: &str) -> Result<LibraryVersion, String> {
+    let known = number.parse().ok().filter(|it| is_known(*it));
+    let library = known.map(|it| Version::of(it).library);
+    library.ok_or_else(|| format!("use a version from 1 to {LATEST}"))
 }
 
 enum Event {

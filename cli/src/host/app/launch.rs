@@ -20,8 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_behavior::Feature;
-use byzantine_sidecar::Behavior;
+use byzantine_behavior::{Feature, LibraryVersion};
 
 use super::command::{Template, Values};
 use super::control::Control;
@@ -57,8 +56,8 @@ pub(crate) enum Workspace<'a> {
 pub(crate) struct Preload {
     pub(crate) library: PathBuf,
     pub(crate) page: PathBuf,
-    /// The behavior version of the app's service.
-    pub(crate) behavior: Behavior,
+    /// The library of the app's version.
+    pub(crate) behavior: LibraryVersion,
 }
 
 /// Builds the [`Launch`] of an app.
@@ -70,7 +69,7 @@ pub(crate) struct AppLaunch<'a> {
     name: String,
     variables: &'a [(String, String)],
     preload: Option<Preload>,
-    behavior: Behavior,
+    behavior: LibraryVersion,
     has_restart_points: bool,
     stop_grace: Option<Duration>,
     is_durable: bool,
@@ -95,7 +94,7 @@ impl<'a> AppLaunch<'a> {
             name: "the app".to_owned(),
             variables: &[],
             preload: None,
-            behavior: Behavior::LATEST,
+            behavior: LibraryVersion::LATEST,
             has_restart_points: false,
             stop_grace: None,
             is_durable: false,
@@ -115,8 +114,8 @@ impl<'a> AppLaunch<'a> {
         Self { variables, ..self }
     }
 
-    /// Sets the behavior version with which the app's service was created, if it is not a new one.
-    pub(crate) fn behavior(self, behavior: Behavior) -> Self {
+    /// Sets the library of the app's version, if it is not the latest.
+    pub(crate) fn behavior(self, behavior: LibraryVersion) -> Self {
         Self { behavior, ..self }
     }
 
@@ -202,7 +201,7 @@ impl<'a> AppLaunch<'a> {
             None => self.guard_options(&directory)?,
         });
         if let Some(preload) = &self.preload {
-            arguments.push(format!("--behavior={}", preload.behavior).into());
+            arguments.push(format!("--behavior={}", preload.behavior.number()).into());
         }
         arguments.push("--".into());
         arguments.extend(self.command_line(&directory, port)?);

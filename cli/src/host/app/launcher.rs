@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support};
-use byzantine_sidecar::Behavior;
 
 /// Tells the guard and the library where the launcher is.
 pub(crate) const VARIABLE: &str = "BYZANTINE_LAUNCHER";
@@ -17,9 +17,9 @@ pub(super) fn variable(page: &Path) -> (String, String) {
 
 /// Installs the launcher, and returns a command that runs `program`, through it if that helps. An
 /// unsupported program runs directly; `byz run` has reported it once for all replicas.
-pub(crate) fn command(launcher: &Path, program: &Path, behavior: Behavior) -> Command {
+pub(crate) fn command(launcher: &Path, program: &Path, library: LibraryVersion) -> Command {
     if !matches!(
-        support(launcher, program, behavior),
+        support(launcher, program, library),
         Ok(LauncherSupport::Supported)
     ) {
         return Command::new(program);
@@ -30,17 +30,21 @@ pub(crate) fn command(launcher: &Path, program: &Path, behavior: Behavior) -> Co
 }
 
 /// Why the launcher of the app that uses `page` cannot serve `program`, if it needs the launcher.
-pub(crate) fn obstacle(page: &Path, program: &Path, behavior: Behavior) -> Option<String> {
-    match support(&beside(page), program, behavior) {
+pub(crate) fn obstacle(page: &Path, program: &Path, library: LibraryVersion) -> Option<String> {
+    match support(&beside(page), program, library) {
         Ok(LauncherSupport::NotNeeded | LauncherSupport::Supported) => None,
         Ok(LauncherSupport::Unsupported(reason)) => Some(reason),
         Err(error) => is_static(program).then(|| format!("byz-launch cannot be run: {error}")),
     }
 }
 
-fn support(launcher: &Path, program: &Path, behavior: Behavior) -> io::Result<LauncherSupport> {
+fn support(
+    launcher: &Path,
+    program: &Path,
+    library: LibraryVersion,
+) -> io::Result<LauncherSupport> {
     install_launcher(launcher)?;
-    launcher_support(launcher, program, behavior.determinism())
+    launcher_support(launcher, program, library)
 }
 
 fn beside(page: &Path) -> PathBuf {

@@ -1,11 +1,12 @@
-//! Computes the label of a new app version, with a seal if it must state its settings and its
-//! secret.
+//! Computes the label of a new app version, with a seal if it must state its settings, its
+//! secret and its library.
 //!
 //! The operator cannot read Secrets. So the pods mount the next Secret first, and their sidecars
 //! report its fingerprint. This also proves that the Secret exists, so no pod lacks it during the
 //! pause.
 
-use byzantine_config::{Operation, Seal, SecretName};
+use byzantine_behavior::LibraryVersion;
+use byzantine_config::{Operation, Seal, SecretName, next_library};
 use byzantine_proof::Configuration;
 
 use crate::observe::pod::PodView;
@@ -22,8 +23,8 @@ impl Situation<'_> {
         name: &str,
         current: &Configuration,
     ) -> Result<String, Unsealed> {
-        let change = &self.desired.settings;
-        if !change.new.need_seal(&change.old, current.app()) {
+        let (change, later) = (&self.desired.settings, self.later_library(name, current));
+        if later.is_none() && !change.new.need_seal(&change.old, current.app()) {
             return Ok(name.to_owned());
         }
         // A purge keeps all settings, and does not wait for the report of a replica that is down.
@@ -40,7 +41,20 @@ impl Situation<'_> {
             let fingerprint = self.agreed(SECRET).ok_or(Unsealed::Secret)?;
             (SecretName::of_label(current.app()), fingerprint)
         };
-        Ok(change.new.seal(fingerprint).label(name, secret))
+        let seal = change.new.seal(fingerprint).with_library_of(current.app());
+        let library = later.or(seal.library());
+        Ok(seal.with_library(library).label(name, secret))
+    }
+
+    /// Rule 103: the library of a new version with this name, unless it is that of the serving one.
+    pub(super) fn later_library(
+        &self,
+        name: &str,
+        current: &Configuration,
+    ) -> Option<LibraryVersion> {
+        let serving = self.observed.facts().library(current.app())?;
+        let handover = self.desired.settings.terms.handover().ok()?;
+        Some(next_library(current, serving, name, handover)).filter(|it| *it != serving)
     }
 
     /// The secret of a rotation that has not begun, unless all pods are known to have it.

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_behavior::LibraryVersion;
+use byzantine_config::library_of;
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
 use byzantine_operator::observe::observed::Observed;
@@ -49,6 +51,8 @@ pub(crate) struct World {
     stranded: BTreeSet<String>,
     /// Whether the members admit a replica that has enrolled.
     pub(crate) admits: bool,
+    /// The library that the service was created with.
+    pub(crate) created_library: LibraryVersion,
     /// What the sidecars say about purges, unless it is nothing.
     pub(crate) held_data: BTreeMap<u32, HeldData>,
     random: Random,
@@ -126,6 +130,7 @@ impl World {
             deleted_pods: Vec::new(),
             stranded: BTreeSet::new(),
             admits: true,
+            created_library: LibraryVersion::LATEST,
             held_data: BTreeMap::new(),
             random: Random::new(7),
             made: 0,
@@ -437,6 +442,7 @@ impl World {
             executed_sequence: 100,
             peers: peers.map(peer).collect(),
             behavior: self.current().http().behavior,
+            library: library_of(&self.label(replica), self.created_library).number(),
             divergences: runs(OUTVOTED)
                 .chain(runs(TOSSING))
                 .map(divergence)

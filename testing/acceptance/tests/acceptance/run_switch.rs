@@ -3,6 +3,7 @@
 
 mod connections;
 mod conversion;
+mod library;
 
 use std::fs;
 use std::path::Path;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_resource::Outbound;
 use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
@@ -65,6 +66,7 @@ impl AuditedApp {
     pub(super) fn prepare(
         version: &AuditedVersion,
         settings: &ReplaySettings,
+        library: LibraryVersion,
         outbound: &Outbound,
         timeout: Duration,
         home: PathBuf,
@@ -89,12 +91,12 @@ impl AuditedApp {
         let preload = config.app.determinism.as_ref().map(|it| Preload {
             library: it.library.clone(),
             page: it.page.clone(),
-            behavior: settings.behavior(),
+            behavior: library,
         });
         let builder = |port| {
             AppLaunch::new(&version.command, Workspace::Project(&copy), 0, port)
                 .variables(&variables)
-                .behavior(settings.behavior())
+                .behavior(library)
                 .preload(preload.clone())
                 .restart_points(config.directory.is_some())
         };

@@ -195,14 +195,20 @@ impl Apps {
         })?;
         let mut own = chain.configurations().filter(|it| it.app() == label);
         own.try_for_each(|it| self.check_upstreams(it))?;
-        let home = self.scratch.clone();
-        let (app, config) =
-            AuditedApp::prepare(version, &settings, &self.outbound, self.timeout, home)?;
+        let (home, library) = (self.scratch.clone(), settings.library(label));
+        let (app, config) = AuditedApp::prepare(
+            version,
+            &settings,
+            library,
+            &self.outbound,
+            self.timeout,
+            home,
+        )?;
         let substitute = Secret::new(PUBLIC_SECRET);
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
-        let rerun = Rerun::open(&config, settings.behavior(), chain)?;
+        let rerun = Rerun::open(&config, library, chain)?;
         let rerun = rerun.connecting(settings.connections);
         let mut rerun = rerun.skipping(&settings.skipped_points);
         if let Some((paths, reader)) = settings.reader_paths.clone().zip(app.reader.as_ref()) {

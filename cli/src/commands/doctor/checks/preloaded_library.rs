@@ -41,7 +41,8 @@ impl Unreached {
         if is_static && has_page {
             return None;
         }
-        let obstacle = launcher::obstacle(page, &program, byzantine_sidecar::Behavior::LATEST);
+        let obstacle =
+            launcher::obstacle(page, &program, byzantine_behavior::LibraryVersion::LATEST);
         Some(if is_static {
             Self::Static(program, obstacle)
         } else if mapped.contains("libbyzantine.so") {

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_behavior::LibraryVersion;
 use byzantine_config::{App, AppState, Determinism as Files};
 use byzantine_determinism::{OutboundPolicy, Secret};
 use byzantine_proof::Digest;
 use byzantine_resource::{Determinism, StateType};
-use byzantine_sidecar::Behavior;
 use byzantine_sidecar::executor::SoloApp;
 
 use super::settings::Settings;
@@ -31,7 +31,7 @@ pub(crate) fn preload(determinism: Determinism, directory: &Path) -> Option<Prel
     (determinism == Determinism::Provided).then(|| Preload {
         library: directory.join("libbyzantine.so"),
         page: page_in(directory),
-        behavior: Behavior::LATEST,
+        behavior: LibraryVersion::LATEST,
     })
 }
 

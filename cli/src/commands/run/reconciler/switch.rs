@@ -59,10 +59,10 @@ impl Reconciler {
 
     /// Switches to the next version, if there is one, and reports the outcome.
     pub(super) async fn switch(&mut self) {
-        let Some(next) = self.next.clone() else {
+        let Some(mut next) = self.next.clone() else {
             return;
         };
-        let outcome = self.attempt(&next).await;
+        let outcome = self.attempt(&mut next).await;
         // A purge has changed its base meanwhile.
         if let Some(loaded) = self.next.take().filter(|_| outcome.is_ok()) {
             self.serving = loaded;
@@ -102,7 +102,7 @@ impl Reconciler {
         }
     }
 
-    async fn attempt(&mut self, next: &Version) -> Result<(), Refusal> {
+    async fn attempt(&mut self, next: &mut Version) -> Result<(), Refusal> {
         let approved = self.approved_switch();
         let mut terms = next.terms(&self.serving).allowing_replay();
         if let Some(request) = self.request() {
@@ -116,6 +116,12 @@ impl Reconciler {
             ),
             None => (terms, self.settled().await?),
         };
+        // An administrator already waits for the label of an operation.
+        if approved.is_none() && self.request().is_none() {
+            next.follow(&self.serving, &first)?;
+            self.next = Some(next.clone());
+        }
+        let next = &*next;
         let switching = Switching {
             next,
             terms,

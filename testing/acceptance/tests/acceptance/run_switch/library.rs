@@ -1,0 +1,160 @@
+//! The library belongs to the app's version, and a switch by snapshot takes the latest.
+
+use std::fs;
+
+use byzantine_behavior::{LATEST, LibraryVersion};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{Ran, byz, repository};
+use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::{Call, Launch, Service};
+use serde_json::{Value, json};
+use tempfile::{NamedTempFile, TempDir};
+
+const APP: [&str; 3] = ["python3", "-S", "app.py"];
+const DIRECTORY: &str = "state: {type: Directory, crashSafe: true}";
+
+/// A service that has adopted the current behavior version.
+struct Adopted {
+    service: Service,
+    launch: Launch,
+    project: TempDir,
+    manifest: NamedTempFile,
+    calls: u32,
+}
+
+impl Adopted {
+    async fn of_version(created: u32, settings: &str) -> Self {
+        let project = tempfile::tempdir().unwrap();
+        let app = repository().join("testing/acceptance/apps/projects/reaching/app.py");
+        fs::copy(app, project.path().join("app.py")).unwrap();
+        fs::create_dir(project.path().join(".git")).unwrap();
+        let launch = Launch::command(&APP).in_project(project.path());
+        let manifest = NamedTempFile::new().unwrap();
+        let text = format!(
+            "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata: {{name: app}}\n\
+             spec: {{app: {{image: unused, {settings}}}, http: {{behavior: {created}}}}}\n"
+        );
+        fs::write(&manifest, text).unwrap();
+        let launch = launch.with_options(&["-f", manifest.path().to_str().unwrap()]);
+        let launch = launch.with_variable("BYZANTINE_TEST_BEHAVIOR", &created.to_string());
+        let mut service = launch.clone().start().await;
+        apply(&service, &["--behavior", &LATEST.to_string()]).await;
+        all_in(&mut service, 1, 0).await;
+        Self {
+            service,
+            launch,
+            project,
+            manifest,
+            calls: 0,
+        }
+    }
+
+    /// Returns the library version that the app found in each POST so far.
+    async fn post(&mut self, body: Value) -> Value {
+        self.calls += 1;
+        let call = Call::post("/", &body, format!("call-{}", self.calls));
+        self.service.following(None).call(&call, 0).await.json()
+    }
+
+    async fn restart(&mut self) {
+        self.service.stop().await;
+        self.service.reconfigure(self.launch.clone());
+        self.service.start().await;
+    }
+
+    /// Starts an edited project with `--switch`, and returns what is printed up to the outcome.
+    async fn switch(&mut self, options: &[&str]) -> String {
+        self.service.stop().await;
+        let (before, release) = (self.service.console().len(), self.calls.to_string());
+        fs::write(self.project.path().join("release"), release).unwrap();
+        let launch = self.launch.clone().with_options(&["--switch"]);
+        self.service.reconfigure(launch.with_options(options));
+        self.service.spawn();
+        let printed = async || self.service.console()[before..].to_owned();
+        let has_ended = |it: &String| it.contains("switched:") || it.contains("keeps serving");
+        until("the switch ends", printed, has_ended).await
+    }
+
+    /// The label and the library of the serving version.
+    async fn serving(&mut self) -> (String, u32) {
+        self.service.ready(0).await;
+        let status = self.service.status(0).await.unwrap();
+        (status.configuration.unwrap().app, status.library)
+    }
+
+    fn run(&self, command: &str, more: &[&str]) -> Ran {
+        let data = self.service.data().display().to_string();
+        tokio::task::block_in_place(|| byz([&[command, "--data", &data], more].concat()))
+    }
+
+    fn assert_audit_passes(&self, label: &str) {
+        let project = self.project.path().to_str().unwrap();
+        let version = format!("{label}={}", APP.join(" "));
+        let options = ["--replay", "--project", project, "--app-version", &version];
+        let ran = self.run("audit", &[&options[..], &["--"], &APP].concat());
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+    }
+}
+
+/// Adoption: each call is replayed and audited with the library that it first had.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_keeps_its_library_until_a_switch_by_snapshot() {
+    let latest = LibraryVersion::LATEST.number();
+    let mut it = Adopted::of_version(8, DIRECTORY).await;
+    assert_eq!(it.post(json!({})).await, json!([8]));
+    it.restart().await;
+    assert_eq!(it.post(json!({})).await, json!([8, 8]));
+    assert_eq!(it.serving().await, ("initial".to_owned(), 8));
+
+    let printed = it.switch(&[]).await;
+    assert!(printed.contains("switched:"), "{printed}");
+    assert_eq!(it.post(json!({})).await, json!([8, 8, latest]));
+    it.restart().await;
+    assert_eq!(it.post(json!({})).await, json!([8, 8, latest, latest]));
+    let (label, library) = it.serving().await;
+    assert!(label.contains(&format!(".d{latest}-")), "{label}");
+    assert_eq!(library, latest);
+    it.service.stop().await;
+    it.assert_audit_passes(&label);
+
+    // Later versions inherit it, also with another secret.
+    it.restart().await;
+    assert_eq!(it.run("purge", &["--yes"]).code, Some(0));
+    assert_eq!(it.serving().await.1, latest);
+    let text = fs::read_to_string(&it.manifest).unwrap();
+    let rotated = text.replace("unused,", "unused, secretGeneration: 1,");
+    fs::write(&it.manifest, rotated).unwrap();
+    let printed = it.switch(&[]).await;
+    assert!(printed.contains(&format!(".g1e0.d{latest}-")), "{printed}");
+    assert_eq!(it.post(json!({})).await[4], latest);
+    it.service.stop().await;
+}
+
+/// Adoption: the new version must find what the old one found.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_switch_by_replay_keeps_the_library() {
+    let mut it = Adopted::of_version(8, "").await;
+    assert_eq!(it.post(json!({})).await, json!([8]));
+    let printed = it.switch(&[]).await;
+    assert!(printed.contains("switched:"), "{printed}");
+    assert_eq!(it.post(json!({})).await, json!([8, 8]));
+    let (label, library) = it.serving().await;
+    assert_eq!((label.contains('.'), library), (false, 8), "{label}");
+    it.service.stop().await;
+}
+
+/// Adoption: the oldest library with a copy of the project, whose page has another length.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_takes_the_latest_library_and_a_refused_one_does_not() {
+    let mut it = Adopted::of_version(2, DIRECTORY).await;
+    assert_eq!(it.post(json!({})).await, json!([2]));
+    let ruin = it.run("exec", &["--", "rm", "app.py"]);
+    assert_eq!(ruin.code, Some(1), "{ruin:?}");
+    all_in(&mut it.service, 1, 0).await;
+    assert_eq!(it.post(json!({})).await, json!([2, 2]));
+    let ran = it.run("exec", &["--", "true"]);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let latest = LibraryVersion::LATEST.number();
+    assert_eq!(it.post(json!({})).await, json!([2, 2, latest]));
+    it.service.stop().await;
+}
