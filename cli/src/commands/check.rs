@@ -24,7 +24,8 @@ and state type.
 
 What `byz run` accepts but Kubernetes rejects or reads differently is an error, such as an unquoted
 `no` or `8080` where a string belongs, or a pod's invalid label, toleration or resources. A warning
-marks an invalid image name, a schedule whose meaning may surprise, a service that a file has twice,
+marks a shared database that a variable's value names, a database whose data is on an emptyDir,
+an invalid image name, a schedule whose meaning may surprise, a service that a file has twice,
 or a sidecar image with which it may get behavior version 2. With spec.app.local.command, it also
 marks a variable with $(NAME) or $$, which only Kubernetes expands.
 

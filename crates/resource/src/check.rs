@@ -1,5 +1,6 @@
 //! Finds everything that `byz run`, the API server or the operator would say about a file.
 
+mod databases;
 mod kubectl;
 mod labels;
 mod pods;
@@ -187,6 +188,8 @@ impl<'a> Inspection<'a> {
             self.extend(Severity::Warning, exposed);
             let images = pods::invalid_images(&manifest).into_iter();
             self.extend(Severity::Warning, images.filter(is_read));
+            let databases = databases::problems(&manifest).into_iter();
+            self.extend(Severity::Warning, databases.filter(is_read));
             if !service.spec.app.local.command.is_empty() {
                 self.extend(Severity::Warning, service.variable_references());
             }

@@ -46,7 +46,7 @@ const ANNOTATIONS: [&str; 2] = [
 ];
 
 /// A value and its path.
-type Place<'a> = (String, &'a Value);
+pub(super) type Place<'a> = (String, &'a Value);
 
 /// What the API server refuses in a pod of this manifest.
 pub(super) fn refused(manifest: &Value) -> Vec<Problem> {
@@ -88,7 +88,7 @@ pub(super) fn invalid_images(manifest: &Value) -> Vec<Problem> {
 }
 
 /// The values of `field` below each of `parents`.
-fn places<'a>(manifest: &'a Value, parents: &[&str], field: &str) -> Vec<Place<'a>> {
+pub(super) fn places<'a>(manifest: &'a Value, parents: &[&str], field: &str) -> Vec<Place<'a>> {
     let below = |parent: &&str| {
         let steps = parent.split('.').chain(field.split_terminator('.'));
         steps.fold(vec![(String::new(), manifest)], |found, step| {
