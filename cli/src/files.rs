@@ -137,6 +137,16 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), FileError> 
     byzantine_files::write_new(path, bytes, PRIVATE).map_err(write_error(path))
 }
 
+/// Keeps a directory with keys or users' data out of `git add` and `npm publish`, unless it has rules
+/// of its own.
+pub(crate) fn ignore_in_git(directory: &Path) -> Result<(), FileError> {
+    let file = directory.join(paths::GIT_IGNORE);
+    if file.symlink_metadata().is_ok() {
+        return Ok(());
+    }
+    write_atomically(&file, b"# byz keeps keys or users' data here.\n*\n")
+}
+
 /// Removes a file, if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), FileError> {
     byzantine_files::ignore_missing(fs::remove_file(path)).map_err(write_error(path))

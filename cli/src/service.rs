@@ -10,4 +10,5 @@ pub(crate) mod last_copies;
 pub(crate) mod local_policy;
 pub(crate) mod membership;
 pub(crate) mod outbound_advice;
+pub(crate) mod projects;
 pub(crate) mod target;

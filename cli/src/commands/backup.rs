@@ -62,6 +62,7 @@ pub(crate) struct BackupArguments {
 }
 
 pub(crate) async fn execute(arguments: BackupArguments) -> Result<ExitCode, CliError> {
+    crate::service::projects::refuse_inside(&arguments.directory, "the backup", None)?;
     let action = format!("stop and back up {}", arguments.name);
     arguments.kubectl.confirm_namespace(action).await?;
     let mut interruptions = Interruptions::catch()?;

@@ -6,7 +6,7 @@ mod fetch;
 mod report;
 mod sources;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_sidecar::backup::export::Request;
@@ -16,9 +16,9 @@ use clap::Args;
 use crate::client::input;
 use crate::commands::snapshot;
 use crate::error::CliError;
-use crate::files::paths::DEFAULT_PARENT;
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::output::{self, OutputFormat};
+use crate::service::projects;
 use crate::service::target::{Replicas, ServiceArguments};
 use crate::signals::Interruptions;
 use agreement::Agreement;
@@ -75,7 +75,8 @@ pub(crate) struct ExportArguments {
 
 pub(crate) async fn execute(arguments: ExportArguments) -> Result<ExitCode, CliError> {
     destination::check(&arguments.directory)?;
-    refuse_project(&arguments.directory)?;
+    let data = arguments.service.local.data();
+    projects::refuse_inside(&arguments.directory, "the export", data)?;
     let sources = match arguments
         .backup
         .as_deref()
@@ -91,23 +92,6 @@ pub(crate) async fn execute(arguments: ExportArguments) -> Result<ExitCode, CliE
     let report = interruptions.guard(export(&arguments, &sources)).await?;
     report.print(arguments.output);
     Ok(ExitCode::SUCCESS)
-}
-
-/// The next start of `byz run` would give the export to every replica.
-fn refuse_project(directory: &Path) -> Result<(), CliError> {
-    let parent = Path::new(".").join(directory.parent().unwrap_or(directory));
-    let place = directory.canonicalize().or_else(|_| parent.canonicalize());
-    let paths = place.ok().zip(Path::new(".").canonicalize().ok());
-    let is_inside = paths.is_some_and(|(place, here)| place.starts_with(here));
-    if !is_inside || !Path::new(DEFAULT_PARENT).is_dir() {
-        return Ok(());
-    }
-    Err(CliError::Usage {
-        problem: "DIR is in the project of a `byz run`, whose next start would give the export to \
-                  every replica"
-            .to_owned(),
-        next: "name a directory outside this one, such as ../export",
-    })
 }
 
 async fn export(arguments: &ExportArguments, sources: &Sources) -> Result<Report, CliError> {

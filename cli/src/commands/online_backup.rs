@@ -30,7 +30,7 @@ Exit codes: 0 the backup is stored; 1 no replica made one, or it cannot be store
 
 Examples:
   age-keygen -o identity
-  byz online-backup wallet.age --recipient \"$(age-keygen -y identity)\"
+  byz online-backup ../wallet.age --recipient \"$(age-keygen -y identity)\"
   byz online-backup backups/ wallet -n shop --recipient age1... --keep 14
   byz online-backup wallet.age --config sidecar.yaml --recipient age1...")]
 #[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config"])))]
@@ -57,6 +57,11 @@ pub(crate) async fn execute(arguments: OnlineBackupArguments) -> Result<ExitCode
 
 async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError> {
     let recipients = recipients(&arguments.recipient)?;
+    crate::service::projects::refuse_inside(
+        &arguments.path,
+        "the backup",
+        arguments.replicas.data(),
+    )?;
     let destination = Destination::new(&arguments.path, arguments.keep)?;
     let mut service = arguments.replicas.find().await?;
     service.request.recipients = recipients;

@@ -11,6 +11,13 @@ pub(crate) const DEFAULT_PARENT: &str = ".byzantine";
 /// Held while a run uses the directory.
 pub(crate) const LOCK_FILE: &str = "LOCK";
 
+/// Makes git ignore the directory that has it.
+pub(crate) const GIT_IGNORE: &str = ".gitignore";
+
+/// The project's path and files. Only the owner can read its directory, since digests reveal short
+/// secrets.
+pub(crate) const PROJECT_RECORD: &str = "base/record.json";
+
 /// Describes the version of the app that serves.
 pub(crate) const SERVING_FILE: &str = "versions/serving.json";
 

@@ -9,8 +9,10 @@ use serde_json::json;
 
 use super::KeygenArguments;
 use crate::error::CliError;
+use crate::files;
 use crate::local::replica_keys::next_keys;
 use crate::output::{self, OutputFormat};
+use crate::service::projects;
 
 pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<ExitCode, CliError> {
     let (keys, directory) = if arguments.next {
@@ -18,7 +20,7 @@ pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<Ex
     } else if arguments.show {
         (Keystore::load(given)?, given.to_owned())
     } else {
-        (Keystore::generate(given)?, given.to_owned())
+        (generate(given)?, given.to_owned())
     };
     let member = keys.member(ReplicaId(0));
     let (vote, cosigner) = (member.vote.to_base64(), member.cosigner.to_base64());
@@ -34,4 +36,15 @@ pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<Ex
         )),
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn generate(directory: &Path) -> Result<Keystore, CliError> {
+    projects::refuse_inside(directory, "the keys", None)?;
+    // Git must go on seeing the user's own files.
+    let is_ours = files::is_empty(directory);
+    let keys = Keystore::generate(directory)?;
+    if is_ours {
+        files::ignore_in_git(directory)?;
+    }
+    Ok(keys)
 }

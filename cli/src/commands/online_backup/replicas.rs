@@ -39,6 +39,11 @@ pub(super) struct Service {
 }
 
 impl ReplicaArguments {
+    /// The data directory, if one is named.
+    pub(super) fn data(&self) -> Option<&std::path::Path> {
+        self.service.local.data()
+    }
+
     pub(super) async fn find(&self) -> Result<Service, CliError> {
         let mut service = match &self.service.name {
             Some(name) => self.in_cluster(name).await?,

@@ -81,7 +81,8 @@ impl<'a> Destination<'a> {
             }
             Ok(())
         };
-        Ok(install().map_err(write_error(self.directory))?)
+        install().map_err(write_error(self.directory))?;
+        Ok(files::ignore_in_git(self.directory)?)
     }
 
     /// Removes the workplace, and what was installed from it unless that is a whole service.

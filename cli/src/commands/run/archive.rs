@@ -83,6 +83,7 @@ fn is_same(one: &Path, other: &Path) -> bool {
 /// Records that this data directory writes the service's files. `first` is the membership of epoch 0.
 pub(super) fn claim(plan: &Plan, first: &Membership) -> Result<(), CliError> {
     if let Some(archive) = given(plan) {
+        files::ignore_in_git(archive).unwrap_or_else(crate::output::warn);
         let writer = plan.directory.canonicalize();
         let writer = writer.map_err(files::read_error(&plan.directory))?;
         files::write_atomically(&writer_file(archive, first), writer.as_os_str().as_bytes())?;

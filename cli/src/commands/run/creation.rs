@@ -140,7 +140,7 @@ pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
         for entry in fs::read_dir(directory)? {
             names.push(entry?.file_name());
         }
-        names.retain(|name| name != LOCK_FILE);
+        names.retain(|name| name != LOCK_FILE && name != files::paths::GIT_IGNORE);
         // These two go last, so that the next start finishes a move that was interrupted.
         names.sort_by_key(|name| (name == STARTING_FILE, name == SERVICE_FILE));
         fs::create_dir(&retired)?;

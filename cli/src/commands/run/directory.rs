@@ -19,7 +19,9 @@ use super::plan::Plan;
 use super::sealing::{self, SECRET_FILE};
 use crate::client::epochs::acceptance;
 use crate::error::CliError;
-use crate::files::paths::{LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
+use crate::files::paths::{
+    GIT_IGNORE, LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE,
+};
 use crate::files::{self, write_error};
 use crate::host::app::reserved_port::ReservedPort;
 use crate::host::app::upstream_ports::{UpstreamPorts, Wiring};
@@ -77,6 +79,8 @@ impl Claim {
         check_ours(&path)?;
         create(&path)?;
         let lock = crate::service::data::lock(&path)?;
+        // A service must also start on a full disk.
+        files::ignore_in_git(&path).unwrap_or_else(crate::output::warn);
         if !plan.fresh && path.join(RECOVERY_REPORTS).exists() {
             return Err(RunError::Recovering { directory: path }.into());
         }
@@ -293,11 +297,11 @@ fn make_private(path: &Path) -> Result<(), CliError> {
     Ok(fs::set_permissions(path, owner).map_err(write_error(path))?)
 }
 
-/// Removes everything but the lock.
+/// Removes everything but the lock and the rule for git.
 fn clear(path: &Path) -> Result<(), CliError> {
     for entry in fs::read_dir(path).map_err(write_error(path))? {
         let entry = entry.map_err(write_error(path))?.path();
-        if !entry.ends_with(LOCK_FILE) {
+        if !entry.ends_with(LOCK_FILE) && !entry.ends_with(GIT_IGNORE) {
             files::remove_all(&entry)?;
         }
     }

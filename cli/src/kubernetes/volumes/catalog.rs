@@ -128,7 +128,10 @@ impl Folder {
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
         match builder.create(path) {
-            Ok(()) => Ok(Self(path.to_owned())),
+            Ok(()) => {
+                crate::files::ignore_in_git(path)?;
+                Ok(Self(path.to_owned()))
+            }
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(failure(
                 format_args!("{} exists already", path.display()),
                 "name a new directory; a backup is never overwritten",
