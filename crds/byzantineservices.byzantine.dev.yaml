@@ -290,6 +290,21 @@ spec:
                           Whether the apps of all replicas write to the user's home directory. By default, each has a
                           private view of it. `byz run` remembers `true` until it is given `false`.
                         type: boolean
+                      sharedPaths:
+                        description: |-
+                          Files and directories of this machine that the apps of all replicas may write to, absolute or
+                          relative to the project. Every replica repeats each write there, and so does each replay. From
+                          behavior version 9, the project's repository and all other files outside the project are
+                          read-only. `byz run` remembers the list until it is given another, or `--no-shared-paths`.
+                        items:
+                          maxLength: 1024
+                          type: string
+                          x-kubernetes-validations:
+                          - message: it is not the path of a file or directory; write a path such as `/var/log/shop`
+                            rule: self.matches('^[^\\x00-\\x1f]+$')
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
                     type: object
                   port:
                     default: 8080
@@ -697,9 +712,9 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 8. A service of an earlier version adopts
+                      The behavior version of a new service. Defaults to 9. A service of an earlier version adopts
                       the HTTP rules of this one. Removing or lowering the field does not undo that.
-                    maximum: 8.0
+                    maximum: 9.0
                     minimum: 2.0
                     type: integer
                   clientSignatures:

@@ -66,6 +66,7 @@ const SOURCES: &[&str] = &[
     "process/shared_page.c",
     "random/getrandom.c",
     "time/python_lock.c",
+    "common/refused_writes.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
@@ -77,6 +78,7 @@ const LAUNCHER_SOURCES: &[&str] = &[
     "../library/common/owner.c",
     "../library/common/page.c",
     "../library/common/reader.c",
+    "../library/common/refused_writes.c",
     "../library/common/upstreams.c",
     "agent/agent.c",
     "agent/agent_clock.c",

@@ -55,7 +55,10 @@ const RUN: Layout = Layout {
     ],
     sections: &[
         ("Project", "project no-project link seed-dir view"),
-        ISOLATION,
+        (
+            ISOLATION.0,
+            "own-ports own-pids shared-home shared-path no-shared-paths",
+        ),
         (
             "Apps with --state directory",
             "crash-safe state-exclude state-logs stop-grace restart-every restart-at-most readers",
@@ -289,7 +292,10 @@ const NAMESPACE: (&str, &str) = (
     "The namespace of NAME [default: the context's]",
 );
 
-const ISOLATION: (&str, &str) = ("Isolation of the app", "own-ports own-pids shared-home");
+const ISOLATION: (&str, &str) = (
+    "Isolation of the app",
+    "own-ports own-pids shared-home shared-path",
+);
 
 const KUBERNETES: (&str, &str) = ("Kubernetes", "context kubeconfig");
 

@@ -49,6 +49,7 @@ use std::sync::Arc;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::Configuration;
+use byzantine_resource::StateType;
 use clap::Args;
 use tokio::sync::watch;
 
@@ -78,6 +79,7 @@ the one after that for administration.
 Each replica starts its own copy of the app in a private, writable view of the project directory,
 with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port}, {replica} and
 {data} (a private directory) are replaced. The program is looked up next to byz, then on PATH.
+The project's repository and all files outside the project are read-only, except with --shared-path.
 
 A run with the same data directory resumes the service. With --state memory, the app's files are
 reset and the stored requests are replayed. With --state directory, they are restored from the last
@@ -85,8 +87,8 @@ snapshot, and only the later requests are replayed. Without -f, it need not repe
 --restart-every, --restart-at-most, --applied-path, --determinism, --public-ledger, --history,
 --secret-generation, --connections, --compare-path, --read-path, --schedule, --max-body-bytes or
 --readers, nor with readers --crash-safe or --read-only-path. The size, --host and
---client-signatures are kept too, unless --reconfigure is given. --archive, --own-ports, --own-pids
-and --shared-home are kept with and without -f.
+--client-signatures are kept too, unless --reconfigure is given. --archive, --own-ports, --own-pids,
+--shared-home and --shared-path are kept with and without -f.
 
 If the manifest has spec.outbound.upstreams, a relay is started too, and only it gets their
 credentials. Its key and its log are in the directory `relay` of the data directory.
@@ -277,6 +279,17 @@ async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
     let watching = tokio::spawn(watcher.run(start.variables, phase.subscribe()));
     let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
     isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
+    if matches!(
+        plan.service.spec.app.state.kind,
+        StateType::Directory | StateType::Durable
+    ) {
+        let (first, phase) = (run.replica(0).0, phase.subscribe());
+        tokio::spawn(isolation::report_temporary_database(
+            first,
+            console.clone(),
+            phase,
+        ));
+    }
     let supervisor = Supervisor::new(shared, ports);
     let (serving, next) = (start.serving, start.next);
     let reconciler = Reconciler::new(supervisor, console.clone(), serving, next, current, members);

@@ -24,6 +24,7 @@ mod process_group;
 pub(crate) mod process_table;
 pub(crate) mod read_paths;
 pub(crate) mod reader;
+pub(crate) mod refusals;
 pub(crate) mod renewal;
 pub(crate) mod reserved_port;
 pub(crate) mod saving;

@@ -7,6 +7,7 @@
 
 mod arguments;
 mod base;
+mod confinement;
 pub(crate) mod duplicate;
 mod error;
 pub(crate) mod home;
@@ -37,10 +38,12 @@ use tree::{Content, Tree};
 
 pub(crate) use arguments::ProjectArguments;
 pub(crate) use base::{AuditBase, Base, RecordedBase};
-pub(crate) use base::{Layout, Scan, Stage};
+pub(crate) use base::{Layout, Scan, Stage, is_database};
+pub(crate) use confinement::Confinement;
 pub(crate) use error::ProjectError;
 pub(crate) use mounts::{Mounts, enter_namespace, probe_guard};
 pub(crate) use read_only::ReadOnlyView;
+pub(crate) use scan::is_repository;
 pub(crate) use store::digest_of;
 
 /// What `{data}` names, and the working directory of a command without `{data}`.

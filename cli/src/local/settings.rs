@@ -9,7 +9,8 @@ use serde_json::Value;
 use Condition::{Directory, Readers, SameSize, SameState};
 use Form::{Additive, Job, Pattern, Word};
 use Restart::{
-    Always, Forgotten, Recorded, UntilAllowed, UntilFalse, UntilReconfigured, WhileBounded,
+    Always, Forgotten, Recorded, UntilAllowed, UntilFalse, UntilReconfigured, UntilReset,
+    WhileBounded,
 };
 
 /// Messages name options in this order, and a condition sees the values of the rows above it.
@@ -42,6 +43,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     row("--own-ports", "spec.app.local.ownPorts", UntilFalse),
     row("--own-pids", "spec.app.local.ownPids", UntilFalse),
     row("--shared-home", "spec.app.local.sharedHome", UntilFalse),
+    row("--shared-path", "spec.app.local.sharedPaths", UntilReset).reset("--no-shared-paths"),
     row("--max-body-bytes", "spec.http.maxBodyBytes", Always),
     row("--archive", "spec.storage.ledger.archive", WhileBounded).reset("--no-archive"),
     row("--health-path", "spec.app.healthPath", Forgotten),
@@ -84,6 +86,8 @@ pub(crate) enum Restart {
     UntilAllowed,
     /// Uses a recorded `true`, because the responses that a start replays may depend on it.
     UntilFalse,
+    /// Uses the recorded list, for the same reason.
+    UntilReset,
     /// Uses the recorded value, without a note.
     Always,
     /// Uses the recorded directory, which takes the place of the field's claim, so that no entry is

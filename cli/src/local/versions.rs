@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use byzantine_behavior::Feature;
 use byzantine_config::ReaderPaths;
 use byzantine_proof::Configuration;
 use byzantine_resource::{Application, Connections, ReplicaOverride, State, StateType, Upstream};
+use byzantine_sidecar::Behavior;
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
@@ -137,4 +139,9 @@ pub(crate) fn reader_paths(settings: &Settings) -> Vec<String> {
 
 pub(crate) fn discard_next(directory: &Path) -> Result<(), CliError> {
     Ok(files::remove(&directory.join(NEXT_VERSION_FILE))?)
+}
+
+/// Whether the serving version of the service in `directory` has [`Feature::ReadOnlyOutside`].
+pub(crate) fn is_confined(directory: &Path) -> Result<bool, CliError> {
+    Ok(Behavior::read(directory)?.is_some_and(|it| it.has(Feature::ReadOnlyOutside)))
 }

@@ -232,6 +232,28 @@ fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
 }
 
 #[test]
+fn a_user_without_privileges_is_confined_too() {
+    let project = Project::new();
+    let [own, shared] = ["project", "tmp"].map(|it| project.root.join(it));
+    let confinement = json!({"replica": own, "own": [], "shared": [shared]});
+    let new = format!("{}.new", project.root.display());
+    let script =
+        format!("for it in a ../tmp/b ../c {new} /var/tmp; do touch $it && echo $it; done");
+    let mut guard = Command::new("unshare");
+    guard.args(["--map-user=1000", "--map-group=1000"]);
+    guard.arg(program()).arg("guard").current_dir(&own);
+    guard.args([
+        "--new-pids",
+        "--pid-file=pid",
+        &format!("--confine={confinement}"),
+    ]);
+    guard.args(["--", "sh", "-c", &script]);
+    let guard = guard.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    assert_eq!(output(guard.unwrap()), format!("a\n../tmp/b\n{new}\n"));
+    assert!(shared.join("b").exists() && !Path::new(&new).exists());
+}
+
+#[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_shares_no_system_v_objects() {
     let root = Project::new();

@@ -15,7 +15,10 @@ const RECORD: &str = r#"echo "$PORT $2" > "$1/port-$BYZANTINE_REPLICA""#;
 fn ports_seen(script: &str) -> (usize, [bool; 2]) {
     let (project, first) = (Project::new(), free_ports());
     project.write("project/start.sh", &format!("{RECORD}\n{script}"));
-    let app = format!("-- /bin/sh start.sh {} {{port}}", project.root.display());
+    let app = format!(
+        "--shared-path .. -- /bin/sh start.sh {} {{port}}",
+        project.root.display()
+    );
     let run = project.run(&format!("--port {first} {app}"));
     let ports = (0..4).map(|replica| {
         let listens = || TcpStream::connect(("127.0.0.1", first + 10 * replica + 3)).is_ok();

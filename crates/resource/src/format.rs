@@ -191,6 +191,14 @@ static FORMATS: &[Format] = &[
                     `https://r0.bank.example`",
     },
     Format {
+        name: "place",
+        longest: 1024,
+        pattern: r"^[^\x00-\x1f]+$",
+        except: None,
+        why: "it is not the path of a file or directory",
+        next_step: "write a path such as `/var/log/shop`",
+    },
+    Format {
         name: "path",
         longest: 1024,
         pattern: "^/[!-~]*$",
@@ -364,6 +372,11 @@ pub(crate) fn directories(_: &mut SchemaGenerator) -> Schema {
     let mut schema = list("directory", "set");
     schema.insert("maxItems".to_owned(), MAX_PATHS.into());
     schema
+}
+
+/// The schema of paths on the machine of `byz run`.
+pub(crate) fn places(_: &mut SchemaGenerator) -> Schema {
+    list("place", "atomic")
 }
 
 /// The schema of web origins.

@@ -23,4 +23,11 @@ pub struct LocalApp {
     /// private view of it. `byz run` remembers `true` until it is given `false`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shared_home: Option<bool>,
+    /// Files and directories of this machine that the apps of all replicas may write to, absolute or
+    /// relative to the project. Every replica repeats each write there, and so does each replay. From
+    /// behavior version 9, the project's repository and all other files outside the project are
+    /// read-only. `byz run` remembers the list until it is given another, or `--no-shared-paths`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::format::places")]
+    pub shared_paths: Vec<String>,
 }

@@ -16,7 +16,7 @@ spec:
     image: registry.example/wallet@sha256:0
     command: [/wallet]
     args: [--verbose]
-    local: {command: [wallet, --port, "{port}"]}
+    local: {command: [wallet, --port, "{port}"], sharedPaths: [/var/log/wallet]}
     env:
       - {name: LOG, value: info}
       - {name: SECRET, valueFrom: {secretKeyRef: {name: s, key: k}}}

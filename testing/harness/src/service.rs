@@ -129,6 +129,12 @@ impl Launch {
         Self { project, ..self }
     }
 
+    /// Lets the apps write to a directory outside their project, such as one for a test's markers.
+    #[must_use]
+    pub fn sharing(self, directory: &Path) -> Self {
+        self.with_options(&["--shared-path", &directory.display().to_string()])
+    }
+
     /// With the clocks of this machine.
     #[must_use]
     pub fn on(self, machine: &Machine) -> Self {

@@ -13,7 +13,7 @@ use crate::host::app::upstream_ports;
 use crate::host::executable;
 use crate::host::project::{Base, ProjectArguments, ProjectCopy};
 use crate::host::scratch::Scratch;
-use crate::local::versions::Description;
+use crate::local::versions::{Description, is_confined};
 
 /// A running app in a temporary directory. The fields are dropped in this order.
 pub(super) struct BareApp {
@@ -61,6 +61,7 @@ impl BareApp {
         let launch = AppLaunch::new(&command, workspace, number, port)
             .variables(&variables)
             .sparing_home(true)
+            .confining(is_confined(&directory)?)
             .build()?;
         Ok(Self {
             instance: Instance::start(&launch, port).await?,

@@ -51,7 +51,7 @@ impl GivenManifest {
         let reuse = (app.connections == Connections::Reuse).then_some(ConnectionsOption::Reuse);
         arguments.connections = arguments.connections.or(reuse);
         arguments.health_path = arguments.health_path.take().or(app.health_path.clone());
-        arguments.opt_outs = arguments.opt_outs.or(OptOuts::of(&app.local));
+        arguments.opt_outs = arguments.opt_outs.clone().or(OptOuts::of(&app.local));
         if !arguments.readers.is_asked() {
             arguments.readers.count = u8::try_from(app.readers).unwrap_or(u8::MAX);
         }

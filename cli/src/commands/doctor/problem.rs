@@ -57,6 +57,8 @@ pub(super) enum Kind {
     /// A write calls an upstream, and is not at one of `spec.outbound.paths`.
     OutcallPath,
     OverlappingOutcalls,
+    /// The app opens a database outside its project for writing.
+    SharedDatabase,
     /// The time limit ended the examination.
     Unfinished,
     RefusedRequest,
@@ -303,6 +305,7 @@ impl fmt::Display for Problem {
             Kind::Unfinished
             | Kind::CrashSafety
             | Kind::ReaderStart
+            | Kind::SharedDatabase
             | Kind::ReadersUntested
             | Kind::StartUpOutcall => formatter.write_str(&self.message),
             _ => write!(formatter, "{}: {}", self.request, self.message),

@@ -135,6 +135,7 @@ impl Report {
             report.add_generators(pair);
         }
         report.add_outbound(&exchanges[0], observations);
+        report.add_refusals(&exchanges[0], pair);
         report.add_unordered(settings);
         report.add_idle_period(pair, observations);
         report.add_restart_point(settings, observations);
@@ -183,6 +184,19 @@ impl Report {
         }
         for problem in &mut self.problems {
             problem.adapt_to(settings.state);
+        }
+    }
+
+    /// Many apps only try a log or a cache, so of the refused writes only a database is a problem.
+    fn add_refusals(&mut self, exchange: &Exchange, pair: &Pair) {
+        for refusal in &pair.refused {
+            if refusal.is_database() {
+                let (kind, advice) = (Kind::SharedDatabase, refusal.advice());
+                let problem = Problem::without_values(kind, exchange, refusal.problem(), advice);
+                self.problems.insert(0, problem);
+            } else {
+                self.warnings.push(Warning::refused_write(refusal));
+            }
         }
     }
 

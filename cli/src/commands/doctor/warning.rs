@@ -12,6 +12,7 @@ use super::checks::preloaded_library::Unreached;
 use super::checks::random_sources::Generator;
 use super::problem::{FINISH_FIRST, NO_TIMERS, Problem};
 use super::run::instance::Activity;
+use crate::host::app::refusals::Refusal;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_ALLOWED;
 
@@ -41,6 +42,10 @@ impl Warning {
     pub(super) fn shared_file(path: &Path) -> Self {
         let message = format!("all instances write to {}", path.display());
         Self::new("shared-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn refused_write(refusal: &Refusal) -> Self {
+        Self::new("refused-write", refusal.problem(), refusal.advice()).about(refusal.path())
     }
 
     pub(super) fn differing_file(path: &Path, cause: FileCause) -> Self {

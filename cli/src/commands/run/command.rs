@@ -73,12 +73,13 @@ impl Place {
         let text = std::fs::read_to_string(&files.words)?;
         let template = template(&text, plan.command.layout(), plan.project.directory())
             .map_err(io::Error::other)?;
-        plan.command = template.with(plan.command.opt_outs());
+        plan.command = template.with(plan.command.opt_outs().clone());
         let own = launch::app(&version, self.port, self.replica, None);
         let own = own.map_err(|error| io::Error::other(error.to_string()))?;
         let shared = own.with_shared_port();
         let launch = shared.as_ref().map_or(&own, |(it, _)| it);
         control.set_input(&std::fs::read(&files.input)?)?;
+        let table = launch.refusals.renew();
         let mut guard = launch.command();
         guard
             .stdout(output)
@@ -90,6 +91,11 @@ impl Place {
         // The guard ends the command when its input ends.
         let _input = guard.stdin.take();
         let status = guard.wait().await?;
+        for refusal in table.map_or_default(|it| it.read()) {
+            let text = format!("warning: {}\n", refusal.explain());
+            // The sidecar may have gone.
+            let _ = nix::unistd::write(errors, text.as_bytes());
+        }
         let code = status.code().or(status.signal().map(|it| 128 + it));
         Ok(code.and_then(|it| u8::try_from(it).ok()).unwrap_or(1))
     }

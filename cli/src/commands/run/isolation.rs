@@ -8,7 +8,7 @@ use tokio::task::block_in_place;
 
 use super::shared::Phase;
 use crate::host::app::listeners::{self, Listener};
-use crate::host::app::shared_files::SharedFiles;
+use crate::host::app::shared_files::{SharedFiles, temporary_database};
 use crate::host::console::Console;
 use crate::output::summary;
 
@@ -41,6 +41,25 @@ async fn report_open_ports(ports: Vec<u16>, console: Console) {
         }
         if !ours.is_empty() {
             return;
+        }
+    }
+}
+
+/// For an app that is not rebuilt from its first request: warns once of a database in its `/tmp`.
+pub(super) async fn report_temporary_database(
+    directory: PathBuf,
+    console: Console,
+    phase: watch::Receiver<Phase>,
+) {
+    while *phase.borrow() == Phase::Running {
+        tokio::time::sleep(PERIOD).await;
+        if let Some(path) = block_in_place(|| temporary_database(&directory)) {
+            let text = format!(
+                "the app keeps the database {} in /tmp, which is emptied whenever the app \
+                 restarts\n  next: move it into the project or into {{data}}",
+                crate::output::foreign::line(path.display())
+            );
+            return console.warn(text).await;
         }
     }
 }

@@ -19,6 +19,7 @@ use crate::host::app::launcher;
 use crate::host::app::output_pipe::PIPES_FILE;
 use crate::host::app::process::Launch;
 use crate::host::app::reader::ReaderFiles;
+use crate::host::app::refusals::Refusals;
 use crate::host::app::upstream_ports;
 use crate::host::console::Label;
 use crate::host::executable;
@@ -90,6 +91,7 @@ pub(super) fn sidecar(plan: &Plan, run: &RunDirectory, replica: usize) -> Launch
         replay_label: None,
         log_only: &replay::LOG_MESSAGES,
         shared_port: None,
+        refusals: Refusals::Unwatched,
         directory: directory.0,
     }
 }

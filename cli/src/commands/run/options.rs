@@ -165,6 +165,9 @@ pub(super) struct ServiceOptions {
     #[command(flatten)]
     #[serde(flatten)]
     opt_outs: OptOuts,
+    /// Remove all shared paths, also those of the manifest and of an earlier run
+    #[arg(long, conflicts_with = "shared_path")]
+    no_shared_paths: bool,
 }
 
 /// `--replay`.

@@ -19,6 +19,7 @@ use crate::client::error::ClientError;
 use crate::client::identity;
 use crate::error::CliError;
 use crate::host::app::process::{Echo, Launch, Process, describe_exit};
+use crate::host::app::refusals::Refusals;
 use crate::host::console::{Console, Label};
 use crate::host::executable;
 use crate::service::data::gateway_port;
@@ -167,6 +168,7 @@ impl Relay {
             // The gateways start later, and this run reports on them itself.
             log_only: &["no gateway proves the latest epoch"],
             shared_port: None,
+            refusals: Refusals::Unwatched,
         }
     }
 }

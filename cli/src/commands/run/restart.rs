@@ -99,6 +99,12 @@ impl<'a> Remembered<'a> {
         for flag in self.recall(service, Restart::UntilFalse) {
             opt_outs::note_recorded(&flag);
         }
+        let words = self.recall(service, Restart::UntilReset).join(" ");
+        if !words.is_empty() {
+            output::note(format_args!(
+                "using the service's recorded {words} (--no-shared-paths ends that)"
+            ));
+        }
         self.recall(service, Restart::Always);
     }
 

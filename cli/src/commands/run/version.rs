@@ -378,7 +378,7 @@ impl Description {
         spec.app = self.whole_app(&spec.app);
         (spec.overrides, spec.outbound.upstreams) = (self.overrides, self.upstreams);
         plan.removed_upstreams = self.removed_upstreams;
-        let opt_outs = plan.command.opt_outs();
+        let opt_outs = plan.command.opt_outs().clone();
         plan.command = Template::recorded(PathBuf::from(self.program), self.command).with(opt_outs);
         let base =
             stage.map(|stage| Base::open(stage, &plan.project, run.path(), plan.command.layout()));

@@ -77,14 +77,14 @@ impl Template {
     /// Sets what the app does without, wherever this command starts it.
     pub(crate) fn with(self, opt_outs: OptOuts) -> Self {
         Self {
-            port_fallback: Fallback::new(opt_outs),
+            port_fallback: Fallback::new(&opt_outs),
             opt_outs,
             ..self
         }
     }
 
-    pub(crate) const fn opt_outs(&self) -> OptOuts {
-        self.opt_outs
+    pub(crate) const fn opt_outs(&self) -> &OptOuts {
+        &self.opt_outs
     }
 
     pub(super) fn port_fallback(&self) -> Fallback {

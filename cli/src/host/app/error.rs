@@ -54,6 +54,12 @@ pub(crate) enum AppError {
              {{replica}} or {{data}}; write {{{{ and }}}} for literal braces"
     )]
     Placeholder { name: String },
+    #[error(
+        "cannot share {}: {source}\n  next: create it, or correct --shared-path \
+         (spec.app.local.sharedPaths); `byz run --no-shared-paths` removes a recorded one",
+        crate::output::foreign::line(.path.display())
+    )]
+    SharedPath { path: PathBuf, source: io::Error },
     #[error("cannot set up the app's namespaces: {source}\n  next: use --view copy")]
     Mount { source: io::Error },
     #[error(
@@ -105,6 +111,7 @@ impl AppError {
             | Self::NoProgram { .. }
             | Self::ShellSyntax { .. }
             | Self::NotExecutable { .. }
+            | Self::SharedPath { .. }
             | Self::Placeholder { .. } => 2,
             Self::Runtime { .. }
             | Self::Mount { .. }

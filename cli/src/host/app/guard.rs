@@ -36,7 +36,7 @@ use super::wrappers;
 use crate::files;
 use crate::files::write_error;
 use crate::host::project::home::{self, Home};
-use crate::host::project::{Mounts, ReadOnlyView, enter_namespace};
+use crate::host::project::{Confinement, Mounts, ReadOnlyView, enter_namespace};
 use crate::output;
 
 /// How long an app may take to end.
@@ -67,6 +67,9 @@ pub(crate) struct GuardArguments {
     /// The directory of a replica whose app gets no private home directory, and must not have used one
     #[arg(long)]
     without_home: Option<PathBuf>,
+    /// What stays writable for the app, as JSON
+    #[arg(long)]
+    confine: Option<String>,
     /// The app is a reader with this view of the main process's files, as JSON
     #[arg(long)]
     reader: Option<String>,
@@ -147,13 +150,22 @@ fn isolate(arguments: &GuardArguments) -> std::io::Result<(Role, Option<File>)> 
     }
     let mounts = Mounts::parse(&arguments.mounts)?;
     let home = arguments.home.as_deref().map(serde_json::from_str::<Home>);
+    let confine = arguments.confine.as_deref();
+    let confinement = confine.map(serde_json::from_str::<Confinement>);
     if let Some(view) = &arguments.reader {
         serde_json::from_str::<ReadOnlyView>(view)?.enter()?;
-    } else if mounts.is_some() || home.is_some() || arguments.new_pids {
+    } else if mounts.is_some() || home.is_some() || confinement.is_some() || arguments.new_pids {
         enter_namespace()?;
     }
-    mounts.map_or(Ok(()), |it| it.enter())?;
+    let confinement = confinement
+        .transpose()?
+        .map(Confinement::prepare)
+        .transpose()?;
+    mounts.as_ref().map_or(Ok(()), Mounts::enter)?;
     let home_lock = home.transpose()?.map(|it| it.mount()).transpose()?;
+    if let Some(confinement) = confinement {
+        confinement.apply(&mounts.map_or_default(|it| it.repositories()))?;
+    }
     if !arguments.new_pids {
         return Ok((Role::Parent(None), home_lock));
     }

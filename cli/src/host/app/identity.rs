@@ -1,6 +1,6 @@
-//! Behavior version 3: which of an equal process id and a private home directory an app gets.
+//! Which of an equal process id, a private home directory and a confinement an app gets.
 //!
-//! Both need namespaces. What the kernel allows is tried once in each run of `byz`.
+//! All need namespaces. What the kernel allows is tried once in each run of `byz`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,13 @@ use std::sync::OnceLock;
 use super::opt_outs::OptOuts;
 use crate::files::remove_all;
 use crate::host::project::home::{self, Home};
-use crate::host::project::{ProjectCopy, probe_guard};
+use crate::host::project::{Confinement, ProjectCopy, probe_guard};
 use crate::output;
 
 const NEW_PIDS: &str = "--new-pids";
 
 /// The option for the guard of the app in `copy` that gives it the common process id, if it can.
-pub(super) fn pid_option(copy: &ProjectCopy, opt_outs: OptOuts) -> Option<OsString> {
+pub(super) fn pid_option(copy: &ProjectCopy, opt_outs: &OptOuts) -> Option<OsString> {
     let is_wanted = copy.allows_namespaces() && !opt_outs.has_own_pids();
     (is_wanted && has_pid_namespaces()).then(|| NEW_PIDS.into())
 }
@@ -24,7 +24,7 @@ pub(super) fn pid_option(copy: &ProjectCopy, opt_outs: OptOuts) -> Option<OsStri
 /// replica's directory at `replica`.
 pub(super) fn home_options(
     copy: &ProjectCopy,
-    opt_outs: OptOuts,
+    opt_outs: &OptOuts,
     replica: &Path,
     is_durable: bool,
 ) -> Vec<OsString> {
@@ -42,12 +42,32 @@ pub(super) fn home_options(
 }
 
 /// The home directory that [`home_options`] makes private.
-pub(super) fn private_home(copy: &ProjectCopy, opt_outs: OptOuts) -> Option<PathBuf> {
+pub(super) fn private_home(copy: &ProjectCopy, opt_outs: &OptOuts) -> Option<PathBuf> {
     // A home directory in the project is private already.
     let is_outside = |path: &PathBuf| copy.project().is_none_or(|it| !path.starts_with(it));
     let is_wanted = copy.allows_namespaces() && !opt_outs.shares_home();
     let path = home::of_user().filter(|it| is_wanted && is_outside(it));
     path.filter(|it| can_overlay(it, copy.directory()))
+}
+
+/// Whether the app in `copy` can be confined to its own files.
+pub(super) fn can_confine(copy: &ProjectCopy) -> bool {
+    static ALLOWED: OnceLock<bool> = OnceLock::new();
+    let probe = || {
+        let trial = Confinement {
+            replica: "/tmp".into(),
+            own: Vec::new(),
+            shared: Vec::new(),
+        };
+        let tell = |error: &_| {
+            output::note(format_args!(
+                "the app can write outside its project, since those files cannot be made read-only: {error}"
+            ));
+        };
+        let tried = trial.option().and_then(|it| probe_guard(&[it]));
+        tried.inspect_err(tell).is_ok()
+    };
+    copy.allows_namespaces() && *ALLOWED.get_or_init(probe)
 }
 
 fn option(home: &Home) -> serde_json::Result<String> {
@@ -73,7 +93,7 @@ fn can_overlay(path: &Path, directory: &Path) -> bool {
         let tell = |why: &String| {
             let path = path.display();
             output::note(format_args!(
-                "all replicas' apps share {path}, since it cannot be overlaid: {why}"
+                "the app gets no private view of {path}, since it cannot be overlaid: {why}"
             ));
         };
         try_overlay(path, directory).inspect_err(tell).is_ok()

@@ -7,6 +7,7 @@
 //!   [shared one](super::shared_port) if possible;
 //! - the project copy as its working directory;
 //! - the [process id and home directory](super::identity) that all replicas' apps have, if possible;
+//! - no write access beyond its own files and the shared paths, if possible;
 //! - these variables, of which later ones win: `PYTHONUNBUFFERED`, those that `byz` inherited, the
 //!   manifest's, `PORT` and `BYZANTINE_REPLICA`, and those of the preloaded library.
 //!
@@ -26,6 +27,7 @@ use super::command::{Template, Values};
 use super::control::Control;
 use super::process::Launch;
 use super::reader::{self, ReaderFiles};
+use super::refusals::{Refusals, Table};
 use super::renewal::TEMPORARY;
 use super::saving::Saving;
 use super::shared_port::{SHARED_PORT, SharedPort};
@@ -33,7 +35,7 @@ use super::{AppError, identity, launcher, write_log};
 use crate::files::paths::ReplicaDirectory;
 use crate::host::console::Label;
 use crate::host::executable;
-use crate::host::project::{ProjectCopy, ReadOnlyView};
+use crate::host::project::{Confinement, ProjectCopy, ReadOnlyView};
 
 const PID_FILE: &str = "app.pid";
 
@@ -74,6 +76,7 @@ pub(crate) struct AppLaunch<'a> {
     stop_grace: Option<Duration>,
     is_durable: bool,
     spares_home: bool,
+    may_confine: bool,
     replay_label: Option<Label>,
     reader: Option<ReaderFiles>,
 }
@@ -99,6 +102,7 @@ impl<'a> AppLaunch<'a> {
             stop_grace: None,
             is_durable: false,
             spares_home: false,
+            may_confine: true,
             replay_label: None,
             reader: None,
         }
@@ -151,6 +155,14 @@ impl<'a> AppLaunch<'a> {
         }
     }
 
+    /// Says whether the version that it stands for has [`Feature::ReadOnlyOutside`].
+    pub(crate) fn confining(self, may_confine: bool) -> Self {
+        Self {
+            may_confine,
+            ..self
+        }
+    }
+
     /// Lets its sidecar mark which request each line of its output belongs to.
     pub(crate) fn marking_output(self) -> Self {
         let replay_label = Some(Label::new(self.replica, "replay"));
@@ -192,6 +204,42 @@ impl<'a> AppLaunch<'a> {
         (self.preload.as_ref()).is_some_and(|it| it.behavior.has(Feature::AgreedMachine))
     }
 
+    fn is_confined(&self) -> bool {
+        self.may_confine
+            && self.behavior.has(Feature::ReadOnlyOutside)
+            && matches!(self.workspace, Workspace::Project(copy) if identity::can_confine(copy))
+    }
+
+    /// A confined app could otherwise not even fill a cache there.
+    fn wants_private_home(&self) -> bool {
+        self.has_one_identity() || self.spares_home || self.is_confined()
+    }
+
+    fn confinement(&self, copy: &ProjectCopy) -> Result<OsString, AppError> {
+        let reached = |path: &Path| PathBuf::from(self.workspace.path(path));
+        let (directory, opt_outs) = (self.workspace.directory(), self.command.opt_outs());
+        // The user may have linked these two to other disks.
+        let mut own = vec![reached(&directory.app()), reached(&directory.ledger())];
+        own.extend(identity::private_home(copy, opt_outs));
+        own.push(copy.seen_working_directory());
+        let confinement = Confinement {
+            replica: reached(&directory.0),
+            own,
+            shared: opt_outs.shared_paths(copy.project())?,
+        };
+        let option = confinement.option();
+        Ok(option.map_err(|source| AppError::Mount { source })?.into())
+    }
+
+    /// A reader's refusals are those of its read-only view.
+    fn refusals(&self) -> Refusals {
+        match &self.preload {
+            _ if self.reader.is_some() || !self.is_confined() => Refusals::Unwatched,
+            Some(preload) => Refusals::Recorded(Table::beside(&preload.page)),
+            None => Refusals::Printed,
+        }
+    }
+
     /// `port` is the one that the app sees.
     fn build_with(&self, port: u16) -> Result<Launch, AppError> {
         let directory = self.workspace.directory();
@@ -221,6 +269,7 @@ impl<'a> AppLaunch<'a> {
             log_only: &[],
             what: self.name.clone(),
             shared_port: None,
+            refusals: self.refusals(),
         })
     }
 
@@ -247,7 +296,7 @@ impl<'a> AppLaunch<'a> {
                 options.extend(identity::pid_option(copy, self.command.opt_outs()));
                 options.extend(self.is_durable.then(|| "--durable".into()));
             }
-            if self.has_one_identity() || self.spares_home {
+            if self.wants_private_home() {
                 let replica = workspace.path(copy.directory());
                 options.extend(identity::home_options(
                     copy,
@@ -255,6 +304,9 @@ impl<'a> AppLaunch<'a> {
                     replica.as_ref(),
                     self.is_durable,
                 ));
+            }
+            if self.is_confined() {
+                options.push(self.confinement(copy)?);
             }
             app_only.push(write_log::create(copy.directory())?);
         }
@@ -272,7 +324,7 @@ impl<'a> AppLaunch<'a> {
             if self.has_one_identity() {
                 options.extend(identity::pid_option(copy, self.command.opt_outs()));
             }
-            if self.has_one_identity() || self.spares_home {
+            if self.wants_private_home() {
                 state.extend(identity::private_home(copy, self.command.opt_outs()));
             }
             working = copy.seen_working_directory();

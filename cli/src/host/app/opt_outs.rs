@@ -1,14 +1,16 @@
 //! The options that keep an app from getting the common port, the common process ID or a private
-//! home directory.
+//! home directory, and the paths that it may write outside its project.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use byzantine_resource::LocalApp;
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::AppError;
 use crate::files::{self, FileError, paths::LAST_RUN_FILE};
+use crate::host::project::home;
 
 /// Each flag, its field, and the variable that they have replaced.
 const NAMES: [[&str; 3]; 3] = [
@@ -25,8 +27,8 @@ const NAMES: [[&str; 3]; 3] = [
     ],
 ];
 
-/// The options for the three booleans of `spec.app.local`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args, Serialize)]
+/// The options for `spec.app.local`, apart from the command.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct OptOuts {
     /// Let each replica's app see its real port, instead of one that is the same for all; a service
@@ -44,6 +46,10 @@ pub(crate) struct OptOuts {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", hide_possible_values = true)]
     shared_home: Option<bool>,
+    /// Let the apps of all replicas write to this file or directory outside the project, which is
+    /// otherwise read-only; every replica and every replay repeats each write; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    shared_path: Vec<String>,
 }
 
 /// The part of a service's recorded options that has these.
@@ -60,11 +66,12 @@ struct RecordedFields {
 
 impl OptOuts {
     /// Those of a manifest.
-    pub(crate) const fn of(local: &LocalApp) -> Self {
+    pub(crate) fn of(local: &LocalApp) -> Self {
         Self {
             own_ports: local.own_ports,
             own_pids: local.own_pids,
             shared_home: local.shared_home,
+            shared_path: local.shared_paths.clone(),
         }
     }
 
@@ -72,32 +79,56 @@ impl OptOuts {
     pub(crate) fn recorded(directory: &Path) -> Result<Self, FileError> {
         let recorded: Option<Recorded> = files::read_record(&directory.join(LAST_RUN_FILE))?;
         let all = recorded.map_or_else(Self::default, |it| Self::of(&it.additions.local));
-        Ok(Self::from_values(
-            all.values().map(|it| it.filter(|on| *on)),
-        ))
+        let values = all.values().map(|it| it.filter(|on| *on));
+        Ok(all.with_values(values))
     }
 
     /// These, with each that is not given taken from `other`.
     pub(crate) fn or(self, other: Self) -> Self {
-        let (own, other) = (self.values(), other.values());
-        Self::from_values(std::array::from_fn(|i| own[i].or(other[i])))
+        let (own, others) = (self.values(), other.values());
+        let with_paths = if self.shared_path.is_empty() {
+            other
+        } else {
+            self
+        };
+        with_paths.with_values(std::array::from_fn(|i| own[i].or(others[i])))
     }
 
     /// These, completed from the service in `directory`. Says what it has added.
     pub(crate) fn or_recorded(self, directory: &Path) -> Result<Self, FileError> {
-        let all = self.or(Self::recorded(directory)?);
+        let all = self.clone().or(Self::recorded(directory)?);
         for (i, [flag, ..]) in NAMES.into_iter().enumerate() {
             if all.values()[i] != self.values()[i] {
                 note_recorded(flag);
             }
         }
+        if all.shared_path != self.shared_path {
+            let paths = crate::output::summary(&all.shared_path);
+            crate::output::note(format_args!(
+                "using the service's recorded --shared-path, so the app writes to {paths}"
+            ));
+        }
         Ok(all)
     }
 
-    /// The field of each that is turned on.
-    pub(crate) fn enabled(self) -> impl Iterator<Item = &'static str> {
+    /// The field and the value of each that is in use.
+    pub(crate) fn enabled(&self) -> impl Iterator<Item = (&'static str, Value)> {
         let all = NAMES.into_iter().zip(self.values());
-        all.filter_map(|([_, field, _], value)| value?.then_some(field))
+        let on = all.filter_map(|([_, field, _], value)| value?.then_some((field, json!(true))));
+        let paths = Some(&self.shared_path).filter(|it| !it.is_empty());
+        on.chain(paths.map(|it| ("spec.app.local.sharedPaths", json!(it))))
+    }
+
+    /// The canonical paths below which the app of `project` may write the machine's own files.
+    pub(crate) fn shared_paths(&self, project: Option<&Path>) -> Result<Vec<PathBuf>, AppError> {
+        let resolve = |given: &String| {
+            let path = project.unwrap_or(Path::new("")).join(given);
+            let canonical = path.canonicalize();
+            canonical.map_err(|source| AppError::SharedPath { path, source })
+        };
+        let home = home::of_user().filter(|_| self.shares_home());
+        let all = self.shared_path.iter().map(resolve);
+        home.map(Ok).into_iter().chain(all).collect()
     }
 
     /// Refuses the variables that the options have replaced.
@@ -113,28 +144,29 @@ impl OptOuts {
         })
     }
 
-    pub(super) fn has_own_ports(self) -> bool {
+    pub(super) fn has_own_ports(&self) -> bool {
         self.own_ports == Some(true)
     }
 
-    pub(super) fn has_own_pids(self) -> bool {
+    pub(super) fn has_own_pids(&self) -> bool {
         self.own_pids == Some(true)
     }
 
-    pub(super) fn shares_home(self) -> bool {
+    pub(super) fn shares_home(&self) -> bool {
         self.shared_home == Some(true)
     }
 
     /// In the order of [`NAMES`].
-    const fn values(self) -> [Option<bool>; 3] {
+    const fn values(&self) -> [Option<bool>; 3] {
         [self.own_ports, self.own_pids, self.shared_home]
     }
 
-    const fn from_values([own_ports, own_pids, shared_home]: [Option<bool>; 3]) -> Self {
+    fn with_values(self, [own_ports, own_pids, shared_home]: [Option<bool>; 3]) -> Self {
         Self {
             own_ports,
             own_pids,
             shared_home,
+            ..self
         }
     }
 }

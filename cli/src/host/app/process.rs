@@ -19,6 +19,7 @@ use tokio::time::error::Elapsed;
 use super::AppError;
 use super::log_file::LogFile;
 use super::output_pipe::{OutputPipe, PIPES_FILE};
+use super::refusals::{self, Refusals};
 use super::shared_port::SharedPort;
 use super::transcript::Transcript;
 use crate::host::console::{Console, Label};
@@ -45,6 +46,7 @@ pub(crate) struct Launch {
     pub(crate) log_only: &'static [&'static str],
     /// For an app: how to start it instead, so that it sees the same port as the other replicas'.
     pub(crate) shared_port: Option<(Arc<Self>, SharedPort)>,
+    pub(crate) refusals: Refusals,
 }
 
 impl Launch {
@@ -75,7 +77,8 @@ pub(crate) struct Process {
     group: Pid,
     stdin: Option<ChildStdin>,
     sink: Arc<Mutex<Sink>>,
-    readers: [JoinHandle<()>; 2],
+    /// They read its output and its refusals.
+    readers: Vec<JoinHandle<()>>,
     has_ended: watch::Sender<bool>,
     /// How long a drop waits for the guard.
     drop_timeout: Option<Duration>,
@@ -103,6 +106,7 @@ impl Process {
             // A full disk must not keep the app from starting.
             let _ = OutputPipe::request_marks(&mut pipes, &file);
         }
+        let table = launch.refusals.renew();
         let mut command = launch.command();
         command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
         let mut child = command.spawn().map_err(failed)?;
@@ -114,6 +118,7 @@ impl Process {
             replay_label: launch.replay_label.clone(),
             log,
             log_only: launch.log_only,
+            prints_refusals: matches!(launch.refusals, Refusals::Printed),
             transcript: Transcript::default(),
             withheld: (echo == Echo::OnRequest).then(Vec::new),
         }));
@@ -124,6 +129,11 @@ impl Process {
             let line = move |mark: &str, bytes: &[u8]| lock(&sink).line(mark, bytes, is_error);
             tokio::spawn(pipe.collect(has_ended.subscribe(), line))
         });
+        let watcher = table.map(|it| it.watch(console.clone(), has_ended.subscribe()));
+        let readers = readers
+            .into_iter()
+            .chain(watcher.map(tokio::spawn))
+            .collect();
         Ok(Self {
             child,
             group,
@@ -286,6 +296,7 @@ struct Sink {
     replay_label: Option<Label>,
     log: LogFile,
     log_only: &'static [&'static str],
+    prints_refusals: bool,
     transcript: Transcript,
     /// `None` once the output is shown.
     withheld: Option<Vec<(Label, String)>>,
@@ -298,6 +309,10 @@ impl Sink {
         // A full disk must not stop the process that writes.
         let _ = self.log.line(mark, line);
         self.transcript.push(line, is_error);
+        if self.prints_refusals && refusals::is_first_report(line) {
+            let console = self.console.clone();
+            tokio::spawn(async move { console.warn(refusals::UNNAMED).await });
+        }
         let of_replay = self
             .replay_label
             .as_ref()

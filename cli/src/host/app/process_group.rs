@@ -51,6 +51,16 @@ impl ProcessGroup {
             identity(parent).is_some_and(|outside| identity(&inside) == Some(outside))
         })
     }
+
+    /// Whether the app's `path` is in its private `/tmp`, which ends with it.
+    pub(super) fn loses(&self, path: &Path) -> bool {
+        let device = |path: &Path| fs::metadata(path).ok().map(|it| it.dev());
+        let inside =
+            |path: &Path| device(format!("/proc/{}/root{}", self.first, path.display()).as_ref());
+        let temporary = Path::new("/tmp");
+        let private = inside(temporary).filter(|it| Some(*it) != device(temporary));
+        private.is_some() && inside(path) == private
+    }
 }
 
 /// The path behind `/proc/PID/fd/N`, whose permissions show how the file was opened.

@@ -1,4 +1,4 @@
-//! Finds files that the apps of several replicas write to.
+//! Finds files that the apps of several replicas write to, and databases that a restart would lose.
 //!
 //! Files that stay open are found in `/proc`. Those that are opened briefly are found only if the
 //! preloaded library records them.
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::process_group::ProcessGroup;
 use super::write_log;
+use crate::host::project::is_database;
 
 /// The most files with a single writer that are remembered.
 const MAX_REMEMBERED: usize = 4096;
@@ -64,6 +65,15 @@ impl SharedFiles {
         });
         shared
     }
+}
+
+/// A database that the app in `directory` has written to its private `/tmp`.
+pub(crate) fn temporary_database(directory: &Path) -> Option<PathBuf> {
+    let processes = ProcessGroup::of(directory)?;
+    let mut written = write_log::read(directory)
+        .into_iter()
+        .chain(processes.written_files());
+    written.find(|it| it.starts_with("/tmp") && is_database(it) && processes.loses(it))
 }
 
 fn is_ignored(path: &Path) -> bool {

@@ -41,12 +41,12 @@ pub(crate) struct Fallback(watch::Sender<bool>);
 
 impl Default for Fallback {
     fn default() -> Self {
-        Self::new(OptOuts::default())
+        Self::new(&OptOuts::default())
     }
 }
 
 impl Fallback {
-    pub(super) fn new(opt_outs: OptOuts) -> Self {
+    pub(super) fn new(opt_outs: &OptOuts) -> Self {
         Self(watch::Sender::new(opt_outs.has_own_ports()))
     }
 }

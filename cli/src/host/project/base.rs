@@ -26,7 +26,7 @@ use super::scan::{self, Source};
 use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
 use crate::files::FileError;
-use crate::files::paths::ReplicaDirectory;
+use crate::files::paths::{PROJECT_RECORD as RECORD_FILE, ReplicaDirectory};
 use crate::files::{read_error, read_record, write_error};
 use crate::host::project::ProjectError;
 use crate::output::summary;
@@ -35,9 +35,7 @@ use crate::{files, output};
 use purged::Purged;
 
 pub(crate) use audited::{AuditBase, RecordedBase};
-
-/// Inside a directory that only the owner can read, since digests reveal short secrets.
-const RECORD_FILE: &str = "base/record.json";
+pub(crate) use databases::is_database;
 
 /// Exists while a run with another project has not become ready, and holds the project before it.
 const FALLBACK_FILE: &str = "base/fallback.json";

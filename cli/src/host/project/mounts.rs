@@ -17,6 +17,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
 
+use super::scan::is_repository;
 use crate::files::remove_all;
 use crate::host::executable;
 use crate::output;
@@ -74,6 +75,14 @@ impl Mounts {
             layers: layers.collect::<Result<_, _>>()?,
             ..serde_json::from_str(first)?
         }))
+    }
+
+    /// The linked repositories, as the app sees them.
+    pub(crate) fn repositories(&self) -> Vec<PathBuf> {
+        let linked = self.layers.iter().map(|it| self.project.join(&it.path));
+        linked
+            .filter(|it| is_repository(it) && it.is_dir())
+            .collect()
     }
 
     /// Moves this process, which has called [`enter_namespace`], into the view.

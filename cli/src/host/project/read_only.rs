@@ -83,14 +83,17 @@ fn join(pid_file: &Path) -> io::Result<()> {
 }
 
 /// Covers `root` with a read-only copy of its mounts. What is open already stays writable.
-fn protect(root: &Path) -> io::Result<()> {
+pub(super) fn protect(root: &Path) -> io::Result<()> {
     bind(root, root)?;
     remount(root)?;
-    for point in points_below(root)? {
-        // The table also lists mounts that others hide.
-        if statvfs(&point).is_ok_and(|it| !it.flags().contains(FsFlags::ST_RDONLY)) {
-            remount(&point)?;
-        }
+    let below = points_below(root)?;
+    below.iter().try_for_each(|it| protect_mount(it))
+}
+
+/// Makes a mount read-only, unless another one hides it, which must be read-only by now.
+pub(super) fn protect_mount(point: &Path) -> io::Result<()> {
+    if statvfs(point).is_ok_and(|it| !it.flags().contains(FsFlags::ST_RDONLY)) {
+        remount(point)?;
     }
     Ok(())
 }

@@ -20,8 +20,8 @@ const MAX_ENTRIES: usize = 100_000;
 /// The most bytes that are copied for each replica.
 const MAX_BYTES: u64 = 1 << 30;
 
-/// Directories that tools manage.
-const LINKED_NAMES: [&str; 4] = ["node_modules", ".git", ".hg", ".svn"];
+/// The directories of version control systems.
+const REPOSITORIES: [&str; 3] = [".git", ".hg", ".svn"];
 
 /// Files that mark a Python or conda environment, a cache, or Cargo's `target`. Cargo writes
 /// `CACHEDIR.TAG` only into a directory that it creates itself.
@@ -116,7 +116,8 @@ impl Source<'_> {
             return false;
         };
         linked.iter().any(|wanted| wanted == directory)
-            || LINKED_NAMES.iter().any(|name| directory.ends_with(name))
+            || directory.ends_with("node_modules")
+            || is_repository(directory)
             || LINKED_MARKERS
                 .iter()
                 .any(|name| directory.join(name).exists())
@@ -201,6 +202,10 @@ impl Listing {
         let largest = totals.into_iter().max_by_key(|(_, total)| *total);
         largest.map_or_default(|(path, _)| path)
     }
+}
+
+pub(crate) fn is_repository(directory: &Path) -> bool {
+    REPOSITORIES.iter().any(|name| directory.ends_with(name))
 }
 
 fn size(metadata: &Metadata) -> u64 {

@@ -70,7 +70,7 @@ fn table() -> String {
 fn omitted(setting: &Setting) -> String {
     let rule = match setting.restart {
         Restart::Forgotten => return "Default".to_owned(),
-        Restart::Recorded | Restart::Always => String::new(),
+        Restart::Recorded | Restart::Always | Restart::UntilReset => String::new(),
         Restart::UntilReconfigured => "; default with `--reconfigure`".to_owned(),
         Restart::UntilAllowed => {
             " with `Provided` determinism, until `--outbound-replays allow`".to_owned()

@@ -23,7 +23,12 @@ fn start(project: &Project, options: &str, request: &str, rest: &str) -> Child {
     project.write("ids", "");
     let (script, ids) = (format!("{FORKING}{rest}"), project.root.join("ids"));
     let app = ["sh", "-c", &script, "-", ids.to_str().unwrap()];
-    let mut doctor = doctor(project, &format!("--own-pids {options}"), &[request], &app);
+    let mut doctor = doctor(
+        project,
+        &format!("--own-pids --shared-path ../ids {options}"),
+        &[request],
+        &app,
+    );
     doctor.stdout(Stdio::null()).stderr(Stdio::null());
     doctor.spawn().unwrap()
 }

@@ -7,6 +7,7 @@
 
 #include "../../library/common/outbound.h"
 #include "../../library/common/reader.h"
+#include "../../library/common/refused_writes.h"
 
 struct agent agent;
 
@@ -28,6 +29,7 @@ uintptr_t prepare_app(long *stack) {
     agent.page = map_page(variable("BYZANTINE_PAGE"));
     watch_outbound(agent.page, variable("BYZANTINE_PAGE"));
     watch_reader(variable("BYZANTINE_PAGE"));
+    watch_refused_writes(variable("BYZANTINE_PAGE"));
     find_machine();
     if (agent.compares_times) prepare_waits();
     // The loader leaves gaps where it removes variables.

@@ -8,6 +8,7 @@
 #include "../../library/common/chacha.h"
 #include "../../library/common/outbound.h"
 #include "../../library/common/reader.h"
+#include "../../library/common/refused_writes.h"
 #include "../../library/common/request_marker.h"
 #include "../../library/common/upstreams.h"
 #include "agent.h"
@@ -168,6 +169,12 @@ static long refusal_of(const long call[7]) {
     }
 }
 
+/// Whether the first two arguments of a system call are a directory and a path that it may change.
+static int changes_path(long number) {
+    return number == SYS_openat || number == SYS_mkdirat || number == SYS_unlinkat || number == SYS_renameat ||
+           number == SYS_renameat2;
+}
+
 /// `call` has the number and the arguments. The kernel makes every call, and so validates it.
 long go_syscall(const struct goroutine *self, const uintptr_t *frame,
                                       const long call[7]) {
@@ -180,6 +187,7 @@ long go_syscall(const struct goroutine *self, const uintptr_t *frame,
     if (call[0] == SYS_listen && !result) note_listener(file);
     if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)
         maybe_device[result] = after((const char *)call[2], "/dev/") != NULL;
+    if (result < 0 && changes_path(call[0])) note_failed_write(-result, call[1], (const char *)call[2]);
     if (result <= 0) return result;
     if (call[0] == SYS_getrandom) fill((void *)call[1], result, uses_side_streams(self, frame));
     if (call[0] != SYS_read) return result;

@@ -2,6 +2,7 @@
 // directory and to a new entry, and keep the inode number of a file that gains or loses a name.
 #include <fcntl.h>
 
+#include "../common/refused_writes.h"
 #include "../common/system.h"
 #include "../process/paths.h"
 #include "../process/shared_page.h"
@@ -9,11 +10,13 @@
 #include "files.h"
 
 static int changed(int result, int directory, const char *path) {
-    if (!result) stamp_parent(directory, path);
+    if (result) note_failed_write(errno, directory, path);
+    else stamp_parent(directory, path);
     return result;
 }
 
 int created_entry(int result, int directory, const char *path) {
+    if (result) note_failed_write(errno, directory, path);
     if (result || !shared_with(AGREED_FILES)) return result;
     char parent[parent_size(path)];
     parent_of(path, parent);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "../common/reader.h"
+#include "../common/refused_writes.h"
 #include "../common/system.h"
 #include "../process/paths.h"
 #include "../process/shared_page.h"
@@ -50,6 +51,7 @@ static void number(struct opening opening, int file) {
 static int after(struct opening opening, int file, FILE *stream) {
     int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_watched = file >= 0 && shared_with(AGREED_FILES);
     if (is_watched && (opening.creates || is_unnamed)) number(opening, file);
+    if (file < 0) note_failed_write(errno, opening.directory, opening.path);
     unlock_creation(opening.lock);
     if (!is_watched) return file;
     struct stat about;

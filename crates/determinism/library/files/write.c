@@ -5,6 +5,7 @@
 #include <sys/time.h>
 #include <utime.h>
 
+#include "../common/refused_writes.h"
 #include "../common/system.h"
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
@@ -35,7 +36,8 @@ WRAP(int, fflush, FILE *stream) {
 
 WRAP(int, truncate, const char *path, off_t length) {
     int result = ORIGINAL(truncate)(path, length);
-    if (!result) stamp_path(AT_FDCWD, path, 0);
+    if (result) note_failed_write(errno, AT_FDCWD, path);
+    else stamp_path(AT_FDCWD, path, 0);
     return result;
 }
 WRAP(int, truncate64, const char *path, off_t length) { return wrap_truncate(path, length); }

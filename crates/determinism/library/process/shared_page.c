@@ -5,6 +5,7 @@
 
 #include "../common/outbound.h"
 #include "../common/reader.h"
+#include "../common/refused_writes.h"
 #include "workers.h"
 
 static struct page *page;
@@ -20,6 +21,7 @@ struct page *shared(void) {
     if (!joins_app(found, path, role)) return NULL;
     watch_outbound(found, path);
     watch_reader(path);
+    watch_refused_writes(path);
     watch_workers(path);
     return page = found;
 }

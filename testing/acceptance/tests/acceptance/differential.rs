@@ -27,7 +27,7 @@ async fn every_difference_from_a_bare_app_is_documented() {
         repository().join("testing/acceptance/apps/mirror.py"),
     );
     let words = [Path::new("python3"), &app, files].map(|it| it.to_str().expect("it is text"));
-    let mut service = Launch::command(&words).start().await;
+    let mut service = Launch::command(&words).sharing(files).start().await;
     let bare = SocketAddr::from((Ipv4Addr::LOCALHOST, free_block(1)));
     let mut command = Command::new(words[0]);
     let process = Group::start(

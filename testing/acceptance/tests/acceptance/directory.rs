@@ -221,7 +221,7 @@ async fn kills_at_random_moments_lose_and_repeat_no_write() {
     let mut random = fastrand::Rng::with_seed(given("BYZANTINE_SEED").unwrap_or(1) as u64);
     let marks = tempfile::tempdir().unwrap();
     let variable = format!("MARKS={}", marks.path().display());
-    let mut service = launch(&[&variable]).start().await;
+    let mut service = launch(&[&variable]).sharing(marks.path()).start().await;
     let writing = Arc::new(AtomicBool::new(true));
     let more = Arc::clone(&writing);
     let numbers = (0..).take_while(move |_| more.load(Ordering::Relaxed));

@@ -46,6 +46,7 @@ fn launch(name: &str, home: &Path, variables: &[&str], quiet_time: &str) -> Laun
     let [flag, file] = manifest(home, state, quiet_time);
     Launch::command(&[&["env"], variables, &APP].concat())
         .in_project(&project("projects").join(name))
+        .sharing(home)
         .with_options(&[&flag, &file])
 }
 

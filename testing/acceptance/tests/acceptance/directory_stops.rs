@@ -16,6 +16,7 @@ use serde_json::json;
 fn launch(faults: &Path, options: &[&str]) -> Launch {
     Launch::command(&["sh", "-c", &script(faults)])
         .in_project(&project())
+        .sharing(faults)
         .with_options(&["--state", "directory", "--restart-every", "10"])
         .with_options(options)
 }

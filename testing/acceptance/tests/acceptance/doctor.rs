@@ -45,6 +45,11 @@ impl Project {
         self.doctor(&options, &["python3", "app.py", text(self.outside.path())])
     }
 
+    /// The options with which the app can write to the directory outside.
+    fn sharing(&self) -> [&str; 3] {
+        [NO_PAUSE, "--shared-path", text(self.outside.path())]
+    }
+
     fn json(&self, requests: &[&str], options: &[&str]) -> (i32, Value) {
         let (code, printed) = self.text(requests, &[options, &["--output=json"]].concat());
         (code, serde_json::from_str(&printed).unwrap())
@@ -99,7 +104,8 @@ fn only_an_app_with_its_own_determinism_is_probed_between_requests() {
 
 #[test]
 fn state_outside_the_directory_differs_after_a_restart() {
-    let (code, report) = Project::new().json(&["POST /outside", "GET /outside"], &[NO_PAUSE]);
+    let project = Project::new();
+    let (code, report) = project.json(&["POST /outside", "GET /outside"], &project.sharing());
     assert_eq!(kinds(&report["findings"]), ["restart GET /outside"]);
     assert_eq!(kinds(&report["warnings"]), ["outside-file -"; 4]);
     assert_eq!((code, &report["deterministic"]), (1, &json!(false)));
@@ -108,7 +114,7 @@ fn state_outside_the_directory_differs_after_a_restart() {
 #[test]
 fn a_shared_file_is_named_as_the_cause() {
     let project = Project::new();
-    let (code, report) = project.json(&["POST /shared", "GET /shared"], &[NO_PAUSE]);
+    let (code, report) = project.json(&["POST /shared", "GET /shared"], &project.sharing());
     let file = project
         .outside
         .path()

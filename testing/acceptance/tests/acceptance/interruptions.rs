@@ -74,7 +74,8 @@ fn has_file(directory: &Path, name: &str) -> bool {
 /// Starts a command with the app [`SAVING`]. Returns the directory that the app saves to, too.
 async fn saving(mut command: Command, words: &[&str]) -> (Running, TempDir) {
     let saved = tempfile::tempdir().unwrap();
-    command.args(words).args(["--no-project", "--"]);
+    command.args(words).arg("--shared-path").arg(saved.path());
+    command.args(["--no-project", "--"]);
     command.args(["sh", "-c", SAVING, "saving", "{data}"]);
     command.arg(saved.path());
     (Running::until_file(command, "started").await, saved)

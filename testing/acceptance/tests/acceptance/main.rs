@@ -45,6 +45,7 @@ mod orderly_stops;
 mod outbound;
 mod outcalls;
 mod outcalls_lifecycle;
+mod outside_files;
 mod packs;
 mod parsing;
 mod project_data;

@@ -152,7 +152,9 @@ async fn a_file_that_all_replicas_keep_open_is_named() {
     let (project, outside) = (Project::copy_of("orders"), tempfile::tempdir().unwrap());
     let file = outside.path().canonicalize().unwrap().join("all.log");
     let script = format!("exec node server.js >> {}", file.display());
-    let launch = project.launch(&["sh", "-c", &script]);
+    let launch = project
+        .launch(&["sh", "-c", &script])
+        .sharing(outside.path());
     let mut service = launch.with_options(&["--state", "none"]).start().await;
     printed(&service, &format!("the same file: {}\n", file.display())).await;
     service.stop().await;
@@ -163,7 +165,7 @@ async fn a_file_that_all_replicas_open_briefly_is_named() {
     let (project, outside) = (Project::copy_of("orders"), tempfile::tempdir().unwrap());
     let file = outside.path().canonicalize().unwrap().join("orders.txt");
     let launch = project.launch(&["node", "server.js", file.to_str().unwrap()]);
-    let mut service = launch.start().await;
+    let mut service = launch.sharing(outside.path()).start().await;
     post(&service, "/orders", "order").await;
     printed(&service, &format!("the same file: {}\n", file.display())).await;
     service.stop().await;

@@ -40,7 +40,9 @@ impl Lookup {
     fn command(&self) -> Launch {
         let project = repository().join("testing/acceptance/apps/projects/lookup");
         let command = ["python3", "-S", "app.py", self.0.path().to_str().unwrap()];
-        Launch::command(&command).in_project(&project)
+        Launch::command(&command)
+            .in_project(&project)
+            .sharing(self.0.path())
     }
 
     fn launch(&self, options: &[&str]) -> Launch {

@@ -499,6 +499,7 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     )
     .unwrap();
     let launch = Notes::launch(&notes.faults, CRASH_SAFE).in_project(project.path());
+    let launch = launch.sharing(notes.faults.path());
     notes
         .service
         .reconfigure(launch.with_options(&["--switch", "--max-pause=4m"]));

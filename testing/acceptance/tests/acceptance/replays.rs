@@ -303,7 +303,7 @@ impl Counter {
         let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
         let launch = Launch::command(&["python3", "-S", app, kind, "{data}", directory]);
         let launch = launch.with_options(&["--no-project", "-f", file]);
-        let service = launch.start().await;
+        let service = launch.sharing(faults.path()).start().await;
         Self { service, faults }
     }
 

@@ -11,7 +11,7 @@ async fn the_snapshot_of_a_file_that_a_timer_saves_is_certified() {
     let app = repository().join("testing/acceptance/apps/saver.py");
     std::fs::copy(app, project.path().join("saver.py")).expect("a copy");
     let marks = saved.path().display().to_string();
-    let launch = Launch::command(&["python3", "-S", "saver.py", &marks]);
+    let launch = Launch::command(&["python3", "-S", "saver.py", &marks]).sharing(saved.path());
     let launch = launch.with_options(&["--state", "directory"]);
     let mut service = launch.in_project(project.path()).start().await;
     let client = service.client();

@@ -19,7 +19,7 @@ fn command(cuts: &Path) -> [String; 3] {
 }
 
 fn launch(cuts: &Path) -> Launch {
-    Launch::command(&command(cuts).each_ref().map(String::as_str))
+    Launch::command(&command(cuts).each_ref().map(String::as_str)).sharing(cuts)
 }
 
 fn call(service: &Service, method: &str, target: &str, length: usize) -> Message {

@@ -22,8 +22,12 @@ impl Server {
     /// If the doctor rejects the server.
     pub fn ask_doctor(self) -> Option<Vec<String>> {
         for options in [&[], SECOND_TRY] {
-            let report = examine(&Workspace::create(self)?, options);
+            let workspace = Workspace::create(self)?;
+            let report = examine(&workspace, options);
             if let Some(command) = report["command"].as_str() {
+                // Each run shares the home directory of its own workspace.
+                let shared = format!(" --shared-path {}", workspace.home().display());
+                let command = command.replace(&shared, "");
                 let words = command.split(' ').skip(2).take_while(|word| *word != "--");
                 return Some(words.map(|word| word.replace('\'', "")).collect());
             }
@@ -68,6 +72,7 @@ fn examine(workspace: &Workspace, options: &[&str]) -> Value {
     let mut command = Command::new(program("byz"));
     command.args(["doctor", "--output=json", "--port=0", "--record"]);
     command.arg(workspace.project().with_file_name("requests.json"));
+    command.arg("--shared-path").arg(workspace.home());
     command
         .args(options)
         .arg("--")

@@ -172,7 +172,9 @@ impl Server {
         let command = workspace.server_command();
         let words: Vec<_> = command.iter().map(String::as_str).collect();
         let launch = Launch::command(&words).in_project(&workspace.project());
-        launch.with_options(&["-f", &path.display().to_string()])
+        launch
+            .sharing(&workspace.home())
+            .with_options(&["-f", &path.display().to_string()])
     }
 }
 

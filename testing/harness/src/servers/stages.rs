@@ -86,7 +86,9 @@ impl Server {
         let command = workspace.server_command();
         let words: Vec<_> = command.iter().map(String::as_str).collect();
         let launch = Launch::command(&words).in_project(&workspace.project());
-        launch.with_options(&["--name", self.name])
+        launch
+            .sharing(&workspace.home())
+            .with_options(&["--name", self.name])
     }
 }
 

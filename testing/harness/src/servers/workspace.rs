@@ -40,6 +40,11 @@ impl Workspace {
         self.root.path().join("project")
     }
 
+    /// The server's `HOME`. It is not that of `byz`, which makes only its own private.
+    pub(super) fn home(&self) -> PathBuf {
+        self.root.path().join("home")
+    }
+
     /// The server's command line, with `{port}` in it.
     pub(super) fn server_command(&self) -> Vec<String> {
         let words = self.server.command.split_whitespace().map(str::to_owned);

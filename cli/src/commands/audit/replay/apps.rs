@@ -63,7 +63,7 @@ pub(super) struct Apps {
 impl Commands {
     pub(super) fn new(arguments: &ReplayArguments) -> Result<Self, CliError> {
         let (mut first, mut variables, mut service) = (arguments.command.clone(), Vec::new(), None);
-        let (mut outbound, mut opt_outs) = (Outbound::default(), arguments.opt_outs);
+        let (mut outbound, mut opt_outs) = (Outbound::default(), arguments.opt_outs.clone());
         if let Some(file) = &arguments.file {
             let read = manifest::read(file, arguments.name.as_deref())?;
             if first.is_empty() {
@@ -153,7 +153,7 @@ impl Apps {
         };
         let (mut versions, contacts) = (BTreeMap::new(), Arc::default());
         for (label, command) in commands.by_version {
-            let (command, variables) = (command.with(opt_outs), variables.clone());
+            let (command, variables) = (command.with(opt_outs.clone()), variables.clone());
             let version = AuditedVersion::new(command, &base, variables, Arc::clone(&contacts))?;
             versions.insert(label, version);
         }

@@ -22,7 +22,9 @@ use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::Settings;
+use crate::commands::doctor::run::sidecar::page_in;
 use crate::error::CliError;
+use crate::host::app::refusals::{Refusal, Table};
 use crate::host::app::shared_files::SharedFiles;
 use crate::host::project::ProjectCopy;
 
@@ -39,6 +41,8 @@ pub(crate) struct Pair {
     pub(crate) rounds: [Rounds; 2],
     /// Files outside the private directories that both wrote to.
     pub(crate) shared: BTreeSet<PathBuf>,
+    /// What the first instance could not write.
+    pub(crate) refused: Vec<Refusal>,
     /// Files that changed under the outside paths that the command names.
     pub(crate) left_outside: Vec<PathBuf>,
     /// Files that the first instance wrote in its private directory.
@@ -122,6 +126,7 @@ impl Pair {
         let logs = log_patterns(&copies[0], &pair.written, &differing);
         Ok(Self {
             shared,
+            refused: Table::beside(&page_in(copies[0].directory())).read(),
             storage,
             has_workers,
             has_differing_data: !differing.iter().all(|it| is_covered(&copies[0], it, &logs)),

@@ -54,7 +54,7 @@ fn service_settings(
     if settings.is_reuse_declared && report.reuse.is_advised() {
         all.push(("spec.app.connections", json!("Reuse")));
     }
-    all.extend(arguments.opt_outs.enabled().map(|it| (it, json!(true))));
+    all.extend(arguments.opt_outs.enabled());
     // Replays are blocked even if no connection was seen: other requests may make one.
     if settings.blocks_replays() {
         all.push(("spec.outbound.replays", json!("Block")));

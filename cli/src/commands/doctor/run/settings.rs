@@ -193,7 +193,7 @@ impl Settings {
             is_reuse_declared: arguments.connections == Some(ConnectionsOption::Reuse),
             determinism,
             timing: arguments.timing,
-            template: template.with(arguments.opt_outs),
+            template: template.with(arguments.opt_outs.clone()),
             time_limit: time_limit(arguments, exchanges.len())?,
             exchanges,
             health,

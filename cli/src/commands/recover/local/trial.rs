@@ -14,7 +14,7 @@ use crate::host::app::instance::{Instance, free_port};
 use crate::host::app::launch::{AppLaunch, Variables, Workspace};
 use crate::host::app::opt_outs::OptOuts;
 use crate::host::project::{Base, ProjectArguments, ProjectCopy};
-use crate::local::versions::Description;
+use crate::local::versions::{Description, is_confined};
 
 /// How long an app that listens may take to answer, and the pause between two questions.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -59,6 +59,7 @@ async fn start(
     let launch = AppLaunch::new(&command, workspace, replica.into(), port)
         .variables(&variables(serving, replica))
         .sparing_home(true)
+        .confining(is_confined(directory)?)
         .build()?;
     Ok((Instance::start(&launch, port).await?, view))
 }

@@ -50,6 +50,11 @@ pub(super) fn is_written(root: &Path, path: &Path, recorded: [&Tree; 2]) -> bool
             .any(|it| is_changed(&journals::with_suffix(main, it)))
 }
 
+/// Whether a file has the name or the content of a database.
+pub(crate) fn is_database(file: &Path) -> bool {
+    has_database_name(file) || is_sqlite(file)
+}
+
 pub(super) fn has_database_name(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     is_database_name(&name) || name.ends_with(".duckdb") || journals::database_of(path).is_some()

@@ -252,6 +252,9 @@ impl Setup {
         if self.has(Feature::UnorderedReads) {
             spec["app"]["determinism"] = json!("Own");
         }
+        if knows("--shared-path") {
+            spec["app"]["local"]["sharedPaths"] = json!([script]);
+        }
         let readers = self.readers.unwrap_or(Readers::OFF);
         if readers.count > 0 {
             spec["app"]["readers"] = json!(readers.count);
@@ -310,7 +313,8 @@ impl Setup {
         if self.has(Feature::Snapshots) {
             fields["snapshotPath"] = json!("/snapshot");
         }
-        if self.state == State::Memory && self.has(Feature::Snapshots) && knows_exact_snapshots() {
+        if self.state == State::Memory && self.has(Feature::Snapshots) && knows("--exact-snapshots")
+        {
             fields["exactSnapshots"] = json!(true);
         }
         if self.has(Feature::IdlePoints) {
@@ -326,10 +330,10 @@ impl Setup {
     }
 }
 
-/// The programs of an earlier release refuse the field, and prune without it.
-fn knows_exact_snapshots() -> bool {
+/// The programs of an earlier release refuse the field of a later option, and do not need it.
+fn knows(option: &str) -> bool {
     let help = byzantine_harness::programs::byz(["run", "--help"]);
-    help.output.contains("--exact-snapshots")
+    help.output.contains(option)
 }
 
 impl fmt::Display for Setup {

@@ -69,6 +69,7 @@ impl Notes {
         let app = repository().join("testing/acceptance/apps/sides.py");
         let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
         let mut launch = Launch::command(&["python3", "-S", app, "{data}", directory])
+            .sharing(faults.path())
             .with_options(&["--no-project", "-f", file]);
         if let Some(machine) = machine {
             launch = launch.on(machine);

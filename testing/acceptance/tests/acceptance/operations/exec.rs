@@ -61,7 +61,7 @@ print('a warning', file=sys.stderr)"
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_that_fails_hangs_or_differs_changes_nothing() {
     let (project, outside) = (project(), tempfile::tempdir().unwrap());
-    let service = launch(&project).start().await;
+    let service = launch(&project).sharing(outside.path()).start().await;
     let mut people = vec![ADOPTED.to_owned()];
     let counter = json!(outside.path().join("counter"));
     let counting =
@@ -167,7 +167,9 @@ async fn a_dry_run_replays_no_write_and_a_retry_revives_no_cancelled_command() {
     let (project, outside) = (project(), tempfile::tempdir().unwrap());
     let (stamp, mark) = (outside.path().join("stamp"), outside.path().join("mark"));
     fs::write(&stamp, " one").unwrap();
-    let single = launch(&project).with_options(&["--faults=0"]);
+    let single = launch(&project)
+        .sharing(outside.path())
+        .with_options(&["--faults=0"]);
     let single = single.with_variable("STAMP", stamp.to_str().unwrap());
     let mut service = single.prepare().await;
     service.expect_replicas(1);
@@ -206,7 +208,7 @@ async fn a_dry_run_replays_no_write_and_a_retry_revives_no_cancelled_command() {
 #[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn all_replicas_killed_at_each_step_of_a_command() {
     let (project, marks) = (project(), tempfile::tempdir().unwrap());
-    let mut service = launch(&project).start().await;
+    let mut service = launch(&project).sharing(marks.path()).start().await;
     let mut people = vec![json!(ADOPTED)];
     // A number is that of the run in which they are killed, half done. The trial has two.
     for step in [
