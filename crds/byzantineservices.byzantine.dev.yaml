@@ -921,9 +921,15 @@ spec:
                   enabled:
                     default: true
                     description: |-
-                      Whether to create a network policy. It opens the gateway port to everyone, the peer port to
-                      replicas, and the admin port to the operator and to monitoring namespaces.
+                      Whether to create a network policy. It opens the peer port to replicas, the admin port to the
+                      operator and to monitoring namespaces, and the gateway port as `gateway` says.
                     type: boolean
+                  gateway:
+                    description: Whom the network policy admits to the gateway.
+                    enum:
+                    - Open
+                    - Closed
+                    type: string
                 type: object
               outbound:
                 description: The app's connections to other services.
@@ -2249,8 +2255,8 @@ spec:
               rule: '!has(self.outbound) || !has(self.outbound.upstreams) || self.outbound.upstreams.all(u, (!has(self.app.env) || self.app.env.all(v, v.name != u.env)) && (!has(self.overrides) || self.overrides.all(o, !has(o.env) || o.env.all(v, v.name != u.env))))'
             - message: 'outbound.upstreams: a Durable app cannot make outcalls; remove them and call from a worker, or use another state type'
               rule: '!has(self.outbound) || !has(self.outbound.upstreams) || size(self.outbound.upstreams) == 0 || self.app.state.type != ''Durable'''
-            - message: 'http.behavior: outcalls need behavior version 8; set it to 8, or remove outbound.upstreams'
-              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || size(self.outbound.upstreams) == 0 || !has(self.http.behavior) || self.http.behavior >= 8'
+            - message: 'networkPolicy.gateway: without a network policy, nothing closes the gateway; remove it, or set networkPolicy.enabled to true'
+              rule: self.networkPolicy.enabled || !has(self.networkPolicy.gateway) || self.networkPolicy.gateway != 'Closed'
             - message: 'app.port: the sidecar takes the app''s outcalls on this port; use another port, such as 8080'
               rule: '!has(self.outbound) || !has(self.outbound.upstreams) || self.app.port < 14100 || self.app.port >= 14100 + size(self.outbound.upstreams)'
             - message: 'purge: a ticket is good for one operation; remove it, or remove exec'
@@ -2370,8 +2376,9 @@ spec:
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
                   `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
                   `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
-                  `FieldsCurrent` and `SidecarsCurrent` only while they are false. Between the switches of a
-                  `Directory` app, the message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
+                  `GatewayChosen`, `FieldsCurrent`, `SidecarsCurrent` and `BehaviorCurrent` only while they are
+                  false. Between the switches of a `Directory` app, the message of `Ticket` is the ticket for
+                  `spec.exec` or `spec.purge`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -2469,6 +2476,13 @@ spec:
                 description: Number of further replicas that may fail without exceeding f.
                 minimum: 0.0
                 type: integer
+              gateway:
+                description: Whom the service's network policy admits to the gateway.
+                enum:
+                - Open
+                - Closed
+                - Unmanaged
+                type: string
               keyGeneration:
                 description: The `keyGeneration` that the members' keys have.
                 minimum: 0.0

@@ -94,6 +94,10 @@ fn validate_and_plan(observed: &Observed, earlier_forms: &[Problem]) -> Plan {
         problems.extend(observed.service.spec.creation_problem());
     }
     let planned = if problems.is_empty() {
+        if let Some(why) = secret::objection(observed) {
+            let status = report::refused_secret(observed, why);
+            return finish(observed, Vec::new(), status, STEADY);
+        }
         // Orphans get their owner back before anything else is planned. The disruption budget and
         // the network policy come last instead: the API server may refuse the change, and no plan
         // depends on them.

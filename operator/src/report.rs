@@ -40,8 +40,9 @@ use crate::situation::{Claims, Course, Situation, Succession, Switching};
 
 use conditions::reconciling::Convergence;
 use conditions::{
-    Conditions, REPLAYS_ISOLATED, RESTARTABLE, degraded, directories_agree, faults_independent,
-    keys_pinned, members_agree, quorum_available, replies_agree, restartable, ticket,
+    BEHAVIOR_CURRENT, Conditions, GATEWAY_CHOSEN, REPLAYS_ISOLATED, RESTARTABLE, behavior_current,
+    degraded, directories_agree, faults_independent, gateway_chosen, keys_pinned, members_agree,
+    quorum_available, replies_agree, restartable, ticket,
 };
 use verdict::Verdict;
 
@@ -56,7 +57,7 @@ pub(crate) use events::shortened;
 pub(crate) use invalid_spec::refused;
 pub(crate) use phase::is_unsettled;
 pub(crate) use refused_writes::after;
-pub(crate) use stop_and_resume::{cannot_resume, resuming, stopped};
+pub(crate) use stop_and_resume::{cannot_resume, refused_secret, resuming, stopped};
 
 /// Everything that the conditions are made from.
 struct Inputs<'a> {
@@ -155,6 +156,12 @@ pub(crate) fn status(
         let verdict = Verdict::no(IsolationReason::UnorderedPaths, warning);
         conditions.set(REPLAYS_ISOLATED, &verdict);
     }
+    if let Some(verdict) = gateway_chosen::chosen(situation) {
+        conditions.set(GATEWAY_CHOSEN, &verdict);
+    }
+    if let Some(verdict) = behavior_current::current(&inputs) {
+        conditions.set(BEHAVIOR_CURRENT, &verdict);
+    }
     if let Some(verdict) = members_agree::agree(&inputs) {
         conditions.set("MembersAgree", &verdict);
     }
@@ -172,8 +179,6 @@ pub(crate) fn status(
 fn figures(inputs: &Inputs<'_>, old: &Status) -> Status {
     let (situation, observed) = (inputs.situation, inputs.situation.observed);
     let (sizes, view) = (situation.sizes, observed.facts().view());
-    let configured = situation.pinned.configuration.as_ref();
-    let behavior = configured.map(|it| it.http().behavior);
     Status {
         observed_generation: observed.service.metadata.generation,
         change: switch::summary(inputs).unwrap_or_else(|| reconfiguration::summary(inputs)),
@@ -188,7 +193,8 @@ fn figures(inputs: &Inputs<'_>, old: &Status) -> Status {
         membership: situation.pinned.membership.clone(),
         key_generation: Some(situation.key_generation()),
         configuration: reconfiguration::configuration(inputs, switch::successor(inputs)),
-        behavior: behavior.or(observed.facts().behavior()).or(old.behavior),
+        behavior: situation.behavior(),
+        gateway: Some(situation.gateway()),
         app: app_version(inputs, old),
         sidecar_image: sidecar_image(observed),
         upgrade: Some(situation.upgrade(inputs.course)),

@@ -4,10 +4,12 @@
 //! This module has the types, and the queries that both stages need. `plan` computes the values.
 
 mod architecture;
+mod behavior;
 pub(crate) mod claims;
 mod decisions;
 pub(crate) mod desired;
 mod fingerprints;
+mod gateway;
 mod incarnations;
 mod last_copies;
 mod outcalls;
@@ -37,6 +39,7 @@ pub use decisions::{ClaimTrouble, Claims, Course, Step};
 pub(crate) use desired::SettingsChange;
 pub use desired::{Desired, HeldBack};
 pub(crate) use fingerprints::{Difference, Fingerprints};
+pub(crate) use gateway::policy_of_replicas;
 pub(crate) use incarnations::{Incarnation, Incarnations};
 pub(crate) use remote::GenesisBlocker;
 
@@ -196,14 +199,10 @@ impl<'a> Situation<'a> {
         if self.was_rotated_by_others() {
             return self.observed.service.spec.key_generation;
         }
-        let current = self
-            .pinned
-            .configuration
-            .as_ref()
-            .map(Configuration::to_text);
-        let ordered = status
-            .successor()
-            .filter(|it| Some(&it.text) == current.as_ref());
+        // An adoption may have followed the rotation, so only the members are compared.
+        let is_current = |it: Configuration| Some(it.membership()) == self.pinned.current();
+        let successor = status.successor();
+        let ordered = successor.filter(|it| Configuration::parse(&it.text).is_ok_and(is_current));
         let rotated = ordered.and_then(|it| it.key_generation);
         rotated.or(status.key_generation).unwrap_or(1)
     }

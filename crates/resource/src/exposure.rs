@@ -55,13 +55,30 @@ pub enum ExposureType {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct NetworkPolicy {
-    /// Whether to create a network policy. It opens the gateway port to everyone, the peer port to
-    /// replicas, and the admin port to the operator and to monitoring namespaces.
+    /// Whether to create a network policy. It opens the peer port to replicas, the admin port to the
+    /// operator and to monitoring namespaces, and the gateway port as `gateway` says.
     pub enabled: bool,
+    /// `Open` admits everyone to the gateway, whatever other policies say. `Closed` leaves that to
+    /// them. A new service is `Closed` if another ingress policy selects its pods, and otherwise
+    /// `Open`. Removing the field keeps the last value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayAccess>,
+}
+
+/// Whom the network policy admits to the gateway.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum GatewayAccess {
+    /// Everyone.
+    Open,
+    /// No one, so that other policies decide.
+    Closed,
 }
 
 impl Default for NetworkPolicy {
     fn default() -> Self {
-        Self { enabled: true }
+        Self {
+            enabled: true,
+            gateway: None,
+        }
     }
 }

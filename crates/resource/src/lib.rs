@@ -49,7 +49,7 @@ pub use connections::Connections;
 pub use consensus::Consensus;
 pub use conversion::CONFIRM_CONVERSION_ANNOTATION;
 pub use error::ResourceError;
-pub use exposure::{Exposure, ExposureType, NetworkPolicy};
+pub use exposure::{Exposure, ExposureType, GatewayAccess, NetworkPolicy};
 pub use http::{Cors, Http};
 pub use legacy::annotations::move_annotations;
 pub use local::LocalApp;

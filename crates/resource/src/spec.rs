@@ -144,11 +144,6 @@ impl Spec {
         spec
     }
 
-    /// The behavior version with which the service is created.
-    pub fn first_behavior(&self) -> u32 {
-        self.http.behavior.unwrap_or(byzantine_behavior::LATEST)
-    }
-
     /// Whether a pod template may supply what `app` leaves out.
     pub fn has_pod_template(&self) -> bool {
         self.workload_ref.is_some() || self.template.spec.is_some()

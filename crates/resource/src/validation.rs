@@ -13,6 +13,7 @@ mod schedules;
 mod sizes;
 mod volumes;
 
+use crate::exposure::{GatewayAccess, NetworkPolicy};
 use crate::format::{DurationRange, Format};
 use crate::problem::Problem;
 use crate::service::{API_VERSION, ByzantineService, KIND};
@@ -31,6 +32,7 @@ impl ByzantineService {
         application::check(&mut findings, spec);
         http::check(&mut findings, &spec.http);
         members::check(&mut findings, spec);
+        network_policy(&mut findings, &spec.network_policy);
         application::check_timing(&mut findings, spec);
         application::check_snapshots(&mut findings, &spec.app.state);
         application::check_outbound(&mut findings, spec, &spec.outbound);
@@ -113,6 +115,14 @@ fn well_formed<'a>(items: &'a [String], format: &str, most: usize) -> Vec<&'a st
     let format = Format::named(format).expect("it is one of the formats");
     let items = items.iter().take(most).map(String::as_str);
     items.filter(|it| format.fits(it)).collect()
+}
+
+fn network_policy(findings: &mut Findings, policy: &NetworkPolicy) {
+    if !policy.enabled && policy.gateway == Some(GatewayAccess::Closed) {
+        let why = "without a network policy, nothing closes the gateway";
+        let next = "remove it, or set spec.networkPolicy.enabled to true";
+        findings.add("spec.networkPolicy.gateway", "Closed", why, next);
+    }
 }
 
 fn identity(findings: &mut Findings, service: &ByzantineService) {

@@ -72,7 +72,7 @@ spec:
       fingerprint: {secret: 5d41402abc4b2a76}
   peerService: {type: LoadBalancer, annotations: {a: b}}
   rollout: {app: Rolling, timeout: 10m, onFailure: Pause, replay: true, maxPause: 30s}
-  networkPolicy: {enabled: false}
+  networkPolicy: {enabled: false, gateway: Open}
   template:
     labels: {a: b}
     tolerations: [{key: x, operator: Exists}]

@@ -52,6 +52,8 @@ reasons! {
     InvalidSpec,
     /// The resource does not fit the retained volumes of an earlier one.
     CannotResume,
+    /// A new service would get a Secret that was not made for it.
+    SecretRefused,
     /// An annotation stops all replicas.
     Stopped,
     /// An image cannot be had.
@@ -188,12 +190,25 @@ reasons! {
 }
 
 reasons! {
-    /// The reasons of the Conditions `FieldsCurrent` and `SidecarsCurrent`.
+    /// The reasons of the Conditions `FieldsCurrent`, `SidecarsCurrent` and `BehaviorCurrent`.
     CurrentReason:
     /// A setting has a form that a field has replaced.
     EarlierForm,
     /// The sidecars are older than release 0.4.0.
     OldSidecars,
+    /// The sidecars lack the current behavior version.
+    VersionUnsupported,
+    /// The sidecars have it, and adopt it as soon as that is safe.
+    AdoptionPending,
+}
+
+reasons! {
+    /// The reasons of the Condition `GatewayChosen`.
+    GatewayReason:
+    /// The service's network policy leaves the gateway to other policies.
+    GatewayClosed,
+    /// It admits everyone, although another policy selects the replicas.
+    GatewayOpen,
 }
 
 reasons! {

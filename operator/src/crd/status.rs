@@ -58,6 +58,9 @@ pub struct Status {
     /// Version of the service's HTTP rules, as reported by at least f+1 replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behavior: Option<u32>,
+    /// Whom the service's network policy admits to the gateway.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
+    pub gateway: Option<Gateway>,
     /// Running and desired versions of the app.
     pub app: AppVersionStatus,
     /// Desired sidecar image.
@@ -80,8 +83,9 @@ pub struct Status {
     /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
     /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
     /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
-    /// `FieldsCurrent` and `SidecarsCurrent` only while they are false. Between the switches of a
-    /// `Directory` app, the message of `Ticket` is the ticket for `spec.exec` or `spec.purge`.
+    /// `GatewayChosen`, `FieldsCurrent`, `SidecarsCurrent` and `BehaviorCurrent` only while they are
+    /// false. Between the switches of a `Directory` app, the message of `Ticket` is the ticket for
+    /// `spec.exec` or `spec.purge`.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -108,6 +112,17 @@ impl Status {
     pub fn successor(&self) -> Option<&SuccessorStatus> {
         self.configuration.as_ref()?.successor.as_ref()
     }
+}
+
+/// Whom the service's network policy admits to the gateway.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Gateway {
+    /// Everyone.
+    Open,
+    /// No one, so that other policies decide.
+    Closed,
+    /// The service has no network policy.
+    Unmanaged,
 }
 
 /// Summary of the conditions for display. Programs should read `conditions`.

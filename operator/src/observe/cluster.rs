@@ -7,6 +7,7 @@ mod heartbeat;
 mod listings;
 mod nodes;
 mod references;
+mod secret;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ use kube::core::ApiResource;
 use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 
+use super::network_policies::is_of_other_service;
 use super::observed::{Objects, Observed};
 use super::pod::PodView;
 use super::sidecars::{Answer, Sidecars};
@@ -89,9 +91,11 @@ impl Cluster {
             reports: BTreeMap::new(),
             zones: BTreeMap::new(),
             architectures: None,
+            secret_refusal: None,
             settings,
         };
         self.add_references(&mut observed).await?;
+        self.look_for_secret(&mut observed).await?;
         let pods = observed.pods();
         let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
         for (ordinal, answer) in self.answers(&pods).await {
@@ -120,7 +124,7 @@ impl Cluster {
     ) -> Result<Objects, OperatorError> {
         let name = service.name_any();
         let kinds = Kind::APPLIED.into_iter().chain([Kind::Pod]);
-        let lists = kinds.map(|kind| self.labelled(namespace, kind, &name));
+        let lists = kinds.map(|kind| self.listed(namespace, kind, &name));
         let lists = try_join_all(lists).map_ok(|lists| lists.into_iter().flatten().collect());
         let mut objects = self.listings.get_or_list(namespace, &name, lists).await?;
         let missing = Observed::names(service);
@@ -131,17 +135,23 @@ impl Cluster {
         Ok(objects)
     }
 
-    async fn labelled(
+    /// The objects with the service's label, and the network policies that may select its pods.
+    async fn listed(
         &self,
         namespace: &str,
         kind: Kind,
         service: &str,
     ) -> Result<Vec<((Kind, String), Existing)>, OperatorError> {
-        let selector = ListParams::default().labels(&format!("{}={service}", names::SERVICE_LABEL));
+        let is_policy = kind == Kind::NetworkPolicy;
+        let mut selector = ListParams::default();
+        if !is_policy {
+            selector = selector.labels(&format!("{}={service}", names::SERVICE_LABEL));
+        }
         let list = self.api(namespace, kind).list(&selector).await;
         let list = list.map_err(|source| failed(format!("list {kind}s of {service}"), source))?;
         let keyed = list.items.into_iter().map(|object| keyed(kind, object));
-        Ok(keyed.collect())
+        let kept = keyed.filter(|(_, it)| !is_policy || !is_of_other_service(it, service));
+        Ok(kept.collect())
     }
 
     pub(crate) async fn named(

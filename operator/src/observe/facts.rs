@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
 use byzantine_behavior::{Feature, LibraryVersion, Version};
+use byzantine_status::{AdoptionSummary, BehaviorAdoption};
 
 use super::sidecar_status::{Divergence, PeerReport, Report};
 
@@ -71,6 +72,22 @@ impl<'a> Facts<'a> {
             known.then_some(report.library).into_iter().collect()
         });
         reported.first().map(|it| Version::of(*it).library)
+    }
+
+    /// What delays the adoption of a later behavior version. A cause that f+1 sidecars report comes
+    /// first, and any other is attributed to those that report it.
+    pub(crate) fn adoption_delay(&self) -> Option<AdoptionSummary> {
+        let of = |it: &'a Report| {
+            Some((
+                u8::try_from(it.replica).ok()?,
+                it.behavior_adoption.as_ref()?,
+            ))
+        };
+        let reports: Vec<_> = self.members().filter_map(of).collect();
+        let witnesses = usize::try_from(self.faults + 1).ok()?;
+        let summary = BehaviorAdoption::summary(&reports, witnesses)?;
+        // Fewer may all be faulty, and then nobody else need have the version.
+        (reports.len() >= witnesses).then_some(summary)
     }
 
     /// Whether the sidecars are older than release 0.4.0. `None` unless f+1 members agree.

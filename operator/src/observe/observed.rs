@@ -36,8 +36,11 @@ pub struct Observed {
     pub service: ByzantineService,
     /// Seconds since 1970.
     pub now: i64,
-    /// The objects that bear the service's label, and those that have the names of its objects.
+    /// The objects that bear the service's label, those that have the names of its objects, and the
+    /// network policies of its namespace. Of a Secret, only its existence is known.
     pub objects: Objects,
+    /// Why the API server would not say whether the Secret of a new service exists.
+    pub secret_refusal: Option<String>,
     /// What the sidecars say, by ordinal; absent where none answered.
     pub reports: BTreeMap<u32, Report>,
     /// The zones of nodes, as far as known.

@@ -20,6 +20,10 @@ pub(crate) use timeline::Timeline;
 /// Seconds after a pod's grace period in which a working kubelet has removed it.
 const REMOVAL: i64 = 30;
 
+/// The next step if the sidecars lack a behavior version.
+pub(crate) const UPGRADE_SIDECAR: &str = "upgrade the sidecar image to the operator's release: remove \
+    spec.sidecar.image, and any sidecar.image.tag or digest in the operator's chart values";
+
 /// A replica's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -145,6 +149,7 @@ impl Trouble {
                 "add a node, request fewer resources, or change nodeSelector, affinity and \
                  tolerations in spec.template"
             }
+            Self::Crashing { .. } if self.lacks_behavior() => UPGRADE_SIDECAR,
             Self::Crashing { .. } if self.container_to_read().is_none() => {
                 "by default the app runs as user 65532 with a read-only root file system; list the \
                  directories that it writes in spec.app.writablePaths, and \
@@ -186,7 +191,13 @@ impl Trouble {
             return None;
         };
         let is_explained = container == APP && output::mentions_refused_access(detail);
-        (!is_explained).then_some(container.as_str())
+        (!is_explained && !self.lacks_behavior()).then_some(container.as_str())
+    }
+
+    /// Whether the sidecar exits because it does not know the service's behavior version.
+    fn lacks_behavior(&self) -> bool {
+        matches!(self, Self::Crashing { container, detail }
+            if container == SIDECAR && detail.contains("this release knows versions 1 to"))
     }
 
     /// Whether the pod's volumes are tied to nodes that cannot run it. The scheduler's wording

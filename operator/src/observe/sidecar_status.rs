@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{Cause, HeldData, Remedy, known_causes};
+use byzantine_status::{BehaviorAdoption, Cause, HeldData, Remedy, known_causes};
 use serde::Deserialize;
 
 /// The longest answer that is read, in bytes.
@@ -24,6 +24,9 @@ pub struct Report {
     pub behavior: u32,
     /// The library version of its app version; 0 if it reports none.
     pub library: u32,
+    /// What delays its adoption of a later one. A sidecar that has none reports nothing.
+    #[serde(deserialize_with = "crate::crd::lenient::known")]
+    pub behavior_adoption: Option<BehaviorAdoption>,
     /// Its app.
     pub app: AppReport,
     /// The snapshots of its `Directory` app.

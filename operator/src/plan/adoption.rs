@@ -125,8 +125,8 @@ fn released_volumes(observed: &Observed) -> Problem {
     let name = observed.service.name_any();
     let why = "a service of this name has released its Deployment, and its volumes are out of date";
     let next = format!(
-        "delete this resource, run `kubectl delete pvc -l byzantine.dev/service={name}`, and \
-         create it again"
+        "delete this resource, run `kubectl delete pvc -l byzantine.dev/service={name}` and \
+         `kubectl delete secret {name}-randomness`, and create it again"
     );
     Problem::new("metadata.name", name, why, next)
 }

@@ -4,7 +4,7 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use crate::action::Action;
-use crate::crd::status::Replacement;
+use crate::crd::status::{Gateway, Replacement};
 use crate::enrolment::GENESIS;
 use crate::observe::adoption;
 use crate::observe::observed::Observed;
@@ -23,8 +23,9 @@ pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> 
     }
     let later = situation.pinned.current().filter(|it| it.epoch() > GENESIS);
     objects.extend(later.map(|membership| render::epoch_config_map(subject, membership)));
-    if situation.observed.service.spec.network_policy.enabled {
-        objects.push(render::network_policy(subject));
+    let gateway = situation.gateway();
+    if gateway != Gateway::Unmanaged {
+        objects.push(render::network_policy(subject, gateway == Gateway::Open));
     }
     let mut configs: Vec<&str> = Vec::new();
     for ordinal in situation.local() {

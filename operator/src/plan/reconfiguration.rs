@@ -4,7 +4,7 @@
 //! successor. Nothing is kept in memory between reconciles, so a restarted operator continues where
 //! the last one stopped.
 
-use byzantine_behavior::{Feature, adopted};
+use byzantine_behavior::Feature;
 use byzantine_proof::{
     Change, Configuration, HttpSettings, Member, Membership, ReplicaId, Schedules, Seat,
     SuccessionError,
@@ -87,13 +87,13 @@ fn http_differs(situation: &Situation<'_>) -> bool {
     if let Some(current) = &situation.pinned.configuration {
         return http_settings(http, current.http()) != *current.http();
     }
-    let behavior = situation.observed.status().behavior;
-    situation.desired.held_back.http || behavior.is_some_and(|it| adopted(it, http.behavior) != it)
+    situation.desired.held_back.http
 }
 
-/// The settings that the spec asks of a service that has `current`.
+/// The settings that the spec asks of a service that has `current`. The sidecars raise the behavior
+/// version by themselves.
 fn http_settings(http: &Http, current: &HttpSettings) -> HttpSettings {
-    let behavior = adopted(current.behavior, http.behavior);
+    let behavior = current.behavior;
     let http = if Feature::WideLimits.is_in(behavior) {
         http.clone()
     } else {

@@ -111,6 +111,7 @@ fn lasting(status: &Status, architecture: Option<&str>) -> Value {
         "membership": status.membership,
         "keyGeneration": status.key_generation,
         "behavior": status.behavior,
+        "gateway": status.gateway,
         "architecture": architecture,
         "configuration": configuration,
         "members": members.collect::<Vec<_>>(),

@@ -1,4 +1,5 @@
-//! Makes the Secret follow `spec.storage.retention`, although the operator can only create it.
+//! Gives each new service a new Secret, and makes it follow `spec.storage.retention`, although the
+//! operator can only create it.
 //!
 //! The garbage collector deletes an object when all its owners are gone. Under `Delete` the Secret
 //! is created with two: the resource, and a `ConfigMap` whose own owner the operator can change.
@@ -16,6 +17,30 @@ use crate::observe::observed::Observed;
 use crate::render;
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object};
+
+/// Why a new service cannot begin: it could get the Secret of a deleted one.
+pub(super) fn objection(observed: &Observed) -> Option<String> {
+    if !observed.needs_new_secret() {
+        return None;
+    }
+    let service = &observed.service;
+    let (name, namespace) = (names::secret(&service.name_any()), service.namespace_name());
+    if let Some(words) = &observed.secret_refusal {
+        return Some(format!(
+            "the API server refused a dry run of creating the Secret {name}: {words}. Next: fix the \
+             cause; until then the operator creates nothing"
+        ));
+    }
+    observed.object(Kind::Secret, &name)?;
+    Some(format!(
+        "the Secret {name} exists, but the service has no ledger claims and no spec.members. As a new \
+         service it would repeat the random numbers of the one that had this Secret, such as its \
+         tokens and keys. Next: to continue that service, keep the Secret and restore its claims. To \
+         start a new one, use another name; or save the Secret, which the old volumes need, with \
+         `kubectl get secret {name} -n {namespace} -o yaml`, and run `kubectl delete secret {name} \
+         -n {namespace}`, also for each {name}-gNeM"
+    ))
+}
 
 /// Creates the owner `ConfigMap` of a new service. The Secret needs its UID, so the plan does
 /// nothing else until it exists.

@@ -35,6 +35,11 @@ impl Switching {
         let request = request.as_ref();
         let (attempt, hold) = match (last, current) {
             (Some(last), _) if last.is_release() => (Some(last), None),
+            (Some(last), Some(current))
+                if request.is_none() && is_overtaken(situation, current, &last) =>
+            {
+                (Some(withdrawn(situation, last)), Some(Hold::Busy))
+            }
             (Some(last), Some(current)) if last.is_active() => {
                 let attempt = advance(situation, current, last, request);
                 let refused = attempt.stage == Stage::Refused;
@@ -60,6 +65,32 @@ impl Switching {
             attempt,
             hold,
         }
+    }
+}
+
+/// Whether an adoption of a behavior version has taken the number of the attempt's pause.
+fn is_overtaken(
+    situation: &Situation<'_>,
+    current: &Configuration,
+    attempt: &SwitchStatus,
+) -> bool {
+    let before = situation.observed.status().current_configuration();
+    let before = before.filter(|it| it.number() == attempt.configuration);
+    attempt.is_active()
+        && before.is_some_and(|it| it.http().behavior < current.http().behavior)
+        // A pause, its end and an adoption would be three.
+        && current.number() <= attempt.configuration + 2
+}
+
+/// Ends an attempt through no fault of its version, so that the next one begins by itself.
+fn withdrawn(situation: &Situation<'_>, attempt: SwitchStatus) -> SwitchStatus {
+    SwitchStatus {
+        stage: Stage::Refused,
+        since: situation.observed.now,
+        wanted: String::new(),
+        detail: "the replicas adopted a behavior version first, so the switch begins again"
+            .to_owned(),
+        ..attempt
     }
 }
 

@@ -1,11 +1,12 @@
-//! Annotations for the cluster autoscaler and for service meshes.
+//! Annotations for the cluster autoscaler and for service meshes, and the kubelet's report of why a
+//! sidecar has failed.
 //!
 //! They are no part of a revision, so a change to them restarts no pod.
 
 use serde_json::{Value, json};
 
-use super::seed;
-use crate::shared::containers;
+use super::{seed, specs};
+use crate::shared::containers::{self, SIDECAR};
 use crate::shared::names::{ADMIN_PORT, PEER_PORT};
 
 /// Without it, a pod with an `emptyDir` keeps its node from being removed.
@@ -40,6 +41,10 @@ pub(super) fn added(template: &Value) -> Value {
     let probed = probed_ports(&template["spec"]);
 
     let mut template = template.clone();
+    if !containers::named(&template["spec"], SIDECAR).is_null() {
+        let sidecar = containers::named_mut(&mut template["spec"], SIDECAR);
+        sidecar["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
+    }
     let annotations = &mut template["metadata"]["annotations"];
     extend(annotations, LOCAL_VOLUMES, &local);
     for (keys, ports) in [(INBOUND, inbound), (OUTBOUND, outbound)] {

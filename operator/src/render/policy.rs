@@ -8,8 +8,8 @@ use k8s_openapi::api::networking::v1::{
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use super::Subject;
 use super::specs::{self, entry, ingress, matching};
+use super::{Subject, seed};
 use crate::shared::names;
 use crate::shared::object::Object;
 
@@ -35,20 +35,25 @@ pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
     Object::of(subject.name(), &budget)
 }
 
-/// The gateway for anyone, peers for members, the administration for the operator and for namespaces
-/// that are marked for it, the app for nobody. An ambient mesh authorizes its own tunnel.
-pub(crate) fn network_policy(subject: Subject<'_>) -> Object {
+/// Peers for members, the administration for the operator and for namespaces that are marked for it,
+/// the app for nobody, and the gateway for anyone if it `is_open`. The tunnel of an ambient mesh leads
+/// to every port, so it admits those whom any other port admits.
+pub(crate) fn network_policy(subject: Subject<'_>, is_open: bool) -> Object {
     let members = names::selector(&subject.name());
     let monitoring = NetworkPolicyPeer {
         namespace_selector: Some(matching(entry(names::MONITORING_LABEL, "true"))),
         ..NetworkPolicyPeer::default()
     };
-    let rules = vec![
-        ingress(names::HTTP_PORT, None),
-        ingress(names::MESH_TUNNEL_PORT, None),
-        ingress(names::PEER_PORT, Some(vec![specs::pods(members.clone())])),
-        ingress(names::ADMIN_PORT, Some(vec![operator(subject), monitoring])),
-    ];
+    let peers = vec![specs::pods(members.clone())];
+    let administrators = vec![operator(subject), monitoring];
+    let seeds = vec![specs::pods(entry(seed::LABEL, &subject.name()))];
+    let tunnelled = (!is_open).then(|| [&peers[..], &administrators, &seeds].concat());
+    let mut rules = Vec::from_iter(is_open.then(|| ingress(names::HTTP_PORT, None)));
+    rules.extend([
+        ingress(names::MESH_TUNNEL_PORT, tunnelled),
+        ingress(names::PEER_PORT, Some(peers)),
+        ingress(names::ADMIN_PORT, Some(administrators)),
+    ]);
     ingress_policy(subject, subject.name(), members, rules)
 }
 

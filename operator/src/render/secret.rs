@@ -1,7 +1,7 @@
 //! The secret from which the apps' randomness is made, the service's behavior version, the time
 //! at which its app first starts, and the default of its restart rule.
 //!
-//! An existing Secret is never changed, so a service of an earlier release keeps its version. If the
+//! An existing Secret is never changed, so it has the version that its service began with. If the
 //! Secret is created again for retained volumes, what each replica has pinned on its
 //! volume takes precedence.
 
@@ -22,7 +22,7 @@ use crate::shared::object::Object;
 /// ledgers: with another one, an app that is fed its history would answer otherwise.
 pub fn secret(subject: Subject<'_>) -> Object {
     let spec = &subject.service.spec;
-    let behavior = spec.first_behavior();
+    let behavior = byzantine_behavior::LATEST;
     let mut data = BTreeMap::from([
         (BEHAVIOR_KEY.to_owned(), format!("{behavior}\n")),
         (START_KEY.to_owned(), format!("{}\n", created(subject))),

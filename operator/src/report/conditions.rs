@@ -1,10 +1,12 @@
 //! The status conditions. Each submodule computes the condition that it is named after, and
 //! [`Conditions`] assembles them and keeps their transition times.
 
+pub(super) mod behavior_current;
 pub(super) mod current;
 pub(super) mod degraded;
 pub(super) mod directories_agree;
 pub(super) mod faults_independent;
+pub(super) mod gateway_chosen;
 pub(super) mod keys_pinned;
 pub(super) mod ledger_bounded;
 pub(super) mod members_agree;
@@ -49,6 +51,12 @@ pub(super) const FIELDS_CURRENT: &str = "FieldsCurrent";
 
 /// Present while the sidecars are too old to link with those of this release.
 pub(super) const SIDECARS_CURRENT: &str = "SidecarsCurrent";
+
+/// Present while the service has an earlier behavior version than new ones.
+pub(super) const BEHAVIOR_CURRENT: &str = "BehaviorCurrent";
+
+/// Present while another network policy is involved, and the spec does not say who may reach the gateway.
+pub(super) const GATEWAY_CHOSEN: &str = "GatewayChosen";
 
 /// Builds the conditions of a new status from those of the previous one.
 pub(super) struct Conditions<'a> {
@@ -103,8 +111,8 @@ impl<'a> Conditions<'a> {
                 RESTARTABLE,
                 REPLAYS_ISOLATED,
                 TICKET_CONDITION,
-                // Release 0.4.0 may have left it in the status.
-                "BehaviorCurrent",
+                BEHAVIOR_CURRENT,
+                GATEWAY_CHOSEN,
             ]
             .contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {

@@ -3,7 +3,10 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::conditions::quorum_available::is_brief_silence;
-use super::conditions::{FIELDS_CURRENT, RECONCILING, REPLAYS_ISOLATED, SIDECARS_CURRENT, STALLED};
+use super::conditions::{
+    BEHAVIOR_CURRENT, FIELDS_CURRENT, GATEWAY_CHOSEN, RECONCILING, REPLAYS_ISOLATED,
+    SIDECARS_CURRENT, STALLED,
+};
 use super::{PruningReason, Reason};
 use crate::action::Note;
 use crate::crd::Status;
@@ -99,6 +102,8 @@ fn is_notable(old: &Status, new: &Status, condition: &Condition) -> bool {
             REPLAYS_ISOLATED,
             FIELDS_CURRENT,
             SIDECARS_CURRENT,
+            BEHAVIOR_CURRENT,
+            GATEWAY_CHOSEN,
         ]
         .contains(&condition.type_.as_str());
     };
@@ -130,7 +135,9 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
     // Pods that share a node or zone cause no warning before the service is ready.
     let was_ready = old.condition("Ready").is_some_and(|it| it.status == "True");
     let is_placed = !was_ready && (Reason::SharedNode.is(cause) || Reason::SharedZone.is(cause));
-    let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause));
+    let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause))
+        // Every upgrade to a release with a new behavior version passes through it.
+        || condition.type_ == BEHAVIOR_CURRENT;
     let (kind, message) = (&condition.type_, &condition.message);
     Note {
         warning: condition.status != good && !is_placed && !is_calm && !is_brief_silence(condition),

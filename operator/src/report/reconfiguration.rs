@@ -31,11 +31,18 @@ pub(super) fn configuration(
             },
         })
     });
+    let withheld = || {
+        Some(SuccessorStatus {
+            text: situation.withheld_adoption(inputs.course)?.to_text(),
+            approved: false,
+            key_generation: None,
+        })
+    };
     Some(ConfigurationStatus {
         number: current.number(),
         since: since(inputs, current),
         text: current.to_text(),
-        successor: pause.or(successor),
+        successor: pause.or(successor).or_else(withheld),
         awaited_keys: succession.awaited_keys.clone(),
         awaited_next_keys: succession.awaited_next_keys.clone(),
         leaving: situation.leaving.iter().copied().collect(),
@@ -57,8 +64,9 @@ pub(super) fn is_reconnecting(inputs: &Inputs<'_>) -> bool {
         return false;
     };
     let mut reported = observed.reports.values().flat_map(|it| &it.configuration);
-    let is_ending =
-        observed.status().successor().is_some() && reported.any(|it| it.number > current.number());
+    let is_expected =
+        observed.status().successor().is_some() || inputs.situation.has_earlier_behavior();
+    let is_ending = is_expected && reported.any(|it| it.number > current.number());
     is_ending || current.number() > 0 && observed.now - since(inputs, current) < RECONNECTION
 }
 
@@ -158,9 +166,9 @@ pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
             "fewer than f+1 sidecars report the current configuration. Next: check status.members \
              and restore the unhealthy replicas",
         ),
-        Blocker::Invalid(SuccessionError::OutcallsUnsupported { needed }) => stalled(&format!(
-            "outcalls need behavior version {needed}. Next: set spec.http.behavior to {needed}, or \
-             remove spec.outbound.upstreams"
+        Blocker::Invalid(SuccessionError::OutcallsUnsupported { needed }) => waits(&format!(
+            "waiting for the replicas to adopt behavior version {needed} or later. Next: if this \
+             persists, see the BehaviorCurrent condition"
         )),
         Blocker::Invalid(error) => stalled(&format!("{error}. Next: correct the spec")),
         Blocker::Paused => Verdict::no(

@@ -1,5 +1,5 @@
 //! The status of a service that has no pods on purpose: it is stopped, is about to resume on
-//! retained volumes, or cannot resume.
+//! retained volumes, or cannot resume or begin.
 
 use super::conditions::{Conditions, RECONCILING, STALLED};
 use super::{Reason, Verdict, name_conflicts};
@@ -80,6 +80,12 @@ pub(crate) fn cannot_resume(observed: &Observed, why: String) -> Status {
     unavailable(observed, &verdict, &verdict)
 }
 
+/// The status of a new resource that cannot get a Secret of its own.
+pub(crate) fn refused_secret(observed: &Observed, why: String) -> Status {
+    let verdict = Verdict::no(Reason::SecretRefused, why);
+    unavailable(observed, &verdict, &verdict)
+}
+
 fn unavailable(observed: &Observed, ready: &Verdict, progressing: &Verdict) -> Status {
     let mut status = observed.status();
     let mut conditions = Conditions::new(observed, &status);
@@ -87,7 +93,9 @@ fn unavailable(observed: &Observed, ready: &Verdict, progressing: &Verdict) -> S
     conditions.set("Progressing", progressing);
     let cause = Verdict::yes(ready.reason, ready.message.clone());
     match ready.reason {
-        Reason::CannotResume | Reason::NameConflict => conditions.set(STALLED, &cause),
+        Reason::CannotResume | Reason::NameConflict | Reason::SecretRefused => {
+            conditions.set(STALLED, &cause)
+        }
         // No `Reconciling`: the time for which a service is stopped must not count towards the
         // deadline of its next start.
         Reason::Stopped => {}

@@ -209,6 +209,7 @@ mod tests {
             reports: BTreeMap::new(),
             zones: BTreeMap::new(),
             architectures: None,
+            secret_refusal: None,
             settings: Settings {
                 sidecar_image: String::new(),
                 sidecar_pull_secrets: Vec::new(),

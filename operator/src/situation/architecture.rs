@@ -7,8 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_behavior::Feature;
-
 use super::Situation;
 use crate::render;
 use crate::shared::names::{self, ARCHITECTURE_LABEL};
@@ -64,7 +62,6 @@ impl Situation<'_> {
         self.pinned.record.is_none()
             && !later.any(|it| self.selected_by_set(it) == Some(None))
             && self.observed.architectures.is_some()
-            && Feature::OneArchitecture.is_in(service.spec.first_behavior())
             && !service.spec.template.mixed_architectures
     }
 

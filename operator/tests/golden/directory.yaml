@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 406cdf0047
+    byzantine.dev/applied: 1e7cbde86c
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    8
+    9
   restart-at-most: |
     50000
   start: |
@@ -947,7 +947,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 851eefa3d8
+    byzantine.dev/applied: 0b99d4386b
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1112,6 +1112,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config
@@ -1194,7 +1195,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 59a7af0b80
+    byzantine.dev/applied: 2450885db5
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1359,6 +1360,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config

@@ -172,7 +172,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 1c86def398
+    byzantine.dev/applied: 5ad1595496
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -190,7 +190,7 @@ metadata:
     uid: the-second-owner
 stringData:
   behavior: |
-    2
+    9
   secret: '0000000000000000000000000000000000000000000000000000000000000000'
   start: |
     0
@@ -1190,7 +1190,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: c6e559d47e
+    byzantine.dev/applied: 4d69a4b79e
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1354,6 +1354,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config
@@ -1437,7 +1438,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: dba8cbd445
+    byzantine.dev/applied: 63a1a5d012
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1603,6 +1604,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config

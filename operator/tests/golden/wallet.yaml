@@ -117,7 +117,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 4c72d8b8af
+    byzantine.dev/applied: f833deb038
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    8
+    9
   start: |
     0
 type: Opaque
@@ -841,7 +841,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 9d1d2c3a2a
+    byzantine.dev/applied: 2bce9f3838
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -985,6 +985,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config
@@ -1062,7 +1063,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: e776b480c6
+    byzantine.dev/applied: 35df0c00e5
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1206,6 +1207,7 @@ spec:
             port: 15082
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/byzantine
           name: config

@@ -41,6 +41,7 @@ fn observed(manifest: &str) -> Observed {
         reports: BTreeMap::new(),
         zones: BTreeMap::new(),
         architectures: None,
+        secret_refusal: None,
         settings: Settings {
             sidecar_image: "byzantine/sidecar:dev".to_owned(),
             sidecar_pull_secrets: Vec::new(),

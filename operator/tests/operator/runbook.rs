@@ -25,6 +25,8 @@ const CONDITIONS: &[&str] = &[
     "ReplaysIsolated",
     "FieldsCurrent",
     "SidecarsCurrent",
+    "BehaviorCurrent",
+    "GatewayChosen",
     "Ticket",
 ];
 
@@ -56,6 +58,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = reasons.chain(isolation.map(|reason| format!("{reason:?}")));
     let current = byzantine_operator::crd::reason::CurrentReason::ALL.iter();
     let reasons = reasons.chain(current.map(|reason| format!("{reason:?}")));
+    let gateway = byzantine_operator::crd::reason::GatewayReason::ALL.iter();
+    let reasons = reasons.chain(gateway.map(|reason| format!("{reason:?}")));
     let ticket = byzantine_operator::crd::reason::TicketReason::ALL.iter();
     let reasons = reasons.chain(ticket.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);

@@ -7,6 +7,7 @@
 
 mod adoption;
 mod architectures;
+mod behavior;
 mod cluster;
 mod connections;
 mod consortium;
@@ -20,6 +21,7 @@ mod kubelet;
 mod last_copies;
 mod library;
 mod members;
+mod network_policy;
 mod operations;
 mod ordinary;
 mod outcalls;
@@ -30,6 +32,7 @@ mod reconfiguration;
 mod refusal;
 mod remote;
 mod replay;
+mod retained_secret;
 mod rollout;
 mod safekeeping;
 mod sealing;

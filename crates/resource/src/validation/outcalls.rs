@@ -1,6 +1,5 @@
 //! The rules of paths, upstreams and the relay that their fields' formats cannot express.
 
-use byzantine_behavior::Feature;
 use byzantine_proof::{Outcalls, OutcallsError};
 
 use super::Findings;
@@ -30,16 +29,6 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, outbound: &Outbound) {
         let why = "a Durable app cannot make outcalls";
         let next = "remove them and call from a worker, or use another state type";
         findings.add(UPSTREAMS, "set", why, next);
-    }
-    let needed = Feature::Outcalls.since();
-    if let Some(given) = spec
-        .http
-        .behavior
-        .filter(|it| !Feature::Outcalls.is_in(*it))
-    {
-        let why = format!("outcalls need behavior version {needed}");
-        let next = format!("set it to {needed}, or remove outbound.upstreams");
-        findings.add("spec.http.behavior", given, why, next);
     }
     let mut ports = outbound.ports();
     if let Some(taken) = ports.find(|it| u32::from(it.port) == spec.app.port) {
@@ -141,7 +130,6 @@ mod tests {
     fn service(pointer: &str, value: Value) -> ByzantineService {
         let mut spec = json!({
             "app": {"image": "a", "port": 8080, "env": [{"name": "OWN", "value": "1"}]},
-            "http": {"behavior": byzantine_behavior::LATEST},
             "outbound": {
                 "paths": ["/pay", "/"],
                 "relay": {
@@ -163,13 +151,11 @@ mod tests {
         serde_json::from_value(manifest).unwrap()
     }
 
-    /// Before adoption: outcalls are refused.
     #[test]
     fn each_mistake_is_reported_at_its_field() {
         assert_eq!(service("/app/port", json!(14102)).problems(), []);
         for (field, value) in [
             ("app.port", json!(14101)),
-            ("http.behavior", json!(7)),
             ("outbound.paths", json!([])),
             ("outbound.paths[1]", json!("/pay")),
             ("outbound.paths[1]", json!("/pay/*")),

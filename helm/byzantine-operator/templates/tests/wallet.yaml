@@ -18,6 +18,7 @@ spec:
     image: {{ .Values.test.appImage }}
     state: {type: Durable, appliedPath: /byzantine/applied, mountPath: /data}
   storage: {retention: Delete}
+  networkPolicy: {gateway: Open}
   {{- if or $pullSecrets .Values.clusterAssignsUser }}
   template:
     {{- if .Values.clusterAssignsUser }}

@@ -471,11 +471,10 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec",
-        "!has(self.outbound) || !has(self.outbound.upstreams) \
-         || size(self.outbound.upstreams) == 0 || !has(self.http.behavior) \
-         || self.http.behavior >= 8",
-        "http.behavior: outcalls need behavior version 8; set it to 8, or remove \
-         outbound.upstreams",
+        "self.networkPolicy.enabled || !has(self.networkPolicy.gateway) \
+         || self.networkPolicy.gateway != 'Closed'",
+        "networkPolicy.gateway: without a network policy, nothing closes the gateway; remove it, \
+         or set networkPolicy.enabled to true",
     ),
     (
         "spec",

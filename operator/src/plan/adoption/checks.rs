@@ -2,14 +2,17 @@
 
 use byzantine_resource::{Problem, Quantity, Spec};
 use kube::ResourceExt as _;
+use serde::Deserialize as _;
 
 use super::services;
 use crate::crd::adoption::AdoptionStage;
 use crate::observe::adoption::{Record, Volume, Workload};
+use crate::observe::network_policies::{Labels, selecting};
 use crate::observe::observed::Observed;
 use crate::render::{self, seed};
 use crate::shared::names;
 use crate::shared::object::Kind;
+use crate::situation::policy_of_replicas;
 
 /// Checks that the Deployment can be adopted, and returns the first record. `spec` includes the
 /// Deployment's pod template.
@@ -32,6 +35,7 @@ pub(super) fn admit(
     }
     let found = services::find(observed, workload)?;
     check_names(observed, |name| found.originals.contains_key(name))?;
+    check_policies(observed, workload)?;
     if let Some(volume) = &volume {
         check_claim(observed, workload, spec, &volume.claim)?;
         check_app(spec, found.port.unwrap_or(spec.app.port))?;
@@ -80,6 +84,40 @@ fn check_names(observed: &Observed, is_adopted: impl Fn(&str) -> bool) -> Result
         ));
     }
     Ok(())
+}
+
+/// Checks that the user has chosen who may reach the replicas, if a network policy protects the
+/// Deployment. They lack the labels by which it may select the pods, or admit their clients.
+fn check_policies(observed: &Observed, workload: Workload<'_>) -> Result<(), Problem> {
+    let asked = &observed.service.spec.network_policy;
+    let is_left_to_others = !asked.enabled && policy_of_replicas(observed).is_some();
+    if asked.gateway.is_some() || is_left_to_others {
+        return Ok(());
+    }
+    let pods = observed.all(Kind::Pod).filter(|pod| workload.made(pod));
+    let labels = pods.map(|pod| &pod.body["metadata"]["labels"]);
+    let read = |labels| Labels::deserialize(labels).unwrap_or_default();
+    let pods: Vec<_> = labels.chain([workload.labels()]).map(read).collect();
+    let Some(policy) = selecting(observed, &pods) else {
+        return Ok(());
+    };
+    let why = format!(
+        "the NetworkPolicy {policy} restricts who reaches the Deployment, and the replicas have \
+         other labels and another port"
+    );
+    let next = format!(
+        "admit the clients to port {} of the pods with the label {}={} in a policy of your own, \
+         and set it to Closed; or set it to Open to admit everyone",
+        names::HTTP_PORT,
+        names::SERVICE_LABEL,
+        observed.service.name_any()
+    );
+    Err(Problem::new(
+        "spec.networkPolicy.gateway",
+        "missing",
+        why,
+        next,
+    ))
 }
 
 fn check_claim(

@@ -244,7 +244,7 @@ fn is_paused(current: &Configuration) -> bool {
 fn request_pause(status: &mut Status, current: &Configuration, now: i64) {
     let is_busy = match &status.app.switch {
         Some(last) if last.is_release() => last.configuration == current.number(),
-        _ => status.is_switching() || status.successor().is_some(),
+        _ => status.is_switching() || status.successor().is_some_and(|it| it.approved),
     };
     if !is_busy && current.switch().is_none() {
         status.app.switch = Some(SwitchStatus {

@@ -11,10 +11,9 @@ use serde_json::{Value, json};
 use super::Field;
 
 /// The fields that the operator applies by a reconfiguration. The API server does not know this.
-const RECONFIGURED: [&str; 18] = [
+const RECONFIGURED: [&str; 17] = [
     "consensus.replyQuorum",
     "faultTolerance",
-    "http.behavior",
     "http.clientSignatures",
     "http.dropRequestHeaders",
     "http.dropResponseHeaders",

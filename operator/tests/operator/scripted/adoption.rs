@@ -11,6 +11,7 @@ use byzantine_operator::plan::plan;
 use byzantine_operator::runtime::metrics::ServiceFigures;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{Configuration, Digest};
+use byzantine_resource::GatewayAccess;
 use serde_json::{Value, json};
 
 use super::members::World;
@@ -324,6 +325,60 @@ fn a_deployment_is_adopted_and_released_wherever_the_operator_is_killed() {
         namespace.reference().release = false;
         namespace.until(|it| it.stall().contains("its volumes are out of date"));
     }
+}
+
+#[test]
+fn an_adoption_waits_for_a_choice_if_a_policy_protects_the_deployment() {
+    let exists = json!({"matchExpressions": [{"key": "pod-template-hash", "operator": "Exists"}]});
+    let (own, other) = (
+        json!({"matchLabels": {"app": "web"}}),
+        json!({"matchLabels": {"app": "db"}}),
+    );
+    for (selector, enabled, waits) in [
+        (&own, true, true),
+        (&own, false, true),
+        (&exists, true, true),
+        (&json!({}), true, true),
+        (&json!({}), false, false),
+        (&other, true, false),
+    ] {
+        let mut namespace = Namespace::new(&model(), 1);
+        namespace.observed.service.spec.0.network_policy.enabled = enabled;
+        let policy = json!({"spec": {"podSelector": selector}});
+        namespace.put(Kind::NetworkPolicy, "guard", policy);
+        let actions = plan(&namespace.observed).actions;
+        assert_eq!(actions.is_empty(), waits, "{selector} {enabled}");
+        if waits {
+            namespace.until(|it| {
+                it.stall()
+                    .starts_with("spec.networkPolicy.gateway is missing")
+            });
+            assert!(namespace.stall().contains("NetworkPolicy guard"));
+        }
+    }
+    let mut namespace = Namespace::new(&model(), 1);
+    namespace.put(
+        Kind::NetworkPolicy,
+        "guard",
+        json!({"spec": {"podSelector": own}}),
+    );
+    namespace.observed.service.spec.0.network_policy.gateway = Some(GatewayAccess::Closed);
+    namespace.reach(Stage::Adopted);
+    let policy = namespace.body(Kind::NetworkPolicy, "wallet").to_string();
+    assert!(!policy.contains("15080"), "{policy}");
+}
+
+#[test]
+fn a_retained_secret_is_refused_before_the_deployment_is_stopped() {
+    let mut namespace = Namespace::new(&model(), 1);
+    namespace.put(Kind::Secret, "wallet-randomness", json!({}));
+    let before = namespace.observed.objects.len();
+    namespace.until(|it| it.stall().contains("wallet-randomness exists"));
+    assert_eq!(namespace.observed.objects.len(), before);
+    assert_eq!(
+        namespace.body(Kind::Deployment, "web")["spec"]["replicas"],
+        2
+    );
 }
 
 #[test]

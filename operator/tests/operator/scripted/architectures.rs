@@ -204,12 +204,11 @@ fn the_manifest_can_allow_mixed_architectures() {
 /// Adoption: it leaves the pods alone.
 #[test]
 fn an_earlier_service_keeps_its_templates_after_it_adopts_the_version() {
-    let mut world = world(|spec| {
-        spec.http.behavior = Some(6);
-        select(spec, "amd64");
-    });
-    world.spec().http.behavior = Some(byzantine_behavior::LATEST);
+    let mut world = World::of_version(6, |spec| select(spec, "amd64"));
+    describe_nodes(&mut world.observed, None);
+    world.delay = None;
     world.settle();
+    assert_eq!(world.status().behavior, Some(byzantine_behavior::LATEST));
     assert_eq!(recorded(&world), Value::Null);
     world.spec().template.node_selector.clear();
     world.settle();

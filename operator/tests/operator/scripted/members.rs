@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_behavior::LibraryVersion;
+use byzantine_behavior::{LATEST, LibraryVersion};
 use byzantine_config::library_of;
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
@@ -16,11 +16,11 @@ use byzantine_operator::plan::plan;
 use byzantine_operator::shared::names;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{
-    Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
+    Change, Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
     ServiceName,
 };
 use byzantine_resource::{Http, Spec};
-use byzantine_status::HeldData;
+use byzantine_status::{AdoptionDelay, BehaviorAdoption, HeldData};
 use serde_json::{Value, json};
 
 use super::kubelet::{self, NAME, REPLICAS};
@@ -39,6 +39,14 @@ pub(crate) const OUTVOTED: &str = "v:outvoted";
 /// An image of the app with a page that differs between any two replicas.
 pub(crate) const TOSSING: &str = "v:tossing";
 
+/// The change to the current behavior version.
+pub(crate) fn adoption(current: &Configuration) -> Change {
+    Change::Http(HttpSettings {
+        behavior: LATEST,
+        ..current.http().clone()
+    })
+}
+
 pub(crate) struct World {
     pub(crate) observed: Observed,
     /// All configurations so far.
@@ -55,6 +63,10 @@ pub(crate) struct World {
     pub(crate) created_library: LibraryVersion,
     /// What the sidecars say about purges, unless it is nothing.
     pub(crate) held_data: BTreeMap<u32, HeldData>,
+    /// What keeps the sidecars from adopting the current behavior version.
+    pub(crate) delay: Option<AdoptionDelay>,
+    /// A replica whose app does not start beside a sidecar of this release.
+    pub(crate) incompatible: Option<u32>,
     random: Random,
     made: u64,
 }
@@ -62,13 +74,22 @@ pub(crate) struct World {
 impl World {
     /// A service that has served, with an edited spec.
     pub(crate) fn new(edit: impl FnOnce(&mut Spec)) -> Self {
+        Self::of_version(LATEST, edit)
+    }
+
+    /// Like `new`, for a service of that behavior version. It keeps it while there is a `delay`.
+    pub(crate) fn of_version(behavior: u32, edit: impl FnOnce(&mut Spec)) -> Self {
         let story = Story::new(1);
         story.change(|inner| inner.edit(|service| edit(&mut service.spec.0)));
-        Self::after(story)
+        Self::served(story, behavior)
     }
 
     /// The service of a story, once it has served.
-    pub(crate) fn after(mut story: Story) -> Self {
+    pub(crate) fn after(story: Story) -> Self {
+        Self::served(story, LATEST)
+    }
+
+    fn served(mut story: Story, behavior: u32) -> Self {
         story.until("ready", |inner| {
             (0..REPLICAS).all(|ordinal| kubelet::is_well(inner, ordinal))
         });
@@ -76,7 +97,7 @@ impl World {
         let map = observed.object(Kind::ConfigMap, &names::epoch_config_map(NAME, 0));
         let text = map.unwrap().body["data"]["membership"].as_str().unwrap();
         let membership = Membership::parse(text).unwrap();
-        let mut world = Self::of(observed, membership);
+        let mut world = Self::of(observed, membership, behavior);
         world.settle();
         world
     }
@@ -96,7 +117,7 @@ impl World {
         }];
         let service = ServiceName::new(NAME, "default", "cluster.local").unwrap();
         let membership = Membership::new(service, 0, 0, 1, members).unwrap();
-        let mut world = Self::of(observed, membership.clone());
+        let mut world = Self::of(observed, membership.clone(), LATEST);
         while world.observed.pods().is_empty() {
             world.run_pods();
             world.reconcile();
@@ -112,10 +133,9 @@ impl World {
         world
     }
 
-    fn of(observed: Observed, membership: Membership) -> Self {
-        let named = observed.service.spec.http.behavior;
+    fn of(observed: Observed, membership: Membership, behavior: u32) -> Self {
         let http = HttpSettings {
-            behavior: named.unwrap_or(byzantine_behavior::LATEST),
+            behavior,
             max_body_bytes: Http::DEFAULT_MAX_BODY_BYTES,
             key_retention_ms: 3_600_000,
             drop_request_headers: Vec::new(),
@@ -132,6 +152,8 @@ impl World {
             admits: true,
             created_library: LibraryVersion::LATEST,
             held_data: BTreeMap::new(),
+            delay: Some(AdoptionDelay::AppNotServing),
+            incompatible: None,
             random: Random::new(7),
             made: 0,
         }
@@ -292,7 +314,12 @@ impl World {
                 super::architectures::schedule(&mut body, ordinal);
             }
             self.put(Kind::Pod, &name, body.clone());
-            let ready = if self.votes(ordinal) { "True" } else { "False" };
+            let fails = self.incompatible == Some(ordinal) && self.has_latest(ordinal);
+            let ready = if self.votes(ordinal) && !fails {
+                "True"
+            } else {
+                "False"
+            };
             let running =
                 ["sidecar", "app"].map(|it| json!({"name": it, "state": {"running": {}}}));
             body["status"] = json!({
@@ -339,8 +366,28 @@ impl World {
         self.ordered.extend(super::switch::outcome(self));
         let pods = self.observed.pods().into_keys();
         let running: BTreeSet<u32> = pods.filter(|it| self.ledger(*it).is_some()).collect();
+        let is_given = self.status().successor().is_some_and(|it| {
+            Configuration::parse(&it.text).unwrap().number() > self.current().number()
+        });
+        let mut members = 0..self.status().replicas;
+        let all_have_it = members.all(|it| running.contains(&it) && self.has_latest(it));
+        if self.delay.is_none() && all_have_it && !is_given {
+            self.adopt();
+        }
         let reports = running.iter().map(|it| (*it, self.report(*it, &running)));
         self.observed.reports = reports.collect();
+    }
+
+    /// Whether the replica's sidecar knows the current behavior version.
+    fn has_latest(&self, ordinal: u32) -> bool {
+        let image = &self.pod(ordinal)["initContainers"][0]["image"];
+        image != OLD && image != CURRENT
+    }
+
+    /// Lets the members adopt the current behavior version, unless they have it or are paused.
+    pub(crate) fn adopt(&mut self) {
+        let next = self.current().successor(adoption(self.current()));
+        self.ordered.extend(next);
     }
 
     fn enrol(&mut self, kind: &str, ordinal: u32) {
@@ -417,6 +464,7 @@ impl World {
 
     fn report(&self, replica: u32, running: &BTreeSet<u32>) -> Report {
         let is_old = self.pod(replica)["initContainers"][0]["image"] == OLD;
+        let adopts = self.has_latest(replica) && self.current().http().behavior != LATEST;
         let peers = running.iter().filter(|it| self.votes(**it));
         let peer = |replica: &u32| PeerReport {
             replica: *replica,
@@ -443,6 +491,10 @@ impl World {
             peers: peers.map(peer).collect(),
             behavior: self.current().http().behavior,
             library: library_of(&self.label(replica), self.created_library).number(),
+            behavior_adoption: adopts.then(|| BehaviorAdoption {
+                target: LATEST,
+                delay: self.delay.unwrap_or(AdoptionDelay::CatchingUp),
+            }),
             divergences: runs(OUTVOTED)
                 .chain(runs(TOSSING))
                 .map(divergence)

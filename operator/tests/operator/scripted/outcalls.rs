@@ -112,16 +112,20 @@ fn paths_the_key_and_what_only_the_relay_uses_replace_no_pod() {
     assert!(world.deleted_pods.is_empty());
 }
 
-/// Adoption: the advice to adopt.
+/// Adoption: outcalls wait for it, and do not hold it up.
 #[test]
-fn a_service_of_an_earlier_behavior_version_is_told_to_adopt() {
-    let mut world = World::new(|spec| spec.http.behavior = Some(7));
-    world.spec().http.behavior = None;
+fn outcalls_of_an_earlier_behavior_version_follow_its_adoption() {
+    let mut world = World::of_version(7, |spec| spec.http.behavior = Some(7));
     set(&mut world, &["pay"]);
     world.settle();
     let (reason, message) = world.progress();
-    assert_eq!(reason, "Stalled");
-    assert!(message.contains("set spec.http.behavior to 8"), "{message}");
+    assert_eq!(reason, "Reconfiguring");
+    assert!(message.contains("to adopt behavior version 8"), "{message}");
+    assert_eq!(world.status().successor(), None);
+
+    world.delay = None;
+    world.settle();
+    assert_eq!(agreed(&world), ["pay"]);
 }
 
 #[test]

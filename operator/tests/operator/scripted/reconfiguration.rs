@@ -78,28 +78,21 @@ fn a_resize_takes_as_many_steps_as_it_needs_and_restarts_no_pod() {
     assert_eq!(world.deleted_pods, [""; 0]);
 }
 
-/// Adoption: it shares a configuration with other HTTP settings.
 #[test]
 fn several_edits_at_once_become_one_configuration_each() {
-    let mut world = World::new(|spec| spec.http.behavior = Some(2));
+    let mut world = World::new(|_| {});
     world.lose_volume(3);
     abandon(&mut world, 3);
     world.spec().key_generation = 5;
     world.spec().http.max_body_bytes = 4096;
-    let latest = Some(byzantine_behavior::LATEST);
-    world.spec().http.behavior = latest;
     world.settle();
     let status = world.status();
     assert_eq!(status.change, "Epoch 2, configuration 3");
-    assert_eq!((status.key_generation, status.behavior), (Some(5), latest));
+    assert_eq!(status.key_generation, Some(5));
     assert_eq!(world.current().http().max_body_bytes, 4096);
     let first = world.ordered[0].membership().members();
     let mut last = world.current().membership().members().iter();
     assert!(last.all(|it| !first.contains(it)));
-
-    world.spec().http.behavior = None;
-    world.settle();
-    assert_eq!(world.current().number(), 3);
     assert_eq!(world.deleted_pods, ["wallet-3-0"]);
 }
 

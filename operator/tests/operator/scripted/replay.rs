@@ -372,6 +372,7 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
     assert!(!actions.iter().any(|it| matches!(it, Action::Conceal(_))));
 }
 
+/// Adoption: a new service needs none, whatever minimum its spec names.
 #[test]
 fn only_a_new_service_gets_idle_restart_points_by_default() {
     use byzantine_resource::StateType::{Directory, Memory};
@@ -379,7 +380,7 @@ fn only_a_new_service_gets_idle_restart_points_by_default() {
         (Directory, None, None, Some("50000\n")),
         (Memory, None, None, None),
         (Directory, Some(5000), None, None),
-        (Directory, None, Some(2), None),
+        (Directory, None, Some(2), Some("50000\n")),
     ] {
         let mut observed = Story::new(1).observe(false);
         let spec = &mut observed.service.spec.0;

@@ -201,6 +201,7 @@ impl Story {
                 reports: kubelet::reports(inner),
                 zones: std::collections::BTreeMap::new(),
                 architectures: None,
+                secret_refusal: None,
                 settings: Settings {
                     sidecar_pull_secrets: Vec::new(),
                     sidecar_image: self.sidecar_image.to_owned(),

@@ -195,13 +195,12 @@ fn only_a_version_that_the_sidecars_blame_stops_a_rollout_where_outvoted_apps_vo
     use super::members::{OUTVOTED, TOSSING};
 
     for (behavior, new, reached) in [
-        (None, TOSSING, 4),
-        (None, OUTVOTED, 1),
-        (Some(7), TOSSING, 1),
+        (byzantine_behavior::LATEST, TOSSING, 4),
+        (byzantine_behavior::LATEST, OUTVOTED, 1),
+        (7, TOSSING, 1),
     ] {
-        let mut world = World::new(|spec| {
+        let mut world = World::of_version(behavior, |spec| {
             spec.rollout.app = byzantine_resource::AppRollout::Rolling;
-            spec.http.behavior = behavior;
         });
         new.clone_into(&mut world.spec().app.image);
         world.settle();
