@@ -7,7 +7,6 @@ use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::command::{self, Ran};
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Namespace, Service, argo};
-use byzantine_proof::HttpSettings;
 use serde_json::{Value, json};
 
 #[test]
@@ -120,8 +119,6 @@ impl<'a> Release<'a> {
             "only Helm 4 waits for custom resources"
         );
         let mut manifest = wallet(namespace.name(), name);
-        // The operator does not know the test sidecar, and would warn of the version that it gets.
-        manifest["spec"]["http"]["behavior"] = json!(HttpSettings::LATEST_BEHAVIOR);
         if let Some(timeout) = timeout {
             manifest["spec"]["rollout"]["timeout"] = json!(timeout);
         }

@@ -11,9 +11,12 @@ use byzantine_e2e::payer::Payer;
 use byzantine_e2e::replicas::all_agree;
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Cluster, Namespace, Service};
+use byzantine_proof::HttpSettings;
 use serde_json::{Value, json};
 
 const EARLIER_TAG: &str = "earlier";
+
+const SIDECAR: &str = "registry.invalid/byzantine/sidecar";
 
 const WALLET: &str = "registry.invalid/byzantine/wallet:dev";
 
@@ -51,6 +54,7 @@ fn no_replica_is_replaced_or_restarted() {
     }
 }
 
+/// Adoption: it follows the rollout, with no command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
 async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_none() {
@@ -66,6 +70,7 @@ async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_n
     service.full_strength();
     service.comes_to("Progressing", "UpToDate");
     assert_eq!(upgraded(&service), 0);
+    let earlier = behavior(&service);
     let mut payer = Payer::start(&service).await;
     while payer.so_far() < 80 {
         payer.longest_since(0).await;
@@ -79,16 +84,51 @@ async fn a_directory_service_leaves_the_earlier_sidecar_under_writes_and_loses_n
                 .then_some(())
                 .ok_or_else(status)
         });
+        // Read first, because the rollout goes on meanwhile.
+        let version = behavior(&service);
+        assert!(version == earlier || upgraded(&service) == 4, "{version}");
         let longest = payer.longest_since(0).await;
         let paid = payer.so_far();
         println!("    {count} upgraded: {paid} payments, longest wait {longest:.1?}");
     }
+    adopts(&service);
     service.comes_to("Progressing", "UpToDate");
     service.full_strength();
     payer.settle().await;
     all_agree(&service).await;
     let advice = service.comes_to("FieldsCurrent", "EarlierForm").message;
     assert!(advice.contains("spec.app.state.crashSafe"), "{advice}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_new_service_with_the_earlier_sidecar_is_told_the_upgrade() {
+    let namespace = Namespace::new("e2e-sidecar-earlier");
+    let mut manifest = wallet(namespace.name(), "pinned");
+    manifest["spec"]["faultTolerance"] = json!(0);
+    manifest["spec"]["sidecar"]["image"] = json!(format!("{SIDECAR}:{EARLIER_TAG}"));
+    let service = Service::apply(namespace.cluster(), &manifest);
+    eventually("the status names the upgrade", LIMIT, || {
+        let status = service.object()["status"].to_string();
+        let is_named = status.contains("Next: upgrade the sidecar image");
+        is_named.then_some(()).ok_or(status)
+    });
+    service.patch(&json!({"spec": {"sidecar": {"image": null}}}));
+    service.ready();
+    adopts(&service);
+}
+
+fn behavior(service: &Service) -> Value {
+    service.object()["status"]["behavior"].take()
+}
+
+/// Waits until the service has the current behavior version.
+fn adopts(service: &Service) {
+    eventually("the current behavior version", LIMIT, || {
+        let delay = service.condition("BehaviorCurrent");
+        let is_current = behavior(service) == HttpSettings::LATEST_BEHAVIOR && delay.is_none();
+        is_current.then_some(()).ok_or(format!("{delay:?}"))
+    });
 }
 
 /// How many replicas are ready, and do not have the earlier sidecar.
