@@ -944,6 +944,12 @@ spec:
                       type: integer
                     maxItems: 16
                     type: array
+                  direct:
+                    description: Whether the app can reach other services without the relay.
+                    enum:
+                    - Block
+                    - Allow
+                    type: string
                   paths:
                     description: |-
                       Paths at and below which a POST, PUT, PATCH or DELETE may make outcalls. Each such request is
@@ -986,8 +992,8 @@ spec:
                   replays:
                     default: Allow
                     description: |-
-                      What happens to the app's connections while it starts, and in replays, trials and audits.
-                      With `Allow`, the default, the app repeats its calls. `Block` makes the connections fail, and
+                      What happens to the app's direct connections while it starts, and in replays, trials and audits.
+                      With `Allow`, the default, the app repeats the calls that `direct` allows. `Block` makes the connections fail, and
                       requires `Provided` determinism.
                     enum:
                     - Allow
@@ -2247,6 +2253,8 @@ spec:
               rule: '!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
             - message: 'storage.ledger.history: a public ledger serves every entry from the first; remove it, or create a service without http.publicLedger'
               rule: '!has(self.storage.ledger.history) || self.storage.ledger.history == ''Keep'' || !has(self.http.publicLedger) || !self.http.publicLedger'
+            - message: 'outbound.direct: only the preloaded library can block connections; set `app.determinism: Provided`, or remove the field'
+              rule: '!has(self.outbound) || !has(self.outbound.direct) || self.outbound.direct == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
             - message: 'outbound.replays: only the preloaded library can block connections; set `app.determinism: Provided`, or choose Allow'
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
             - message: 'outbound.replays: a blocked replay that is only reported can lose acknowledged writes; remove `app.state.replay: Report`, or choose Allow'

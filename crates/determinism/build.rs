@@ -67,13 +67,22 @@ const SOURCES: &[&str] = &[
     "random/getrandom.c",
     "time/python_lock.c",
     "common/refused_writes.c",
+    "common/database_variables.c",
+    "common/emptying.c",
+    "common/listing.c",
+    "common/loopback.c",
+    "process/fresh_tmp.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
+    "../library/common/database_variables.c",
     "../library/common/elf.c",
+    "../library/common/emptying.c",
     "../library/common/executable.c",
     "../library/common/idle.c",
     "../library/common/ip_address.c",
+    "../library/common/listing.c",
+    "../library/common/loopback.c",
     "../library/common/outbound.c",
     "../library/common/owner.c",
     "../library/common/page.c",

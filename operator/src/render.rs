@@ -20,6 +20,7 @@ mod peer_service;
 mod placement;
 mod pod;
 mod policy;
+mod probes;
 mod readers;
 mod references;
 mod remote;

@@ -66,7 +66,7 @@ const RUN: Layout = Layout {
         (
             "Determinism and replay",
             "determinism agreed-timing replay read-path no-read-paths applied-path exact-snapshots \
-             outbound-replays database-port",
+             outbound-direct outbound-replays database-port",
         ),
         (
             "Requests",
@@ -113,7 +113,7 @@ const DOCTOR: Layout = Layout {
         (
             "The app",
             "name crash-safe readers read-only-path determinism agreed-timing connections \
-             outbound-replays database-port",
+             outbound-direct outbound-replays database-port",
         ),
         ("Project", "project no-project link seed-dir view"),
         ISOLATION,
@@ -205,7 +205,8 @@ const AUDIT: Layout = Layout {
         ("The ledger to replay", "config archive accept-recovery"),
         (
             "The app to replay it on",
-            "file name app-version timeout agreed-timing connections outbound-replays database-port",
+            "file name app-version timeout agreed-timing connections \
+             outbound-direct outbound-replays database-port",
         ),
         (
             "Project",

@@ -85,10 +85,10 @@ A run with the same data directory resumes the service. With --state memory, the
 reset and the stored requests are replayed. With --state directory, they are restored from the last
 snapshot, and only the later requests are replayed. Without -f, it need not repeat --name, --state,
 --restart-every, --restart-at-most, --applied-path, --determinism, --public-ledger, --history,
---secret-generation, --connections, --compare-path, --read-path, --schedule, --max-body-bytes or
---readers, nor with readers --crash-safe or --read-only-path. The size, --host and
---client-signatures are kept too, unless --reconfigure is given. --archive, --own-ports, --own-pids,
---shared-home and --shared-path are kept with and without -f.
+--secret-generation, --connections, --outbound-direct, --compare-path, --read-path, --schedule,
+--max-body-bytes or --readers, nor with readers --crash-safe or --read-only-path. The size,
+--host and --client-signatures are kept too, unless --reconfigure is given. --archive, --own-ports,
+--own-pids, --shared-home and --shared-path are kept with and without -f.
 
 If the manifest has spec.outbound.upstreams, a relay is started too, and only it gets their
 credentials. Its key and its log are in the directory `relay` of the data directory.

@@ -29,6 +29,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     row("--restart-at-most", "spec.app.state.restartAtMost", Recorded).when(Directory),
     row("--secret-generation", "spec.app.secretGeneration", Recorded),
     row("--connections", "spec.app.connections", Recorded).form(Word),
+    row("--outbound-direct", "spec.outbound.direct", Recorded).form(Word),
     row("--compare-path", "spec.rollout.comparePaths", Recorded),
     row("--read-path", "spec.http.readPaths", Recorded).form(Pattern).reset("--no-read-paths"),
     row("--schedule", "spec.schedules", Recorded).form(Job).reset("--no-schedules"),

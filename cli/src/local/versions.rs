@@ -42,6 +42,8 @@ pub(crate) struct Description {
     pub(crate) readers: u32,
     #[serde(default, skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) allows_direct: bool,
     /// Their variables are part of the app's environment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) upstreams: Vec<Upstream>,
@@ -111,6 +113,7 @@ pub(crate) fn promote_if_serving(
     identity.restart_at_most = next.restart_at_most;
     identity.secret_generation = next.secret_generation;
     identity.connections = next.connections;
+    identity.allows_direct = next.allows_direct;
     identity.reader_paths = reader_paths(&next.settings());
     identity.command = next.command;
     record.write(directory)?;

@@ -44,6 +44,9 @@ pub(crate) struct Identity {
     /// An app can see where its connections begin, and draw random numbers for each.
     #[serde(default, skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
+    /// A call that was refused must be refused in its replay too, and the other way around.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) allows_direct: bool,
     /// Apps with another clock would answer a replay differently.
     pub(crate) determinism: Determinism,
     /// `spec.http`, which decides what requests and answers are.
@@ -113,6 +116,7 @@ impl Identity {
         (self.restart_every, self.restart_at_most) = (other.restart_every, other.restart_at_most);
         self.secret_generation = other.secret_generation;
         self.connections = other.connections;
+        self.allows_direct = other.allows_direct;
         self.reader_paths.clone_from(&other.reader_paths);
     }
 
@@ -141,6 +145,11 @@ impl Identity {
                 earlier: self.readers(),
                 now: other.readers(),
             });
+        }
+        if self.allows_direct != other.allows_direct {
+            let mode = |it: &Self| json!(if it.allows_direct { "Allow" } else { "Block" });
+            let setting = "outbound.direct (--outbound-direct)";
+            return Some(Difference::new(setting, &mode(self), &mode(other)));
         }
         let (ours, theirs) = (self.parts(), other.parts());
         let mut all = ours.as_object().into_iter().flatten();

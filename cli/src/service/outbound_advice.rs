@@ -12,9 +12,6 @@ macro_rules! advice {
     };
 }
 
-/// For a destination that only new requests reach.
-pub(crate) const IF_LIVE: &str = advice!("", "");
-
 /// For a destination that replays reach.
 pub(crate) const IF_ALLOWED: &str = advice!(
     "",

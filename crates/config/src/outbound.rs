@@ -12,6 +12,9 @@ use crate::error::{ConfigError, refused};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Outbound {
+    /// Whether the app can make them without the relay. It belongs to the app's version.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_direct: bool,
     /// Whether they fail while the app starts, and in replays.
     pub block_replays: bool,
     /// The ports of the replica's own database, on any host.

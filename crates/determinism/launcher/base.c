@@ -92,20 +92,3 @@ uint64_t block_signals(uint64_t set) {
     SYSTEM(rt_sigprocmask, SIG_SETMASK, &set, &previous, sizeof set);
     return previous;
 }
-
-const char *next_entry(struct listing *listing) {
-    enum { RECORD_LENGTH = 16, NAME = 19 }; // offsets in struct linux_dirent64
-    for (;;) {
-        if (listing->at >= listing->length) {
-            listing->at = 0;
-            listing->length =
-                SYSTEM(getdents64, listing->directory, listing->buffer, sizeof listing->buffer);
-            if (listing->length <= 0) return NULL;
-        }
-        const char *record = listing->buffer + listing->at, *name = record + NAME;
-        uint16_t length;
-        memcpy(&length, record + RECORD_LENGTH, sizeof length);
-        listing->at += length;
-        if (strcmp(name, ".") && strcmp(name, "..")) return name;
-    }
-}

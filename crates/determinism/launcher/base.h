@@ -4,12 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "../library/common/listing.h"
 #include "../library/common/system.h"
-
-/// A system call with up to six arguments. An error is a small negative number.
-#define SYSTEM(name, ...) SYSTEM_PADDED(SYS_##name, ##__VA_ARGS__, 0, 0, 0, 0, 0, 0, 0)
-#define SYSTEM_PADDED(number, a, b, c, d, e, f, ...) \
-    kernel(number, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), (long)(f))
 
 #define HIDDEN __attribute__((visibility("hidden")))
 
@@ -54,12 +50,5 @@ int64_t monotonic_ms(void);
 
 /// Sets the blocked signals, and returns the previous set. Signal n is bit n - 1.
 uint64_t block_signals(uint64_t set);
-
-/// The entries of an open directory, without `.` and `..`.
-struct listing {
-    long directory, length, at;
-    _Alignas(8) char buffer[1024];
-};
-const char *next_entry(struct listing *listing);
 
 int run(char **arguments);

@@ -17,6 +17,7 @@ use crate::page::{Page, SHARED_MODE};
 const NEW_FROM: u64 = 8;
 const DATABASE_PORTS: usize = 16;
 const SETTINGS_BYTES: usize = 80;
+const OWN_PORTS: usize = SETTINGS_BYTES + 8;
 const UNLISTED: usize = 600;
 const SLOTS: usize = UNLISTED + 8;
 const SLOT_BYTES: usize = 256;
@@ -25,6 +26,9 @@ const LENGTH: usize = SLOTS + 64 * SLOT_BYTES;
 /// The state of a slot that has been written.
 const COMPLETE: u32 = 2;
 
+/// The bit of the policy for `refuses_direct`.
+const REFUSES_DIRECT: u32 = 4;
+
 /// The default ports of widely used database servers.
 const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 26257, 27017];
 
@@ -32,6 +36,10 @@ const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 2625
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct OutboundPolicy {
+    /// Whether they always fail.
+    pub refuses_direct: bool,
+    /// The real port that the app may bind only on loopback.
+    pub loopback_port: Option<u16>,
     /// Whether they fail from the app's start, and from each replayed call, until the next new call.
     pub blocks_replays: bool,
     /// Whether nothing else shares the loopback interface, as in a pod.
@@ -50,6 +58,10 @@ pub struct OutboundPolicy {
 pub struct Destination {
     /// `HOST:PORT` in printable ASCII, with the host's name if the library saw it resolved.
     pub address: String,
+    /// Whether its port, or a variable of the app, shows it to be a database server.
+    pub is_database: bool,
+    /// Its port, if it is on the loopback interface.
+    pub local_port: Option<u16>,
     /// The attempts to connect that were let through.
     pub allowed: u64,
     /// The attempts to connect that were made to fail.
@@ -59,6 +71,8 @@ pub struct Destination {
 /// What an app's table holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Connections {
+    /// Whether the policy makes them always fail.
+    pub refuses_direct: bool,
     /// Sorted by address.
     pub destinations: Vec<Destination>,
     /// The attempts to reach further destinations, once the table was full.
@@ -130,12 +144,14 @@ impl Outbound {
 
 impl OutboundPolicy {
     fn to_bytes(&self) -> [u8; SETTINGS_BYTES] {
-        let bits = u64::from(self.blocks_replays)
-            | u64::from(self.owns_loopback) << 1
-            | u64::from(self.has_database) << 2
-            | u64::from(self.is_uncounted) << 3;
+        let bits = u32::from(self.blocks_replays)
+            | u32::from(self.owns_loopback) << 1
+            | u32::from(self.has_database) << 2
+            | u32::from(self.is_uncounted) << 3
+            | u32::from(self.refuses_direct) << REFUSES_DIRECT;
         let mut bytes = [0; SETTINGS_BYTES];
-        bytes[..8].copy_from_slice(&bits.to_ne_bytes());
+        bytes[..4].copy_from_slice(&bits.to_ne_bytes());
+        bytes[4..6].copy_from_slice(&self.loopback_port.unwrap_or(0).to_be_bytes());
         let usual = USUAL_DATABASE_PORTS.iter().filter(|_| self.has_database);
         let places = bytes[DATABASE_PORTS..].as_chunks_mut().0;
         for (place, port) in places.iter_mut().zip(usual.chain(&self.database_ports)) {
@@ -155,35 +171,47 @@ impl Connections {
 
     /// The app can write anything to its table.
     fn parse(table: &[u8]) -> Self {
-        let mut found = BTreeMap::<String, (u64, u64)>::new();
-        for slot in table[SLOTS..].as_chunks::<SLOT_BYTES>().0 {
-            if u32::from_ne_bytes(field(slot, 0)) == COMPLETE {
-                let (allowed, blocked) = found.entry(address(slot)).or_default();
-                *allowed = allowed.saturating_add(u64::from_ne_bytes(field(slot, 24)));
-                *blocked = blocked.saturating_add(u64::from_ne_bytes(field(slot, 32)));
+        let own = table[OWN_PORTS..UNLISTED].as_chunks().0;
+        let mut found = BTreeMap::<String, Destination>::new();
+        let slots = table[SLOTS..].as_chunks::<SLOT_BYTES>().0.iter();
+        let slots = slots.filter(|it| u32::from_ne_bytes(field(*it, 0)) == COMPLETE);
+        for new in slots.map(Destination::parse) {
+            // The app may try a server of its own before that listens.
+            let is_own = (new.local_port).is_some_and(|it| own.contains(&it.to_ne_bytes()));
+            if let Some(known) = found.get_mut(&new.address) {
+                known.allowed = known.allowed.saturating_add(new.allowed);
+                known.blocked = known.blocked.saturating_add(new.blocked);
+            } else if !is_own || new.allowed > 0 {
+                found.insert(new.address.clone(), new);
             }
         }
-        let destination = |(address, (allowed, blocked))| Destination {
-            address,
-            allowed,
-            blocked,
-        };
         Self {
-            destinations: found.into_iter().map(destination).collect(),
+            refuses_direct: u32::from_ne_bytes(field(table, 0)) >> REFUSES_DIRECT & 1 == 1,
+            destinations: found.into_values().collect(),
             unlisted: u64::from_ne_bytes(field(table, UNLISTED)),
         }
     }
 }
 
-fn address(slot: &[u8; SLOT_BYTES]) -> String {
-    let port = u16::try_from(u32::from_ne_bytes(field(slot, 4))).unwrap_or(0);
-    let name = slot[40..].split(|it| *it == 0).next().unwrap_or_default();
-    let is_plain = |it: &u8| it.is_ascii_alphanumeric() || b"-._".contains(it);
-    if !name.is_empty() && name.iter().all(is_plain) {
-        return format!("{}:{port}", String::from_utf8_lossy(name));
+impl Destination {
+    fn parse(slot: &[u8; SLOT_BYTES]) -> Self {
+        let port = u16::from_ne_bytes(field(slot, 4));
+        let host = IpAddr::from(Ipv6Addr::from(field::<16>(slot, 8))).to_canonical();
+        let name = slot[40..].split(|it| *it == 0).next().unwrap_or_default();
+        let is_plain = |it: &u8| it.is_ascii_alphanumeric() || b"-._".contains(it);
+        let address = if !name.is_empty() && name.iter().all(is_plain) {
+            format!("{}:{port}", String::from_utf8_lossy(name))
+        } else {
+            SocketAddr::new(host, port).to_string()
+        };
+        Self {
+            address,
+            is_database: slot[6] != 0 || USUAL_DATABASE_PORTS.contains(&port),
+            local_port: (host.is_loopback() || host.is_unspecified()).then_some(port),
+            allowed: u64::from_ne_bytes(field(slot, 24)),
+            blocked: u64::from_ne_bytes(field(slot, 32)),
+        }
     }
-    let host = IpAddr::from(Ipv6Addr::from(field::<16>(slot, 8)));
-    SocketAddr::new(host.to_canonical(), port).to_string()
 }
 
 pub(crate) fn field<const BYTES: usize>(bytes: &[u8], at: usize) -> [u8; BYTES] {

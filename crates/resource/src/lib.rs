@@ -55,7 +55,7 @@ pub use legacy::annotations::move_annotations;
 pub use local::LocalApp;
 pub use members::{MemberKeys, PeerService, RemoteMember};
 pub use operation::{Exec, Purge, TICKET_CONDITION};
-pub use outbound::{Credential, Outbound, OutboundReplays, Relay, Upstream};
+pub use outbound::{Credential, Outbound, OutboundDirect, OutboundReplays, Relay, Upstream};
 pub use problem::Problem;
 pub use proofs::{Proofs, Transport};
 pub use reading::{MAX_MANIFEST_BYTES, decode, read, read_existing, read_named};

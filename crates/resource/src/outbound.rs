@@ -14,8 +14,13 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Outbound {
-    /// What happens to the app's connections while it starts, and in replays, trials and audits.
-    /// With `Allow`, the default, the app repeats its calls. `Block` makes the connections fail, and
+    /// Whether the app can connect to other services without the relay. Without it, or with `Block`,
+    /// those connections fail, if determinism is `Provided`. With `Allow`, every replica makes each
+    /// call. It belongs to the app's version, so a change is applied by a switch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub direct: Option<OutboundDirect>,
+    /// What happens to the app's direct connections while it starts, and in replays, trials and audits.
+    /// With `Allow`, the default, the app repeats the calls that `direct` allows. `Block` makes the connections fail, and
     /// requires `Provided` determinism.
     pub replays: OutboundReplays,
     /// The ports of each replica's own database, on any host. Connections to them are neither
@@ -88,6 +93,15 @@ pub struct Credential {
     pub file: String,
 }
 
+/// Whether the app can reach other services without the relay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum OutboundDirect {
+    /// Its connections fail.
+    Block,
+    /// It can.
+    Allow,
+}
+
 /// Whether a replay can reach other services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OutboundReplays {
@@ -99,6 +113,20 @@ pub enum OutboundReplays {
 }
 
 impl Outbound {
+    /// Whether `direct` is `Allow`.
+    pub const fn allows_direct(&self) -> bool {
+        matches!(self.direct, Some(OutboundDirect::Allow))
+    }
+
+    /// Gives `direct` the effect that it has in an earlier version of the app.
+    pub const fn set_allows_direct(&mut self, allows: bool) {
+        if allows {
+            self.direct = Some(OutboundDirect::Allow);
+        } else if self.allows_direct() {
+            self.direct = None;
+        }
+    }
+
     /// What a configuration says for these paths and upstreams, with that relay. `None` without any.
     ///
     /// # Errors
@@ -193,6 +221,7 @@ impl Credential {
 impl From<&Outbound> for byzantine_config::Outbound {
     fn from(outbound: &Outbound) -> Self {
         let mut section = Self {
+            allow_direct: outbound.allows_direct(),
             block_replays: outbound.replays == OutboundReplays::Block,
             ..Self::default()
         };

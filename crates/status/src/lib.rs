@@ -10,6 +10,7 @@ mod cause;
 mod cause_list;
 mod configuration;
 mod differences;
+pub mod direct_calls;
 mod directory;
 mod evidence;
 mod file_causes;

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OutboundStatus {
+    /// Whether they always fail.
+    pub refuses_direct: bool,
     /// Whether they fail while the app starts, and in replays.
     pub blocks_replays: bool,
     /// Sorted by address.
@@ -21,6 +23,8 @@ pub struct OutboundStatus {
 pub struct OutboundDestination {
     /// `HOST:PORT`.
     pub address: String,
+    /// Whether its port, or a variable of the app, shows it to be a database server.
+    pub is_database: bool,
     /// The attempts to connect that were let through.
     pub allowed: u64,
     /// The attempts to connect that were made to fail.

@@ -83,6 +83,11 @@ pub enum Hold {
     /// A conversion replays every request on the main process, which readers would contradict.
     #[error("a conversion to Directory cannot also turn on readers")]
     ReadersByReplay,
+    /// Direct calls are to be allowed, and the replay would make those that the old version refused.
+    #[error(
+        "with outbound.direct: Allow, a switch by replay would make the calls that were refused"
+    )]
+    RefusedCallsByReplay,
     /// Only files can be given to a command, or be told from earlier ones.
     #[error("only the data of a Directory app can be changed by a command, or purged")]
     NotDirectory,
@@ -119,6 +124,11 @@ impl Hold {
             Self::RotationByReplay => {
                 "restore spec.app.secretGeneration (--secret-generation), and raise it once the app \
                  serves with spec.app.state.snapshotPath or as a Directory app"
+            }
+            Self::RefusedCallsByReplay => {
+                "if no response depends on those calls, also set spec.outbound.replays to Block \
+                 (--outbound-replays block). Otherwise allow them once the app serves with \
+                 spec.app.state.snapshotPath or as a Directory app, or in a new service"
             }
             Self::PublicSecret => "restore spec.app.secretGeneration (--secret-generation)",
             Self::NotDirectory => {

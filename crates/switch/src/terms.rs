@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use byzantine_config::Operation;
 use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_resource::{Determinism, Rollout, Spec, State, StateType};
+use byzantine_resource::{Determinism, OutboundReplays, Rollout, Spec, State, StateType};
 
 use crate::attempt::Hold;
 use crate::settings::Settings;
@@ -56,6 +56,20 @@ impl Terms {
             (before, after) => (before != after).then_some(Hold::StateType),
         };
         terms
+    }
+
+    /// Adds whether the old version allowed direct calls, before one with this spec.
+    #[must_use]
+    pub fn after_direct(mut self, was_allowed: bool, spec: &Spec) -> Self {
+        let (outbound, is_provided) = (
+            &spec.outbound,
+            spec.app.determinism() == Determinism::Provided,
+        );
+        let connects = outbound.allows_direct() && outbound.replays == OutboundReplays::Allow;
+        if is_provided && connects && !was_allowed && self.handover == Handover::Replay {
+            self.obstacle.get_or_insert(Hold::RefusedCallsByReplay);
+        }
+        self
     }
 
     /// Adds consent to a replay that does not come from `rollout.replay`.

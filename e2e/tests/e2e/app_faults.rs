@@ -41,6 +41,29 @@ async fn a_hung_directory_app_loses_nothing() {
     hangs("e2e-hung-directory", &directory()).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_crashed_memory_app_finds_its_tmp_empty() {
+    let namespace = Namespace::new("e2e-fresh-tmp");
+    let mut counter = Counter::start(&namespace, &json!({"type": "Memory"}));
+    let (service, node) = (counter.service.clone(), Node::enter());
+    for writes in 1..=2_u32 {
+        let call = Call::post("/scratch", &json!(1), format!("scratch-{writes}"));
+        let response = counter.client.call(&call).await;
+        assert_eq!(String::from_utf8_lossy(&response.body), writes.to_string());
+        let before = REPLICAS.map(|it| (it, service.restarts(it, "app")));
+        for replica in REPLICAS {
+            node.kill(&service.pod_uid(replica), "node");
+        }
+        within(LIMIT, "the containers are restarted", async || {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let is_restarted = |(it, count): &(u64, _)| service.restarts(*it, "app") > *count;
+            before.iter().all(is_restarted).then_some(())
+        })
+        .await;
+        counter.is_whole("a crash").await;
+    }
+}
+
 /// One GET blocks every app for good, and would do so again in each replay.
 async fn hangs(namespace: &str, state: &Value) {
     let namespace = Namespace::new(namespace);

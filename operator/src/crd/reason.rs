@@ -176,6 +176,8 @@ reasons! {
     OutboundReason:
     /// No app has connected to another service.
     NoOutboundCalls,
+    /// The app's direct connections to other services fail.
+    DirectCallsRefused,
     /// The app connects to other services, also in replays.
     OutboundCallsRepeat,
     /// The app connects to other services, but not in replays.

@@ -57,6 +57,8 @@ pub(crate) struct RecordedApp {
     pub(crate) digest: String,
     #[serde(skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) allows_direct: bool,
 }
 
 impl RecordedApp {
@@ -65,6 +67,7 @@ impl RecordedApp {
             image: app.image.clone(),
             digest: app.digest(),
             connections: app.extras.connections,
+            allows_direct: app.extras.allows_direct,
         }
     }
 
@@ -84,7 +87,7 @@ impl RecordedApp {
     }
 
     pub(crate) fn has_connections_of(&self, spec: &Spec) -> bool {
-        self.connections == render::AppVersion::shared(spec).extras.connections
+        (self.connections, self.allows_direct) == render::AppVersion::shared(spec).extras.switched()
     }
 }
 

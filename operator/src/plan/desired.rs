@@ -106,9 +106,9 @@ impl Desired {
     }
 }
 
-/// Whether only a switch leads from one version to the other. No rollout changes the connections.
+/// Whether only a switch leads from one version to the other.
 fn needs_switch(old: &AppVersion, new: &AppVersion, switches: bool) -> bool {
-    old.extras.connections != new.extras.connections || (switches && old != new)
+    old.extras.switched() != new.extras.switched() || (switches && old != new)
 }
 
 /// The label from which an attempt's version takes its app and settings. A purge has no trial, and
@@ -181,7 +181,8 @@ impl<'a> History<'a> {
         let attempt = status.and_then(|it| it.app.switch.as_ref());
         let attempt = attempt.filter(|it| it.is_active() && it.version == origins.version);
         let label = attempt.map_or(origins.version, model);
-        app.extras.connections = self.connections(label).unwrap_or(app.extras.connections);
+        (app.extras.connections, app.extras.allows_direct) =
+            self.switched(label).unwrap_or(app.extras.switched());
         let mut service = as_version(self.subject.service, self.revisions, label);
         keep_ports(&mut service, self.revisions, ordinal, &app);
         let subject = Subject {
@@ -229,10 +230,11 @@ impl<'a> History<'a> {
         most_common(&plain.filter_map(latest).collect::<Vec<_>>())
     }
 
-    /// The connections of that label, which also hold for a new replica with an override.
-    fn connections(&self, label: &str) -> Option<Connections> {
+    /// The settings of that label that only a switch changes, which also hold for a new replica with an override.
+    fn switched(&self, label: &str) -> Option<(Connections, bool)> {
         let all = (0..self.replicas).filter_map(|ordinal| self.latest(ordinal, label));
-        most_common(&all.map(|it| &it.extras.connections).collect::<Vec<_>>()).copied()
+        let all: Vec<_> = all.map(|it| it.extras.switched()).collect();
+        most_common(&Vec::from_iter(&all)).copied()
     }
 
     /// The app that a replica was last given under that label, once the service has served.

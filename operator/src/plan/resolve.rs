@@ -42,6 +42,7 @@ pub(crate) fn resolve<'a>(
     let copies = Copies::of(observed, render::originals(spec, &json!(parts.extras)));
     parts.copies.clone_from(&copies.names);
     parts.extras.connections = service.spec.app.connections;
+    parts.extras.allows_direct = service.spec.outbound.allows_direct();
     let mut problems = validation::problems(&service);
     problems.extend(changed_user(observed, &service.spec));
     problems.extend(taken_name(&parts).filter(|_| service.spec.app.readers > 0));

@@ -114,6 +114,13 @@ pub(super) fn unknown_app(situation: &Situation<'_>) -> Option<String> {
 }
 
 fn other_app(app: &RecordedApp, spec: &byzantine_resource::Spec) -> String {
+    if app.allows_direct != spec.outbound.allows_direct() {
+        return format!(
+            "spec.outbound.direct differs from the version that wrote the retained volumes. Next: \
+             set it to {}, and change it once the service is ready",
+            if app.allows_direct { "Allow" } else { "Block" }
+        );
+    }
     if !app.has_connections_of(spec) {
         return format!(
             "spec.app.connections differs from the version that wrote the retained volumes. Next: \

@@ -38,7 +38,14 @@ impl SettingsChange {
         let mut old = settings(&as_version(service, revisions, label));
         old.secret_generation = SecretName::of_label(label).map_or(0, |it| it.generation);
         let new = settings(service);
-        let terms = Terms::between(&old, &new, &service.spec);
+        let kept = (0..MAX_REPLICAS).flat_map(|ordinal| revisions.history(ordinal));
+        let mut kept = kept
+            .map(|it| &it.revision)
+            .filter(|it| it.label() == label)
+            .peekable();
+        let was_allowed = kept.peek().is_none() || kept.any(|it| it.app.extras.allows_direct);
+        let terms =
+            Terms::between(&old, &new, &service.spec).after_direct(was_allowed, &service.spec);
         let is_due =
             new.rotates(&old) && terms.handover().is_ok() && !awaits_removal(observed, pinned);
         let epoch = pinned.current().filter(|_| is_due).map(Membership::epoch);

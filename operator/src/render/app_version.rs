@@ -23,7 +23,7 @@ pub struct AppVersion {
     pub env: Vec<EnvironmentVariable>,
     /// Its files.
     pub files: Vec<FileMount>,
-    /// What a pod template adds, and `spec.app.connections`.
+    /// What a pod template adds, `spec.app.connections` and `spec.outbound.direct`.
     #[serde(default, skip_serializing_if = "Extras::is_empty")]
     pub extras: Extras,
     /// The immutable copy that stands in for each `ConfigMap`.

@@ -23,8 +23,9 @@ pub(super) fn key(config: &str) -> String {
 
 /// The configuration of a new service's replicas, as YAML.
 pub fn sidecar_config(subject: Subject<'_>, http: &Http) -> String {
-    let connections = subject.service.spec.app.connections;
-    replica_config(subject, 0, Origins::new(subject, http), connections)
+    let spec = &subject.service.spec;
+    let switched = (spec.app.connections, spec.outbound.allows_direct());
+    replica_config(subject, 0, Origins::new(subject, http), switched)
 }
 
 /// Where the other replicas reach one.
@@ -37,18 +38,19 @@ pub(crate) fn peer_address(subject: Subject<'_>, ordinal: u32) -> String {
     format!("{replica}.{namespace}.svc:{}", names::PEER_PORT)
 }
 
-/// A replica's configuration, as YAML. `connections` are those of its app's version.
+/// A replica's configuration, as YAML. The last settings are those of its app's version.
 pub(super) fn replica_config(
     subject: Subject<'_>,
     ordinal: u32,
     origins: Origins<'_>,
-    connections: Connections,
+    (connections, allows_direct): (Connections, bool),
 ) -> String {
     let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
     let annotations = metadata.annotations.clone().unwrap_or_default();
     let mut file = spec.sidecar_config(origins.http, &annotations);
     let config = &mut file.config;
     config.connections = connections.into();
+    config.outbound.allow_direct = allows_direct;
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
     let later = origins.secret().map(byzantine_config::SecretName::file);
     config.app.secret = Path::new(secret::DIRECTORY).join(later.as_deref().unwrap_or(secret::KEY));

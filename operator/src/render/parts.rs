@@ -13,7 +13,7 @@ use super::append;
 use crate::shared::containers::{self, APP};
 
 /// What else can change the app's responses, and so belongs to its version: parts of a pod template,
-/// and `spec.app.connections`.
+/// `spec.app.connections` and `spec.outbound.direct`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Extras {
@@ -24,6 +24,8 @@ pub struct Extras {
     pub(crate) volumes: Vec<Value>,
     #[serde(skip_serializing_if = "Connections::is_default")]
     pub(crate) connections: Connections,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) allows_direct: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,6 +43,11 @@ pub(crate) struct Parts {
 impl Extras {
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// The settings that no rollout changes: `connections` and `allows_direct`.
+    pub(crate) const fn switched(&self) -> (Connections, bool) {
+        (self.connections, self.allows_direct)
     }
 
     /// Adds them to a replica's pod spec.

@@ -11,7 +11,9 @@ use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{AppVersion, Origins, Subject, append, config, placement, pod, secret, specs};
+use super::{
+    AppVersion, Origins, Subject, append, config, placement, pod, probes, secret, specs, writable,
+};
 use crate::shared::claim_names::{ClaimNames, mounted_ledger};
 use crate::shared::containers::{self, APP, SIDECAR};
 use crate::shared::object::{Existing, Object};
@@ -56,7 +58,7 @@ impl Revision {
         origins: Origins<'_>,
         claims: &ClaimNames,
     ) -> Self {
-        let config = config::replica_config(subject, ordinal, origins, app.extras.connections);
+        let config = config::replica_config(subject, ordinal, origins, app.extras.switched());
         let sources = pod::Sources {
             config_key: config::key(&config),
             ledger_claim: claims.ledger(),
@@ -81,6 +83,8 @@ impl Revision {
         app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
         placement::prefer_own_node(&mut self.template["spec"], subject);
         self.extend_termination(subject);
+        probes::redirect(&mut self.template["spec"], &subject.service.spec.app);
+        writable::renew_tmp(&mut self.template["spec"], &subject.service.spec.app);
         self.watching_volume_of(&subject.service.spec.app)
     }
 

@@ -1,10 +1,11 @@
 //! What an ordinary image expects: directories that it may write, and perhaps to be root.
 
-use byzantine_resource::{Application, StateType};
-use serde_json::Value;
+use byzantine_resource::{Application, Determinism, StateType};
+use serde_json::{Value, json};
 
-use super::Subject;
 use super::specs::{self, ReplicaPod, mount, push};
+use super::{Subject, append};
+use crate::shared::containers::{self, APP};
 
 /// Where the launcher finds the volumes that it empties. At the app's own path, a symbolic link of
 /// the image could lead it into the state directory.
@@ -53,6 +54,22 @@ pub(super) fn add_paths(pod: &mut ReplicaPod, subject: Subject<'_>) {
     }
 }
 
+/// Tells the preloaded library to empty `/tmp` at each start of a `Memory` app's container, unless the
+/// launcher does that. A volume that another container mounts too may hold that container's files.
+pub(super) fn renew_tmp(pod: &mut Value, app: &Application) {
+    let mounts = containers::all(pod).filter_map(|it| it["volumeMounts"].as_array());
+    let is_private = mounts.flatten().filter(|it| it["name"] == "tmp").count() == 1;
+    let is_replayed = app.state.kind == StateType::Memory;
+    if is_private
+        && is_replayed
+        && app.determinism() == Determinism::Provided
+        && !app.uses_launcher()
+    {
+        let variable = json!(specs::variable("BYZANTINE_FRESH_TMP", "/tmp"));
+        append(&mut containers::named_mut(pod, APP)["env"], variable);
+    }
+}
+
 /// The paths for which [`add_paths`] has given this container volumes, in their order.
 pub(crate) fn mounted_paths(container: &Value) -> Vec<String> {
     let mounts = container["volumeMounts"].as_array().into_iter().flatten();
@@ -81,5 +98,34 @@ pub(super) fn allow_root(pod: &mut ReplicaPod, app: &Application) {
     if app.state.kind == StateType::Directory {
         let security = pod.sidecar.security_context.get_or_insert_default();
         security.run_as_non_root = Some(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_tmp_that_a_replayed_app_has_to_itself_is_renewed() {
+        let is_renewed = |change: fn(&mut Application), other_volume: &str| {
+            let container =
+                |name, volume| json!({"name": name, "volumeMounts": [{"name": volume}]});
+            let mut pod = json!({
+                "containers": [container(APP, "tmp")],
+                "initContainers": [container("setup", other_volume)],
+            });
+            let mut app = Application::new("shop");
+            app.state.kind = StateType::Memory;
+            change(&mut app);
+            renew_tmp(&mut pod, &app);
+            pod["containers"][0]["env"] == json!([{"name": "BYZANTINE_FRESH_TMP", "value": "/tmp"}])
+        };
+        assert!(is_renewed(|_| {}, "other"));
+        assert!(!is_renewed(|_| {}, "tmp"));
+        assert!(!is_renewed(|it| it.launcher = true, "other"));
+        assert!(!is_renewed(
+            |it| it.state.kind = StateType::Durable,
+            "other"
+        ));
     }
 }

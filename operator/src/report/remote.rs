@@ -16,7 +16,8 @@ use crate::situation::{Fingerprints, Situation};
 /// Why a new version of the app is not switched to.
 pub(super) const NO_SWITCH: &str = "the new app version is held back: operators do not coordinate \
     a switch with the replicas in spec.members. Next: if both versions return identical responses \
-    and have the same spec.app.connections, set spec.rollout.app to Rolling and update one cluster \
+    and have the same spec.app.connections and spec.outbound.direct, \
+    set spec.rollout.app to Rolling and update one cluster \
     at a time; otherwise revert the change";
 
 /// The state of a remote replica, and its cause.

@@ -15,7 +15,7 @@ const MAX_SHOWN_CHARS: usize = 160;
 const NEEDS_REPLAY: &str = "the new app version is held back: without spec.app.state.snapshotPath, \
     it can get its state only by a replay of every request. Next: set spec.rollout.replay to true, \
     set spec.rollout.app to Rolling if both versions return identical responses and have the same \
-    spec.app.connections, or revert the change";
+    spec.app.connections and spec.outbound.direct, or revert the change";
 
 const OTHER_USER: &str = "the new state type is held back: a Directory app's sidecar runs as the \
     app's user, who does not own the ledger. Next: remove the app's runAsUser, or revert the change";

@@ -45,7 +45,17 @@ pub(crate) struct ConfiguredAdmin {
 impl ConfiguredAdmin {
     /// Serves until it is dropped.
     pub(crate) async fn serve(current: watch::Receiver<Arc<Self>>, listener: TcpListener) {
-        serve(Arc::new(current), &listener).await;
+        let page = current.borrow().app_page.clone();
+        let refusals = async {
+            match &page {
+                Some(page) => outbound::log_refusals(page).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = serve(Arc::new(current), &listener) => {}
+            () = refusals => {}
+        }
     }
 
     /// A delay during a switch would only prolong the pause.

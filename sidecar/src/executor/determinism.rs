@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_behavior::LibraryVersion;
+use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::{Config, Upstream};
 use byzantine_consensus::{Execution, UnixMicros};
 use byzantine_determinism::reader::ReaderRecord;
@@ -112,6 +112,7 @@ impl Inputs {
     /// [`SidecarError::Page`].
     pub fn watching_outbound(self, config: &Config) -> Result<Self, SidecarError> {
         let mut policy = OutboundPolicy {
+            refuses_direct: !config.outbound.allow_direct,
             blocks_replays: config.outbound.block_replays,
             owns_loopback: config.enrolment.is_some(),
             has_database: config.app.state.kind == StateKind::Durable,
@@ -147,17 +148,22 @@ impl Inputs {
         self.upstreams.clone()
     }
 
+    /// Applies as much of `policy` as the app's library has, and keeps the app's port on loopback.
     pub(super) fn watching(
         mut self,
         app: &App,
         policy: &OutboundPolicy,
     ) -> Result<Self, SidecarError> {
+        self.policy = OutboundPolicy {
+            refuses_direct: policy.refuses_direct && self.behavior.has(Feature::RefusedDirectCalls),
+            loopback_port: loopback_port(app).filter(|_| self.behavior.has(Feature::LoopbackPort)),
+            ..policy.clone()
+        };
         let provided = app.determinism.as_ref();
-        let opened = provided.map(|it| Outbound::open(&it.page, policy));
+        let opened = provided.map(|it| Outbound::open(&it.page, &self.policy));
         self.outbound = opened
             .transpose()
             .map_err(|source| SidecarError::Page { source })?;
-        self.policy.clone_from(policy);
         Ok(self)
     }
 
@@ -165,7 +171,7 @@ impl Inputs {
     /// every call that counts as a replay.
     pub(super) fn of_reader(&self, app: &App) -> Result<Self, SidecarError> {
         let mut policy = self.policy.clone();
-        policy.blocks_replays = true;
+        (policy.blocks_replays, policy.refuses_direct) = (true, false);
         Self::open(app, self.behavior)?.watching(app, &policy)
     }
 
@@ -316,8 +322,13 @@ impl Inputs {
         let secret = self.secret.of_version(&format!("{label} command"));
         self.set_start(time, secret.migration_key());
         self.declare(Occasion::Replay);
-        let mut policy = OutboundPolicy::default();
-        (policy.blocks_replays, policy.is_uncounted) = (true, true);
+        let policy = OutboundPolicy {
+            refuses_direct: self.policy.refuses_direct,
+            loopback_port: self.policy.loopback_port,
+            blocks_replays: true,
+            is_uncounted: true,
+            ..OutboundPolicy::default()
+        };
         self.outbound
             .as_ref()
             .ok_or(io::ErrorKind::Unsupported)?
@@ -342,6 +353,13 @@ impl Inputs {
                         `app.determinism.page`");
         }
     }
+}
+
+/// The app's port, if the sidecar reaches it at the address to which the library would move it.
+fn loopback_port(app: &App) -> Option<u16> {
+    let (host, port) = app.address.rsplit_once(':')?;
+    let is_loopback = matches!(host, "127.0.0.1" | "localhost");
+    port.parse().ok().filter(|_| is_loopback)
 }
 
 /// Installs the launcher, if one is configured. It reads the page, so the page must come first.

@@ -50,6 +50,8 @@ pub(super) enum Kind {
     WithReaders,
     /// Readers were asked for, and the requests cannot show that they work.
     ReadersUntested,
+    /// The app needs a direct connection, which a service refuses.
+    DirectCall,
     /// The app calls an upstream outside a write.
     MisplacedOutcall,
     /// The app calls an upstream while it starts.

@@ -19,7 +19,7 @@ use super::checks::readers::ReaderTest;
 use super::checks::reused_connections::Reuse;
 use super::checks::state_type::StateChoice;
 use super::checks::two_instances::Pair;
-use super::checks::{concurrent_clients, reads_by_post};
+use super::checks::{concurrent_clients, other_services, reads_by_post};
 use super::problem::{Kind, Problem};
 use super::response::{Outcome, Response};
 use super::run::instance::Activity;
@@ -117,7 +117,12 @@ impl Report {
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
             has_differing_data: pair.has_differing_data,
-            destinations: observations.destinations.clone(),
+            destinations: Vec::from_iter(
+                observations
+                    .destinations
+                    .iter()
+                    .map(|it| it.address.clone()),
+            ),
             callers: outcalls::callers(settings),
         };
         // A warm-up may explain all other observations, so nothing else is reported.
@@ -134,7 +139,7 @@ impl Report {
         if settings.determinism == Determinism::Provided {
             report.add_generators(pair);
         }
-        report.add_outbound(&exchanges[0], observations);
+        report.add_outbound(settings, observations);
         report.add_refusals(&exchanges[0], pair);
         report.add_unordered(settings);
         report.add_idle_period(pair, observations);
@@ -339,10 +344,16 @@ impl Report {
         }
     }
 
-    fn add_outbound(&mut self, first: &Exchange, observations: &Observations) {
-        let destinations = self.destinations.iter();
-        self.warnings
-            .extend(destinations.map(|it| Warning::outbound_call(it)));
+    fn add_outbound(&mut self, settings: &Settings, observations: &Observations) {
+        for it in &observations.destinations {
+            let pairs = [&observations.own, &observations.provided];
+            match other_services::refusal(settings, pairs, it) {
+                Some(problem) => self.problems.push(problem),
+                None => self
+                    .warnings
+                    .push(Warning::outbound_call(it, settings.refuses_direct())),
+            }
+        }
         if observations.blocked.is_empty() {
             return;
         }
@@ -358,7 +369,8 @@ impl Report {
             );
         }
         if observations.has_blocked_start {
-            self.problems.push(Problem::blocked_start(first, &blocked));
+            self.problems
+                .push(Problem::blocked_start(&settings.exchanges[0], &blocked));
         }
     }
 

@@ -11,7 +11,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_determinism::Destination;
 use byzantine_resource::Determinism;
+use byzantine_status::direct_calls;
 
 use super::checks::history::History;
 use super::checks::outside_files::Outside;
@@ -64,7 +66,7 @@ pub(super) struct Observations {
     pub(super) readers: Option<ReaderTest>,
     pub(super) reuse: Reuse,
     /// The other services to which the app connected.
-    pub(super) destinations: Vec<String>,
+    pub(super) destinations: Vec<Destination>,
     /// The destinations that the replay could not reach.
     pub(super) blocked: Vec<String>,
     /// Whether the app failed to start without the blocked destinations.
@@ -113,11 +115,19 @@ pub(super) async fn examine(
         observations.reuse = Reuse::examine(settings, pair, &copy, &progress).await;
     }
     observations.duration = progress.elapsed();
+    observations.destinations = other_services::destinations(&places.provided[0]);
+    if matches!(result, Ok(Err(_))) && settings.refuses_direct() {
+        // There will be no report, and the app may have failed to start for this reason.
+        for it in &observations.destinations {
+            let refusal = direct_calls::refusal(&it.address, it.is_database);
+            let advice = direct_calls::advice([it.is_database], true);
+            output::warn(format_args!("{refusal}\n  next: {advice}"));
+        }
+    }
     match result {
         Ok(result) => result?,
         Err(_) => observations.unfinished = Some(progress.into_step()),
     }
-    observations.destinations = other_services::destinations(&places.provided[0]);
     Ok(observations)
 }
 

@@ -4,8 +4,10 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_determinism::Destination;
 use byzantine_determinism::{reader, workers};
 use byzantine_status::FileCause;
+use byzantine_status::direct_calls;
 use serde::Serialize;
 
 use super::checks::preloaded_library::Unreached;
@@ -35,7 +37,7 @@ pub(super) struct Warning {
     request: Option<String>,
     path: Option<String>,
     message: String,
-    pub(super) advice: &'static str,
+    pub(super) advice: String,
 }
 
 impl Warning {
@@ -77,10 +79,23 @@ impl Warning {
         Self::new("home-file", message, advice).about(path)
     }
 
-    pub(super) fn outbound_call(address: &str) -> Self {
-        let message =
-            format!("the app connects to {address}, so every replica would make each call");
-        Self::new("outbound-call", message, IF_ALLOWED)
+    pub(super) fn outbound_call(destination: &Destination, is_refused: bool) -> Self {
+        let Destination {
+            address,
+            is_database,
+            ..
+        } = destination;
+        let mut advice = direct_calls::advice([*is_database], is_refused);
+        if is_refused {
+            let message = direct_calls::refusal(address, *is_database);
+            return Self::new("refused-call", message, &advice);
+        }
+        if !is_database {
+            IF_ALLOWED.clone_into(&mut advice);
+        }
+        let name = direct_calls::name(address, *is_database);
+        let message = format!("the app connects to {name}, so every replica would make each call");
+        Self::new("outbound-call", message, &advice)
     }
 
     pub(super) fn workers() -> Self {
@@ -215,7 +230,7 @@ impl Warning {
                       doctor's agreed clock starts now, or when the recording was made, and gains a \
                       second with each request: use a token that is valid then, or log in with --record";
         Self {
-            advice,
+            advice: advice.to_owned(),
             ..Self::error_status(exchange, status)
         }
     }
@@ -284,13 +299,13 @@ impl Warning {
         Self::new("slow-request", message, advice).of(exchange)
     }
 
-    fn new(kind: &'static str, message: String, advice: &'static str) -> Self {
+    fn new(kind: &'static str, message: String, advice: &str) -> Self {
         Self {
             kind,
             request: None,
             path: None,
             message,
-            advice,
+            advice: advice.to_owned(),
         }
     }
 

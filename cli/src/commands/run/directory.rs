@@ -342,6 +342,7 @@ fn identity(plan: &Plan) -> Identity {
         restart_at_most: spec.app.state.restart_at_most,
         secret_generation: spec.app.secret_generation,
         connections: spec.app.connections,
+        allows_direct: spec.outbound.allows_direct(),
         reader_paths: crate::local::versions::reader_paths(&plan.settings()),
         determinism: spec.app.determinism(),
         http: super::changes::http_record(&spec.http),

@@ -80,6 +80,7 @@ fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliErro
             "the limit is out of range",
             "choose a size from 1 byte to 1GiB",
         ),
+        "--outbound-direct" => (why, "add --determinism provided, or remove the option"),
         "--outbound-replays" => (
             why,
             "use --outbound-replays allow; blocking needs --determinism provided and --replay strict",

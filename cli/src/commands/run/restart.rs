@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_resource::{
-    Application, ByzantineService, Determinism, History, Http, State, StateType,
+    Application, ByzantineService, Determinism, History, Http, OutboundDirect, State, StateType,
 };
 use clap::ValueEnum as _;
 use serde_json::{Value, json};
@@ -241,6 +241,9 @@ fn add_serving(recorded: &mut ByzantineService, record: &ServiceRecord, serving:
         .filter(|it| *it != State::DEFAULT_RESTART_EVERY);
     app.determinism = None;
     app.determinism = Some(identity.determinism).filter(|it| *it != app.determinism());
+
+    // An explicit `Block` consents to one switch only.
+    recorded.spec.outbound.direct = identity.allows_direct.then_some(OutboundDirect::Allow);
 
     let (spec, size) = (
         &mut recorded.spec,

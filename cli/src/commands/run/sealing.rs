@@ -14,6 +14,7 @@ use byzantine_switch::{Settings, Terms};
 use super::plan::Plan;
 use crate::error::CliError;
 use crate::files;
+use crate::local::versions::Description;
 
 /// The secret that the service was created with.
 pub(super) const SECRET_FILE: &str = "secret";
@@ -37,10 +38,11 @@ pub(super) fn check_generation(plan: &Plan, current: u64) -> Result<(), CliError
     })
 }
 
-/// Refuses settings that no switch can give to a version with the `old` ones.
-pub(super) fn check(plan: &Plan, old: &Settings) -> Result<(), CliError> {
+/// Refuses settings that no switch can give to a version after the `old` one.
+pub(super) fn check(plan: &Plan, old: &Description) -> Result<(), CliError> {
     let new = plan.settings();
-    let terms = Terms::between(old, &new, &plan.service.spec);
+    let terms = Terms::between(&old.settings(), &new, &plan.service.spec);
+    let terms = terms.after_direct(old.allows_direct, &plan.service.spec);
     match terms.allowing_replay().handover() {
         Ok(_) => Ok(()),
         Err(hold) => Err(CliError::Usage {

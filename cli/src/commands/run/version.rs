@@ -78,7 +78,7 @@ impl Intent {
         if !changes::consent_to_version(plan, changes)? {
             return Ok(Self::Unchanged);
         }
-        sealing::check(plan, &Description::serving(plan, changes)?.settings())?;
+        sealing::check(plan, &Description::serving(plan, changes)?)?;
         Ok(Self::Switch)
     }
 }
@@ -302,6 +302,7 @@ impl Description {
             secret_generation: app.secret_generation,
             readers: app.readers,
             connections: app.connections,
+            allows_direct: plan.outbound().allows_direct(),
             upstreams: plan.outbound().upstreams.clone(),
             removed_upstreams: plan.removed_upstreams.clone(),
             directory: StoredFields::take(&mut directory),
@@ -319,6 +320,7 @@ impl Description {
         serving.restart_at_most = identity.restart_at_most;
         serving.secret_generation = identity.secret_generation;
         serving.connections = identity.connections;
+        serving.allows_direct = identity.allows_direct;
         Ok(serving)
     }
 
@@ -376,6 +378,7 @@ impl Description {
         let mut plan = plan.clone();
         let spec = &mut plan.service.spec;
         spec.app = self.whole_app(&spec.app);
+        spec.outbound.set_allows_direct(self.allows_direct);
         (spec.overrides, spec.outbound.upstreams) = (self.overrides, self.upstreams);
         plan.removed_upstreams = self.removed_upstreams;
         let opt_outs = plan.command.opt_outs().clone();

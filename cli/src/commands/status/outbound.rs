@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::Status;
+use byzantine_status::{Status, direct_calls};
 
 use super::findings::{Finding, Section};
 use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
@@ -19,13 +19,27 @@ pub(super) fn section(answers: &[Option<Status>]) -> Section {
         *allowed = allowed.saturating_add(destination.allowed);
         *blocked = blocked.saturating_add(destination.blocked);
     }
-    let (who, next) = if reports.iter().all(|it| it.blocks_replays) {
+    let is_refused = reports.iter().all(|it| it.refuses_direct);
+    let all = || reports.iter().flat_map(|it| &it.destinations);
+    let advice = direct_calls::advice(all().map(|it| it.is_database), is_refused);
+    let (who, next) = if is_refused {
+        (
+            "refused, since every replica and every replay would call them",
+            &*advice,
+        )
+    } else if reports.iter().all(|it| it.blocks_replays) {
         ("every replica calls them; replays cannot", IF_BLOCKED)
     } else {
         ("every replica and every replay calls them", IF_ALLOWED)
     };
+    let next = if all().any(|it| it.is_database) {
+        &advice
+    } else {
+        next
+    };
     let line = |(address, (allowed, blocked)): (&str, _)| {
-        let address = address.escape_debug();
+        let is_database = all().any(|it| it.address == address && it.is_database);
+        let address = direct_calls::name(address, is_database);
         format!("{address} (connections: {allowed} allowed, {blocked} blocked)")
     };
     let mut lines: Vec<_> = totals.into_iter().map(line).collect();

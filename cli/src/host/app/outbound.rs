@@ -1,6 +1,6 @@
 //! The options for an app's connections to other services.
 
-use byzantine_resource::{Outbound, OutboundReplays};
+use byzantine_resource::{Outbound, OutboundDirect, OutboundReplays};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
@@ -8,7 +8,11 @@ use serde::Serialize;
 #[derive(Debug, Clone, Args, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct OutboundOptions {
-    /// Whether the app can connect to other services while it starts and while calls are replayed
+    /// Whether the app can connect to other services without the relay. A change needs a switch
+    /// [default: as the service last ran, or else block]
+    #[arg(long, value_enum, value_name = "MODE")]
+    pub(crate) outbound_direct: Option<DirectOption>,
+    /// Whether allowed connections also work while the app starts and while calls are replayed
     /// [default: as the service last ran, or else allow; block in `byz doctor`]
     #[arg(long, value_enum, value_name = "MODE")]
     pub(crate) outbound_replays: Option<ReplaysOption>,
@@ -17,6 +21,15 @@ pub(crate) struct OutboundOptions {
     #[arg(long = "database-port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     #[serde(rename = "database-port")]
     pub(crate) database_ports: Vec<u16>,
+}
+
+/// `--outbound-direct`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+pub(crate) enum DirectOption {
+    /// Direct connections to other services fail
+    Block,
+    /// Every replica makes each call
+    Allow,
 }
 
 /// `--outbound-replays`.
@@ -30,11 +43,18 @@ pub(crate) enum ReplaysOption {
 
 impl OutboundOptions {
     pub(crate) const fn is_given(&self) -> bool {
-        self.outbound_replays.is_some() || !self.database_ports.is_empty()
+        self.outbound_direct.is_some()
+            || self.outbound_replays.is_some()
+            || !self.database_ports.is_empty()
     }
 
     /// Replaces the settings for which an option was given.
     pub(crate) fn apply(&self, outbound: &mut Outbound) {
+        outbound.direct = match self.outbound_direct {
+            Some(DirectOption::Block) => Some(OutboundDirect::Block),
+            Some(DirectOption::Allow) => Some(OutboundDirect::Allow),
+            None => outbound.direct,
+        };
         outbound.replays = match self.outbound_replays {
             Some(ReplaysOption::Allow) => OutboundReplays::Allow,
             Some(ReplaysOption::Block) => OutboundReplays::Block,

@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 
 use super::{kinds, report};
 
+const ALLOW: &str = "--outbound-direct=allow";
+
 /// Connects at the moment in its second argument, and responds with what happened.
 const CALLER: &str = "
 import http.server, os, socket, sys
@@ -40,7 +42,7 @@ fn examine(options: &str, when: &str) -> (i32, Value, String, usize) {
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
-    let (code, report, address, connections) = examine("", "ignored");
+    let (code, report, address, connections) = examine(ALLOW, "ignored");
     assert_eq!((code, &report["destinations"]), (0, &json!([address])));
     assert_eq!(kinds(&report["warnings"]), ["outbound-call -"]);
     assert_eq!(
@@ -55,7 +57,7 @@ fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
     for when in ["needed", "start"] {
-        let (code, report, address, _) = examine("", when);
+        let (code, report, address, _) = examine(ALLOW, when);
         assert_eq!(code, 1, "{report:#}");
         assert_eq!(kinds(&report["findings"])[0], "restart GET /");
         let finding = report["findings"][0].to_string();
@@ -69,12 +71,30 @@ fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
-    let (code, report, _, connections) = examine("--outbound-replays=allow", "needed");
+    let (code, report, _, connections) =
+        examine(&format!("{ALLOW} --outbound-replays=allow"), "needed");
     assert_eq!((code, connections), (0, 24), "{report:#}");
-    assert!(!report["manifest"].as_str().unwrap().contains("outbound"));
+    assert!(!report["manifest"].as_str().unwrap().contains("replays"));
 
     let (code, report, _, _) = examine("--database-port=PORT", "needed");
     assert_eq!((code, &report["warnings"]), (0, &json!([])), "{report:#}");
     let command = report["command"].as_str().unwrap();
-    assert!(command.contains(" block --database-port "), "{command}");
+    assert!(command.contains(" --database-port "), "{command}");
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_refused_call_is_a_problem_if_the_app_needs_it() {
+    let (code, report, address, _) = examine("", "needed");
+    assert_eq!(code, 1, "{report:#}");
+    assert_eq!(kinds(&report["findings"]), ["direct-call GET /"]);
+    let finding = report["findings"][0].to_string();
+    for part in [&address, "spec.outbound.upstreams", "spec.outbound.direct"] {
+        assert!(finding.contains(part), "{finding}");
+    }
+    for (options, when) in [("", "ignored"), ("--outbound-direct=block", "needed")] {
+        let (code, report, _, _) = examine(options, when);
+        assert_eq!(code, 0, "{report:#}");
+        assert_eq!(kinds(&report["warnings"]), ["refused-call -"]);
+    }
 }

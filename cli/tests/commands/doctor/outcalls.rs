@@ -88,13 +88,13 @@ fn equal_outcalls_get_a_504_and_their_requests_are_listed() {
         "outcalls   POST /pay/random calls pay",
         "outcalls   POST /pay/twice calls pay",
         "unchanged  differs in the body of outcall 1 to pay of POST /pay/random",
-        "manifest   set these fields first:\n  spec.outbound.replays: \"Block\"\nrun",
         "run        byz run -f shop.yaml\n",
         "next       run it with the command above",
     ] {
         assert!(text.contains(line), "{line}\n{text}");
     }
     assert!(code == 0 && !text.contains("warnings"), "{text}");
+    assert!(!text.contains("set these fields"), "{text}");
     assert!(!text.contains("\ndiffering "), "{text}");
 }
 

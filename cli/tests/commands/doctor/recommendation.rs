@@ -61,7 +61,7 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     let line = printed
         .lines()
         .find_map(|it| it.strip_prefix("run        "));
-    let start = "byz run --state directory --state-logs /a.log --outbound-replays block \
+    let start = "byz run --state directory --state-logs /a.log \
                  --history bounded --view copy -- sh -c 'echo ";
     assert!(line.is_some_and(|it| it.starts_with(start)), "{printed}");
     let mut rows = printed

@@ -27,7 +27,7 @@ uintptr_t prepare_app(long *stack) {
         if (agent.hides_preload && **word == HIDDEN_INITIAL && after(*word + 1, "D_PRELOAD="))
             **word = 'L';
     agent.page = map_page(variable("BYZANTINE_PAGE"));
-    watch_outbound(agent.page, variable("BYZANTINE_PAGE"));
+    watch_outbound(agent.page, variable("BYZANTINE_PAGE"), &environment);
     watch_reader(variable("BYZANTINE_PAGE"));
     watch_refused_writes(variable("BYZANTINE_PAGE"));
     find_machine();

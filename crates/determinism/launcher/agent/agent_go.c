@@ -6,6 +6,7 @@
 #include <sys/utsname.h>
 
 #include "../../library/common/chacha.h"
+#include "../../library/common/loopback.h"
 #include "../../library/common/outbound.h"
 #include "../../library/common/reader.h"
 #include "../../library/common/refused_writes.h"
@@ -133,6 +134,8 @@ __attribute__((noinline)) static long call_on_machine(const long call[7]) {
     uint16_t port = is_seen && (number == SYS_bind || is_local(address)) ? agent.ports.real : 0;
     if (!port && number == SYS_connect) port = upstream_at(address, length).real;
     if (port) length = with_port(&real, address, port), address = &real;
+    if (number == SYS_bind) address = (void *)confine_listener(call[1], address, length, &real);
+    if (number == SYS_connect) address = (void *)follow_listener(call[1], address, length, &real);
     uint32_t *stored = (uint32_t *)call[3], size = is_name && stored ? *stored : 0;
     long result = kernel(number, call[1], (long)address, length, 0, 0, 0);
     if (result) return result;
@@ -147,7 +150,7 @@ static int is_on_machine(long number) {
     if (number == SYS_uname) return HAS(agent.page->behavior, AGREED_MACHINE);
     int has_address = number == SYS_bind || number == SYS_connect || number == SYS_getsockname ||
                       number == SYS_getpeername;
-    return has_address && (agent.ports.seen || upstreams);
+    return has_address && (agent.ports.seen || upstreams || loopback_port());
 }
 
 /// Go resolves names by itself, so they are unknown here.

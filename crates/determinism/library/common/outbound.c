@@ -1,10 +1,11 @@
-// Counts the app's connections to other services, and blocks them during a replay.
+// Counts the app's connections to other services, and blocks them always or during a replay.
 //
 // This also runs on a goroutine's stack; see `launcher/agent/agent_go.c`.
 #include "outbound.h"
 
 #include <sys/stat.h>
 
+#include "database_variables.h"
 #include "machine.h"
 #include "system.h"
 #include "upstreams.h"
@@ -14,17 +15,21 @@ enum { TRACKED = 1024 };
 
 static struct page *page;
 static struct outbound *table;
+static char ***app_variables;
 
 /// This process's connections to other services. Each entry has a descriptor above the low 32 bits of the
 /// socket's inode number.
 static _Atomic uint64_t tracked[TRACKED];
 static _Atomic int has_tracked;
 
-void watch_outbound(struct page *of, const char *path) {
+void watch_outbound(struct page *of, const char *path, char ***variables) {
     page = of;
+    app_variables = variables;
     table = map_beside(path, ".outbound", sizeof *table);
     upstreams = map_beside(path, ".upstreams", sizeof *upstreams);
 }
+
+uint16_t loopback_port(void) { return table ? table->loopback_port : 0; }
 
 // ---- The replica's own ports and addresses ----
 
@@ -34,8 +39,12 @@ static int is_own_port(uint16_t port) {
     return 0;
 }
 
+/// Servers listen as they start, so the first half of the list is never replaced.
 static void add_own_port(uint16_t port) {
-    if (port && !is_own_port(port)) table->own_ports[table->own_count++ % OWN_PORTS] = port;
+    enum { HALF = OWN_PORTS / 2 };
+    if (!port || is_own_port(port)) return;
+    uint64_t count = table->own_count++;
+    table->own_ports[count < HALF ? count : HALF + count % HALF] = port;
 }
 
 APART int is_stream(int file) {
@@ -95,6 +104,7 @@ APART static void count(const struct host *host, uint16_t port, const char *name
         if (__atomic_compare_exchange_n((uint32_t *)&slot->state, &free, WRITING, 0, __ATOMIC_ACQUIRE,
                                         __ATOMIC_ACQUIRE)) {
             slot->port = port;
+            slot->is_database = names_database(*app_variables, port);
             slot->host = *host;
             for (int i = 0; i < NAME_BYTES - 1 && name[i]; i++) slot->name[i] = name[i];
             slot->state = COMPLETE;
@@ -130,8 +140,11 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     // is not the app, and may make no outcalls.
     if (upstream_at(address, length).real) return table->policy & UNCOUNTED ? -EPERM : 0;
     if (is_own(address, port)) return 0;
-    int is_blocked = is_blocking();
-    if (!(table->policy & UNCOUNTED)) count(&host, port, name, is_blocked);
+    int is_refused = table->policy & REFUSES_DIRECT, is_blocked = is_refused || is_blocking();
+    if (table->policy & UNCOUNTED) return is_blocked ? -EPERM : 0;
+    count(&host, port, name, is_blocked);
+    // An app that waits for a server of its own expects this error until that server listens.
+    if (is_refused && is_local(address)) return -ECONNREFUSED;
     if (is_blocked) return -EPERM;
     tracked[file % TRACKED] = identify(file);
     has_tracked = 1;

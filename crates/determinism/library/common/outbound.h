@@ -14,23 +14,25 @@
 enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, NAME_BYTES = 216 };
 
 /// The bits of `policy`.
-enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4, UNCOUNTED = 8 };
+enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4, UNCOUNTED = 8, REFUSES_DIRECT = 16 };
 
 struct destination {
     _Atomic uint32_t state; // 0: free; 1: being written; 2: complete
-    uint32_t port;
+    uint16_t port;
+    uint16_t is_database; // whether a variable of the app shows that
     struct host host;
     _Atomic uint64_t allowed, blocked;
     char name[NAME_BYTES]; // the host name that the app resolved; empty if unknown
 };
 
 struct outbound {
-    uint64_t policy;
+    uint32_t policy;
+    uint16_t loopback_port;    // in network byte order; see loopback.h
     _Atomic uint64_t new_from; // the number of the first request that is not a replay; 0: all are replays
     uint16_t database_ports[DATABASE_PORTS];
 
     _Atomic uint64_t own_count;
-    _Atomic uint16_t own_ports[OWN_PORTS]; // on loopback; the oldest is replaced
+    _Atomic uint16_t own_ports[OWN_PORTS]; // on loopback; the second half is replaced in turn
     _Atomic uint64_t unlisted;             // connections whose destination found no free slot
     struct destination destinations[DESTINATIONS];
 };
@@ -39,8 +41,11 @@ _Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbo
                "src/outbound.rs differs");
 
 /// Maps `PAGE.outbound` and `PAGE.upstreams` for the page at `path`. Without the table, no connection is
-/// counted or blocked.
-void watch_outbound(struct page *page, const char *path);
+/// counted or blocked. `variables` is where this process keeps its environment.
+void watch_outbound(struct page *page, const char *path, char ***variables);
+
+/// The real port that the app may bind only on loopback, in network byte order, or 0.
+uint16_t loopback_port(void);
 
 /// Call after `listen`. Records the socket's port as the app's own, so that connections to it are not counted.
 void note_listener(int file);

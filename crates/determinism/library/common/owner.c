@@ -135,3 +135,8 @@ int starts_app(const char *path) {
     kernel(SYS_close, file, 0, 0, 0, 0, 0);
     return starts;
 }
+
+uint64_t start_ticks(void) {
+    struct process self;
+    return inspect(0, &self) ? self.identity.started : 0;
+}

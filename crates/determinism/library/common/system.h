@@ -35,6 +35,11 @@ static inline long kernel(long number, long a, long b, long c, long d, long e, l
 #endif
 }
 
+/// A system call with up to six arguments. An error is a small negative number.
+#define SYSTEM(name, ...) SYSTEM_PADDED(SYS_##name, ##__VA_ARGS__, 0, 0, 0, 0, 0, 0, 0)
+#define SYSTEM_PADDED(number, a, b, c, d, e, f, ...) \
+    kernel(number, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), (long)(f))
+
 /// Converts the result of `kernel` to the C library's convention.
 static inline long with_errno(long result) {
     if (result >= 0 || result <= -4096) return result;

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "../common/loopback.h"
 #include "../common/machine.h"
 #include "../common/outbound.h"
 #include "../common/reader.h"
@@ -34,6 +35,7 @@ __attribute__((constructor)) static void find_machine(void) {
 WRAP(int, bind, int file, const void *address, uint32_t length) {
     union address real;
     if (has_port(address, length, ports.seen)) length = with_port(&real, address, ports.real), address = &real;
+    address = confine_listener(file, address, length, &real);
     int result = ORIGINAL(bind)(file, address, length);
     if (!result) note_own_socket(file);
     return result;
@@ -50,6 +52,7 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     int is_app = has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address));
     uint16_t port = is_app ? ports.real : upstream_at(address, length).real;
     if (port) length = with_port(&real, address, port), address = &real;
+    address = follow_listener(file, address, length, &real);
     long refusal = admit_connection(file, address, length, name_of(address, length));
     if (!refusal) refusal = admit_destination(file, address, length);
     return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);

@@ -6,7 +6,10 @@
 #include "../common/outbound.h"
 #include "../common/reader.h"
 #include "../common/refused_writes.h"
+#include "fresh_tmp.h"
 #include "workers.h"
+
+extern char **environ;
 
 static struct page *page;
 static _Atomic int looked;
@@ -18,8 +21,10 @@ struct page *shared(void) {
     char *role = getenv("BYZANTINE_START");
     if (!path || (role && *role == OUTSIDER)) return NULL;
     struct page *found = map_page(path);
+    int is_first = role && *role == FIRST;
     if (!joins_app(found, path, role)) return NULL;
-    watch_outbound(found, path);
+    if (is_first && HAS(found->behavior, FRESH_TMP)) renew_tmp();
+    watch_outbound(found, path, &environ);
     watch_reader(path);
     watch_refused_writes(path);
     watch_workers(path);

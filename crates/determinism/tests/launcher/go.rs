@@ -1,6 +1,7 @@
 //! Go programs under the launcher. `BYZANTINE_GO` lists the releases to test, such as
 //! `go1.22.12,go1.23.12`, which the `go` command downloads. The default is the installed one.
 
+mod reach;
 mod time;
 mod upstreams;
 

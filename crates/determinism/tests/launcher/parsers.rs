@@ -44,13 +44,15 @@ fn fuzzing_finds_no_memory_error() {
     }
 }
 
-/// The agent's deepest chain of calls has three frames.
+/// No chain of the agent's calls is deeper than three frames of this size.
 #[test]
 fn the_agent_fits_on_a_goroutine_stack() {
     for source in [
         "launcher/agent/agent_go.c",
         "launcher/agent/agent_waits.c",
+        "library/common/database_variables.c",
         "library/common/ip_address.c",
+        "library/common/loopback.c",
         "library/common/outbound.c",
         "library/common/reader.c",
         "library/common/refused_writes.c",

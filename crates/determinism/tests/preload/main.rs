@@ -5,6 +5,7 @@
 
 mod devices;
 mod files;
+mod fresh_tmp;
 mod hash_seeds;
 mod identity;
 mod jail;

@@ -1,6 +1,6 @@
 //! An app's connections to other services.
 
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 
 use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy};
 use byzantine_test_support::free_address;
@@ -13,8 +13,14 @@ crate::on_each_libc!(
     only_new_calls_connect,
     a_process_behind_a_proxy_loses_its_pool_too,
     what_is_the_replicas_own_is_neither_counted_nor_blocked,
-    a_full_table_still_blocks
+    a_full_table_still_blocks,
+    a_direct_call_fails_alike_in_new_calls_and_replays,
+    a_server_of_the_apps_own_can_be_awaited,
+    a_variable_shows_a_database_off_its_usual_port,
+    the_apps_port_is_bound_to_loopback
 );
+
+const REFUSED: &str = "Connection refused";
 
 const NEW: bool = false;
 const REPLAY: bool = true;
@@ -129,6 +135,88 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
         );
         assert_eq!(replay(&dial_other), to_other);
         assert_eq!(seen(&replica).len(), usize::from(to_other == "blocked"));
+    }
+}
+
+fn refusing(policy: &mut OutboundPolicy) {
+    (policy.refuses_direct, policy.blocks_replays) = (true, false);
+}
+
+fn a_direct_call_fails_alike_in_new_calls_and_replays(libc: Libc) {
+    let (provider, port) = server();
+    let (mut replica, mut table, mut app) = blocking(libc, refusing);
+    let dial = &*format!("dial 127.0.0.1 {port}");
+    assert_eq!(app.ask(dial), REFUSED, "at the start");
+    for is_replay in [NEW, REPLAY] {
+        assert_eq!(replica.call(&mut table, is_replay, &mut app, dial), REFUSED);
+    }
+    provider.set_nonblocking(true).expect("a socket");
+    assert!(provider.accept().is_err());
+    assert_eq!(seen(&replica), [(format!("127.0.0.1:{port}"), 0, 3)]);
+    assert!(Connections::read(&replica.path("page")).refuses_direct);
+}
+
+fn a_server_of_the_apps_own_can_be_awaited(libc: Libc) {
+    let (replica, _table, mut app) = blocking(libc, refusing);
+    let mut database = Process::start(replica.command(libc.app()).env("BYZANTINE_START", "0"));
+    let port = free_address().port();
+    let dial = format!("dial 127.0.0.1 {port}");
+    assert_eq!(app.ask(&dial), REFUSED);
+    assert_eq!(database.ask(&format!("bind 127.0.0.1 {port}")), "127.0.0.1");
+    for _ in 0..300 {
+        database.ask("bind 127.0.0.1 0 probe");
+    }
+    assert_eq!(app.ask(&dial), "connected");
+    assert_eq!(seen(&replica), []);
+}
+
+fn a_variable_shows_a_database_off_its_usual_port(libc: Libc) {
+    let ((_database, port), (_provider, other)) = (server(), server());
+    let (replica, _table, _) = blocking(libc, refusing);
+    let mut command = replica.command(libc.app());
+    command.env("STORE", format!("postgres://shop@127.0.0.1:{port}/shop"));
+    let mut app = Process::start(command.env("PAY", format!("http://127.0.0.1:{other}")));
+    for (port, is_database) in [(port, true), (other, false)] {
+        assert_eq!(app.ask(&format!("dial 127.0.0.1 {port}")), REFUSED);
+        let all = Connections::read(&replica.path("page")).destinations;
+        let found = all.iter().find(|it| it.local_port == Some(port));
+        assert_eq!(found.map(|it| it.is_database), Some(is_database));
+    }
+}
+
+fn the_apps_port_is_bound_to_loopback(libc: Libc) {
+    let (v4, mapped) = (("0.0.0.0 PORT", "127.0.0.1"), "::ffff:127.0.0.1");
+    let cases: [&[(&str, &str)]; 7] = [
+        &[v4],
+        &[(":: PORT", mapped)],
+        &[(":: PORT only", "::1"), v4],
+        &[("2001:db8::1 PORT only", mapped)],
+        &[
+            ("192.0.2.1 PORT", "127.0.0.1"),
+            ("127.0.0.1 PORT", "127.0.0.2"),
+        ],
+        &[("192.0.2.1 PORT probe", "127.0.0.1"), v4],
+        &[("0.0.0.0 0 probe", "0.0.0.0"), v4],
+    ];
+    for binds in cases {
+        let port = free_address().port();
+        let (_replica, _table, mut app) = blocking(libc, |it| it.loopback_port = Some(port));
+        for (asked, real) in binds {
+            let asked = asked.replace("PORT", &port.to_string());
+            assert_eq!(app.ask(&format!("bind {asked}")), *real, "{binds:?}");
+        }
+        TcpStream::connect(("127.0.0.1", port)).expect("the sidecar reaches it");
+        assert!(
+            TcpStream::connect(("127.0.0.9", port)).is_err(),
+            "{binds:?}"
+        );
+        for own in ["127.0.0.1", "::1", "127.0.0.9"] {
+            assert_eq!(
+                app.ask(&format!("dial {own} {port}")),
+                "connected",
+                "{binds:?}"
+            );
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Findings, well_formed};
 use crate::application::{Application, Determinism, EnvironmentVariable, Replay, State, StateType};
-use crate::outbound::{Outbound, OutboundReplays};
+use crate::outbound::{Outbound, OutboundDirect, OutboundReplays};
 use crate::service::OWN_PORTS;
 use crate::spec::Spec;
 use crate::state_logs::{self, MAX_PATTERNS};
@@ -94,6 +94,12 @@ pub(super) fn check_snapshots(findings: &mut Findings, state: &State) {
 
 /// What blocked connections need.
 pub(super) fn check_outbound(findings: &mut Findings, spec: &Spec, outbound: &Outbound) {
+    if outbound.direct == Some(OutboundDirect::Block) && spec.app.determinism() == Determinism::Own
+    {
+        let why = "only the preloaded library can block connections";
+        let next = "set `app.determinism: Provided`, or remove the field";
+        findings.add("spec.outbound.direct", "Block", why, next);
+    }
     let (why, next) = match (
         outbound.replays,
         spec.app.determinism(),

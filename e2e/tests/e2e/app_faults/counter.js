@@ -16,6 +16,10 @@ function save() {
 function call(request, ordinal) {
   if (kind === 'Durable' && ordinal === state.ordinal) return state.response;
   if (request.url === '/hang') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+  if (request.url === '/scratch') {
+    fs.appendFileSync('/tmp/scratch', 'x');
+    return String(fs.statSync('/tmp/scratch').size);
+  }
   if (request.method === 'POST') state.count++;
   // A Directory app's random numbers depend on where it was last started.
   const dice = kind === 'Directory' ? Math.random() : 0;

@@ -409,6 +409,14 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec",
+        "!has(self.outbound) || !has(self.outbound.direct) || self.outbound.direct == 'Allow' \
+         || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == 'Provided' \
+             : self.app.state.type in ['Memory', 'Directory'])",
+        "outbound.direct: only the preloaded library can block connections; set \
+         `app.determinism: Provided`, or remove the field",
+    ),
+    (
+        "spec",
         "!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == 'Allow' \
          || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == 'Provided' \
              : self.app.state.type in ['Memory', 'Directory'])",

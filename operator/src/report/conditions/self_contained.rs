@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::OutboundStatus;
+use byzantine_status::{OutboundStatus, direct_calls};
 
 use super::amend;
 use crate::action::Statement;
@@ -49,6 +49,26 @@ fn verdict(reports: &[(u32, &OutboundStatus)]) -> Verdict<OutboundReason> {
         return Verdict::yes(OutboundReason::NoOutboundCalls, message);
     }
     let destinations = listed(seen, reports.len());
+    let is_refused = reports.iter().all(|(_, it)| it.refuses_direct);
+    let all = || reports.iter().flat_map(|(_, it)| &it.destinations);
+    let advice = direct_calls::advice(all().map(|it| it.is_database), is_refused);
+    if is_refused {
+        let why = direct_calls::WHY_REFUSED;
+        let message =
+            format!("the app's connections to {destinations} are refused: {why}. Next: {advice}");
+        return Verdict::no(OutboundReason::DirectCallsRefused, message);
+    }
+    if all().any(|it| it.is_database) {
+        let message = format!(
+            "the app connects to {destinations}. Every replica makes each call. Next: {advice}"
+        );
+        let reason = if reports.iter().all(|(_, it)| it.blocks_replays) {
+            OutboundReason::OutboundReplaysBlocked
+        } else {
+            OutboundReason::OutboundCallsRepeat
+        };
+        return Verdict::no(reason, message);
+    }
     let outcall = "make it an outcall with spec.outbound.upstreams, or move it to a worker";
     if reports.iter().all(|(_, it)| it.blocks_replays) {
         let message = format!(
@@ -126,6 +146,23 @@ mod tests {
         assert_eq!(after(&first, 3, &calling(9)), first);
         assert_eq!(after(&first, 3, &[]), first);
         assert_eq!(after(&first, 3, &[Value::Null]), Status::default());
+    }
+
+    #[test]
+    fn a_refusal_names_the_field_and_a_database_gets_no_advice_for_http() {
+        for (is_database, said, unsaid) in [
+            (false, "spec.outbound.upstreams", "shared database"),
+            (true, "shared database", "upstreams"),
+        ] {
+            let destination = json!({"address": "a.example:7", "isDatabase": is_database});
+            let answer = json!({"refusesDirect": true, "destinations": [destination]});
+            let status = after(&Status::default(), 1, &[answer]);
+            let condition = status.condition(KIND).unwrap();
+            assert_eq!(condition.reason, "DirectCallsRefused");
+            let text = &condition.message;
+            assert!(text.contains(said) && !text.contains(unsaid), "{text}");
+            assert!(text.contains("a.example:7") && text.contains("spec.outbound.direct"));
+        }
     }
 
     #[test]

@@ -32,7 +32,7 @@ const RECONFIGURED: [&str; 17] = [
 ];
 
 /// The settings of an app version that are no fields of its `AppVersion`, and the operations.
-const SEALED: [&str; 10] = [
+const SEALED: [&str; 11] = [
     "app.agreedTiming",
     "app.connections",
     "app.readers",
@@ -41,6 +41,7 @@ const SEALED: [&str; 10] = [
     "app.state.restartEvery",
     "app.state.type",
     "exec",
+    "outbound.direct",
     "outbound.upstreams[].env",
     "purge",
 ];

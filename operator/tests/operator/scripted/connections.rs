@@ -1,6 +1,6 @@
-//! `spec.app.connections`, which only a switch changes.
+//! `spec.app.connections` and `spec.outbound.direct`, which only a switch changes.
 
-use byzantine_resource::{AppRollout, Connections, State};
+use byzantine_resource::{AppRollout, Connections, OutboundDirect, OutboundReplays, State};
 use serde_json::{Value, json};
 
 use super::members::World;
@@ -81,4 +81,44 @@ fn retained_volumes_need_their_value() {
     set(&mut world, Connections::Reuse);
     world.settle();
     assert_all_have(&world, &json!("Reuse"));
+}
+
+#[test]
+fn direct_calls_change_only_with_the_version() {
+    let allowed = |world: &World, ordinal| {
+        config(&world.observed, ordinal)["outbound"]["allowDirect"] == true
+    };
+    let direct =
+        |world: &mut World, value| add(&mut world.observed, |it| it.outbound.direct = Some(value));
+    let mut world = wallet();
+    world.spec().rollout.app = AppRollout::Rolling;
+    let label = world.label(0);
+    direct(&mut world, OutboundDirect::Block);
+    world.settle();
+    assert_eq!(world.label(0), label, "that is the default");
+    direct(&mut world, OutboundDirect::Allow);
+    world.settle();
+    assert_ne!(world.label(0), label);
+    assert!((0..4).all(|it| allowed(&world, it)));
+
+    let mut world = wallet();
+    direct(&mut world, OutboundDirect::Allow);
+    switch_to(&mut world, "silent");
+    assert!(allowed(&world, 3) && !allowed(&world, 0));
+}
+
+#[test]
+fn no_replay_makes_the_calls_that_were_refused() {
+    let mut world = World::new(|spec| spec.rollout.replay = true);
+    let label = world.label(0);
+    add(&mut world.observed, |it| {
+        it.outbound.direct = Some(OutboundDirect::Allow)
+    });
+    world.settle();
+    assert_held(&world, "the calls that were refused");
+    add(&mut world.observed, |it| {
+        it.outbound.replays = OutboundReplays::Block
+    });
+    world.settle();
+    assert_ne!(world.label(0), label);
 }

@@ -1,4 +1,5 @@
-//! Apps that call other services: the destinations are named, and replays can be kept from them.
+//! Apps that call other services directly: the calls are refused and named, or allowed and kept from
+//! replays.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -14,7 +15,8 @@ use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 
-const BLOCK: [&str; 2] = ["--outbound-replays", "block"];
+const ALLOW: [&str; 2] = ["--outbound-direct", "allow"];
+const BLOCK: [&str; 4] = [ALLOW[0], ALLOW[1], "--outbound-replays", "block"];
 
 /// Another service, which counts its requests and gives each the same payment.
 struct Provider {
@@ -74,6 +76,82 @@ async fn post(service: &mut Service, path: &str, key: &str) -> Value {
 fn mailer(ports: &[&str]) -> Launch {
     let project = repository().join("testing/acceptance/apps/projects/mailer");
     Launch::command(&[&["python3", "-S", "app.py"], ports].concat()).in_project(&project)
+}
+
+/// Pays for each order, and listens on all interfaces.
+const SHOP: &str = "
+import http.server, os, sys, urllib.request
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers['content-length']))
+        try:
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1], b'').read()
+            body = b'true'
+        except OSError:
+            body = b'false'
+        self.send_response(200)
+        self.send_header('content-length', str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+http.server.HTTPServer(('0.0.0.0', int(os.environ['PORT'])), Shop).serve_forever()
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn by_default_a_direct_call_is_refused_and_the_app_listens_only_on_loopback() {
+    let (provider, project) = (Provider::start(), tempfile::tempdir().unwrap());
+    let address = format!("127.0.0.1:{}", provider.port);
+    let command = ["python3", "-S", "-c", SHOP, &format!("http://{address}")];
+    let launch = Launch::command(&command).in_project(project.path());
+    let mut service = launch
+        .clone()
+        .with_options(&["--state", "directory", "--crash-safe"])
+        .start()
+        .await;
+    assert_eq!(post(&mut service, "/", "first").await, false);
+    service
+        .printed(&format!("refused the app's connection to {address}: "))
+        .await;
+    let data = service.data().display().to_string();
+    let status = byz(["status", "--data", &data]).output;
+    for part in [&address, "spec.outbound.upstreams", "spec.outbound.direct"] {
+        assert!(status.contains(part), "{status}");
+    }
+    for replica in service.replicas() {
+        let home = service.replica_directory(replica);
+        let config = std::fs::read(home.join("sidecar.json")).unwrap();
+        let config: Value = serde_json::from_slice(&config).unwrap();
+        let app = config["app"]["address"].as_str().unwrap();
+        TcpStream::connect(app).unwrap();
+        assert!(TcpStream::connect(app.replace("127.0.0.1", "127.0.0.2")).is_err());
+        let log = async || std::fs::read_to_string(home.join("sidecar.log")).unwrap();
+        until("it is logged", log, |it| {
+            it.contains("refused the app's connection")
+        })
+        .await;
+    }
+    service.stop().await;
+
+    // The old version replays the order, which must not be paid now.
+    service.reconfigure(
+        launch
+            .clone()
+            .with_options(&ALLOW)
+            .with_options(&["--switch"]),
+    );
+    service.spawn();
+    service.printed("switched: version v2").await;
+    assert_eq!(provider.requests(), 0);
+    assert_eq!(post(&mut service, "/", "second").await, true);
+    service.stop().await;
+
+    service.reconfigure(launch);
+    service.start().await;
+    assert_eq!(
+        post(&mut service, "/", "third").await,
+        true,
+        "the option is recorded"
+    );
+    service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -206,5 +284,37 @@ async fn a_shop_that_needs_its_provider_stays_unready_until_replays_are_allowed(
     assert_eq!(orders.json(), json!(["pi_1"]));
     let requests = async || provider.requests();
     until("each replay charges", requests, |it| *it >= charged + 4).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_restart_and_no_replay_makes_a_call_that_was_refused() {
+    let provider = Provider::start();
+    let mut service = mailer(&[&provider.port]).start().await;
+    assert_eq!(post(&mut service, "/", "first").await, 1);
+    service.stop().await;
+    for (switch, said) in [
+        (&[][..], "outbound.direct (--outbound-direct)"),
+        (&["--switch"], "would make the calls that were refused"),
+    ] {
+        service.reconfigure(
+            mailer(&[&provider.port])
+                .with_options(&ALLOW)
+                .with_options(switch),
+        );
+        service.spawn();
+        service.printed(said).await;
+        service.kill_everything();
+    }
+    service.reconfigure(
+        mailer(&[&provider.port])
+            .with_options(&BLOCK)
+            .with_options(&["--switch"]),
+    );
+    service.spawn();
+    service.printed("switched: version v2").await;
+    assert_eq!(provider.requests(), 0);
+    assert_eq!(post(&mut service, "/", "second").await, 2);
+    assert!(provider.requests() >= 3, "new calls connect");
     service.stop().await;
 }

@@ -10,7 +10,7 @@ use byzantine_determinism::Secret;
 use byzantine_proof::{
     Chain, Configuration, INITIAL_VERSION, Membership, Outcalls, is_version_label,
 };
-use byzantine_resource::{Outbound, OutboundReplays, Upstream};
+use byzantine_resource::{Outbound, OutboundDirect, OutboundReplays, Upstream};
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
@@ -249,9 +249,21 @@ impl Apps {
                 "ask the service's operator for the file `secret`, and those of its rotations";
             return Some(Stop::undecided(Cause::NoSecret, why, next));
         }
-        if let Some(addresses) = self.contacts.blocked() {
+        // A gateway does not say whether the service refused those connections too.
+        let is_refused = self.outbound.direct == Some(OutboundDirect::Block);
+        let is_certain = is_refused && self.outbound.replays == OutboundReplays::Allow;
+        if let Some(addresses) = self.contacts.named(true).filter(|_| !is_certain) {
             let why = format!("the app's connections to {addresses} were blocked");
-            let next = "if its calls are safe to repeat, add --outbound-replays allow";
+            let next = "if the service refused them too, add --outbound-direct block; if its calls \
+                        are safe to repeat, add --outbound-direct allow --outbound-replays allow";
+            return Some(Stop::undecided(Cause::OutboundBlocked, why, next));
+        }
+        let may_differ = self.outbound.allows_direct() && self.versions.len() > 1;
+        if let Some(addresses) = self.contacts.named(false).filter(|_| may_differ) {
+            let why = format!(
+                "the app has connected to {addresses}, which an earlier version may have refused"
+            );
+            let next = "to audit such a version, add --outbound-direct block";
             return Some(Stop::undecided(Cause::OutboundBlocked, why, next));
         }
         if let Some(why) = &self.other_base {
@@ -272,6 +284,9 @@ impl Apps {
 /// The options decide. Without them, connections are blocked if the manifest or the replica says so.
 fn outbound(arguments: &ReplayArguments, mut outbound: Outbound, source: &Source) -> Outbound {
     let configured = source.outbound();
+    if configured.allow_direct {
+        outbound.direct.get_or_insert(OutboundDirect::Allow);
+    }
     if configured.block_replays {
         outbound.replays = OutboundReplays::Block;
     }

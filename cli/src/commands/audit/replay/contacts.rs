@@ -31,10 +31,11 @@ impl Contacts {
         }
     }
 
-    /// The destinations that the app could not reach.
-    pub(super) fn blocked(&self) -> Option<String> {
+    /// The destinations that the app could not reach, or else those that it could.
+    pub(super) fn named(&self, is_blocked: bool) -> Option<String> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let blocked: Vec<_> = known.iter().filter(|it| it.1).map(|it| &it.0).collect();
-        (!blocked.is_empty()).then(|| summary(&blocked))
+        let found = known.iter().filter(|it| it.1 == is_blocked);
+        let found: Vec<_> = found.map(|it| &it.0).collect();
+        (!found.is_empty()).then(|| summary(&found))
     }
 }

@@ -55,8 +55,10 @@ fn service_settings(
         all.push(("spec.app.connections", json!("Reuse")));
     }
     all.extend(arguments.opt_outs.enabled());
+    let direct = settings.outbound.direct;
+    all.extend(direct.map(|it| ("spec.outbound.direct", json!(it))));
     // Replays are blocked even if no connection was seen: other requests may make one.
-    if settings.blocks_replays() {
+    if settings.blocks_replays() && !settings.refuses_direct() {
         all.push(("spec.outbound.replays", json!("Block")));
     }
     let ports = &settings.outbound.database_ports;

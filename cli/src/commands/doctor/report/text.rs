@@ -61,7 +61,7 @@ pub(crate) fn render(
     lines.push(format!("time       {time}"));
     lines.extend(problems("problems", &report.problems));
     let warnings = report.warnings.iter();
-    let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
+    let warnings = warnings.map(|warning| (warning.to_string(), warning.advice.as_str()));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
     let has_manifest = recommended.is_some_and(|it| it.changes.is_some());
     let next = format!("next       {}", next(settings, report, has_manifest));

@@ -217,7 +217,7 @@ impl<'a> Instance<'a> {
             .restart_points(is_trial || settings.state == StateOption::Directory);
         if let Purpose::Reader(files) = purpose {
             (launch, home) = (launch.reader(files), files.directory().clone());
-            policy.blocks_replays = true;
+            (policy.blocks_replays, policy.refuses_direct) = (true, false);
         }
         let solo = sidecar::open(settings, determinism, (&home.0, port), &policy)?;
         let mut solo = solo.open_upstreams(&wiring.section.upstreams)?;

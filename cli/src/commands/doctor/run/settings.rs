@@ -102,8 +102,13 @@ impl Settings {
         matches!(self.state, StateOption::Memory | StateOption::Directory)
     }
 
-    /// Returns true if the replay cannot connect to other services. The recommended settings then
-    /// block replays too.
+    /// Whether the replicas' direct connections to other services would fail.
+    pub(crate) fn refuses_direct(&self) -> bool {
+        self.determinism == Determinism::Provided && !self.outbound.allows_direct()
+    }
+
+    /// Returns true if the replay cannot connect to other services. Recommended settings that allow
+    /// direct calls then block replays too.
     pub(crate) fn blocks_replays(&self) -> bool {
         let can_block = self.replays() && self.determinism == Determinism::Provided;
         can_block && self.outbound.replays == OutboundReplays::Block

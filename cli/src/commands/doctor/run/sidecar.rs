@@ -75,10 +75,11 @@ pub(crate) fn open(
     )?)
 }
 
-/// The outbound policy of an instance. Only a replay is blocked, because the other instances stand
-/// for replicas that serve.
+/// The outbound policy of an instance. If direct calls are allowed, only a replay is blocked, because
+/// the other instances stand for replicas that serve.
 pub(crate) fn policy(settings: &Settings, is_replay: bool) -> OutboundPolicy {
     let mut policy = OutboundPolicy {
+        refuses_direct: settings.refuses_direct(),
         blocks_replays: is_replay && settings.blocks_replays(),
         has_database: settings.state == StateOption::Durable,
         ..OutboundPolicy::default()

@@ -101,6 +101,19 @@ func machine() {
 	fmt.Println(host, server.Addr(), client.RemoteAddr())
 }
 
+// Listens on all interfaces, and connects to itself.
+func everywhere() {
+	server, err := net.Listen("tcp", ":"+os.Getenv("PORT"))
+	if err != nil {
+		panic(err)
+	}
+	listener = server
+	_, err = net.Dial("tcp", "[::1]:"+os.Getenv("PORT"))
+	fmt.Println(server.Addr(), err)
+}
+
+var listener net.Listener
+
 var dialed net.Conn
 
 // Keeps the connection open, as a pool does.
@@ -142,6 +155,8 @@ func main() {
 			fmt.Println("done")
 		case "machine":
 			machine()
+		case "everywhere":
+			everywhere()
 		case "dial":
 			fmt.Println(dial())
 		case "peer":

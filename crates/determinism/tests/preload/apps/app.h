@@ -47,6 +47,7 @@ void continue_in_child(void);
 void close_descriptors(void);
 void start_shell(const char *how);
 void draw_beside(const char *what);
+void bind_to(const char *host, const char *port, const char *how);
 void listen_on(const char *host, const char *port);
 void show_host(void);
 void dial(const char *host, const char *port, int type);

@@ -28,6 +28,22 @@ void listen_on(const char *host, const char *port) {
     show_port((void *)getpeername, client);
 }
 
+/// Binds an address, and shows where it really listens. `how` may be "only", for IPv6 alone, or "probe", to close
+/// the socket again.
+void bind_to(const char *host, const char *port, const char *how) {
+    struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    CHECK(!getaddrinfo(host, port, &hints, &found));
+    int server = socket(found->ai_family, SOCK_STREAM, 0), is_only = is(how, "only");
+    CHECK(!setsockopt(server, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)));
+    if (found->ai_family == AF_INET6) CHECK(!setsockopt(server, IPPROTO_IPV6, IPV6_V6ONLY, &is_only, sizeof is_only));
+    CHECK(!bind(server, found->ai_addr, found->ai_addrlen) && !listen(server, 8));
+    char real[64];
+    CHECK(!getsockname(server, found->ai_addr, &found->ai_addrlen));
+    CHECK(!getnameinfo(found->ai_addr, found->ai_addrlen, real, sizeof real, NULL, 0, NI_NUMERICHOST));
+    printf("%s", real);
+    if (is(how, "probe")) close(server);
+}
+
 static int dialed;
 
 /// Keeps the connection open, as a pool does.

@@ -20,6 +20,7 @@ static long generated(long number, long a, long b, long c, long d, long e, long 
 }
 
 #define kernel generated
+#include "../../../library/common/database_variables.c"
 #include "../../../library/common/owner.c"
 #include "../../../library/process/paths.c"
 
@@ -103,10 +104,19 @@ static void relative_paths(void) {
     CHECK(hash_under("/replica-0", origin, one) == hash_relative(origin, one));
 }
 
+static void database_variables(void) {
+    uint16_t port = 1 + below(UINT16_MAX);
+    char *noise = text_of("=:09rR_", 24), *url;
+    CHECK(asprintf(&url, "%sReDiS://%s:%u/%s", noise, noise, port, noise) > 0);
+    CHECK(!names_database((char *[]){noise, "DB_PORT=", NULL}, port));
+    CHECK(names_database((char *[]){noise, url, NULL}, port));
+    free(noise), free(url);
+}
+
 int main(int count, char **arguments) {
     CHECK(count == 3);
     state = strtoull(arguments[1], NULL, 10);
     for (long round = atol(arguments[2]); round > 0; round--)
-        process_status(), process_environment(), parents(), relative_paths();
+        process_status(), process_environment(), parents(), relative_paths(), database_variables();
     return 0;
 }
