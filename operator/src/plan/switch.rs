@@ -77,7 +77,7 @@ fn is_overtaken(
     let before = situation.observed.status().current_configuration();
     let before = before.filter(|it| it.number() == attempt.configuration);
     attempt.is_active()
-        && before.is_some_and(|it| it.http().behavior < current.http().behavior)
+        && before.is_some_and(|it| it.http().behavior != current.http().behavior)
         // A pause, its end and an adoption would be three.
         && current.number() <= attempt.configuration + 2
 }
