@@ -146,5 +146,8 @@ pub(crate) fn discard_next(directory: &Path) -> Result<(), CliError> {
 
 /// Whether the serving version of the service in `directory` has [`Feature::ReadOnlyOutside`].
 pub(crate) fn is_confined(directory: &Path) -> Result<bool, CliError> {
-    Ok(Behavior::read(directory)?.is_some_and(|it| it.has(Feature::ReadOnlyOutside)))
+    let serving = Description::read(&directory.join(SERVING_FILE))?;
+    let label = serving.map_or_default(|it| it.label);
+    let created = Behavior::read(directory)?;
+    Ok(created.is_some_and(|it| it.library(&label).has(Feature::ReadOnlyOutside)))
 }

@@ -63,6 +63,7 @@ pub(crate) struct Preload {
 }
 
 /// Builds the [`Launch`] of an app.
+#[allow(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct AppLaunch<'a> {
     command: &'a Template,
     workspace: Workspace<'a>,
