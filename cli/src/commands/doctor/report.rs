@@ -481,7 +481,7 @@ fn warnings(settings: &Settings, observations: &Observations) -> Vec<Warning> {
     let replay = observations.replay.as_ref();
     let failed_stop = replay.and_then(|it| it.failed_stop.as_deref());
     warnings.extend(failed_stop.map(Warning::unclean_stop));
-    warnings.extend(response_warnings(settings, pair, &observations.own));
+    warnings.extend(response_warnings(settings, pair, observations));
     let slow = observations.slow_requests(settings).into_iter();
     warnings.extend(slow.map(|(index, least)| Warning::slow(&exchanges[index], least)));
     let mut excused: Vec<_> = settings.comparison.excused.iter().collect();
@@ -492,7 +492,12 @@ fn warnings(settings: &Settings, observations: &Observations) -> Vec<Warning> {
 
 /// Warns of responses that all instances agree on but that are errors, or that a replica would
 /// refuse.
-fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warning> {
+fn response_warnings(
+    settings: &Settings,
+    pair: &Pair,
+    observations: &Observations,
+) -> Vec<Warning> {
+    let has_refusal = settings.refuses_direct() && !observations.destinations.is_empty();
     let mut statuses = settings
         .exchanges
         .iter()
@@ -509,8 +514,8 @@ fn response_warnings(settings: &Settings, pair: &Pair, own: &Pair) -> Vec<Warnin
         }
         // The 504 of an outcall explains an error.
         if best.as_u16() >= 400 && responses.iter().all(|it| it.outcalls.is_empty()) {
-            let mut unchanged = own.rounds[0].of(index, settings.exchanges.len());
-            if exchange.recorded.is_none() && unchanged.any(Outcome::is_success) {
+            let mut unchanged = observations.own.rounds[0].of(index, settings.exchanges.len());
+            if exchange.recorded.is_none() && !has_refusal && unchanged.any(Outcome::is_success) {
                 return Some(Warning::agreed_error(exchange, best.as_u16()));
             }
             // Clients ask for what does not exist, or try without credentials first.

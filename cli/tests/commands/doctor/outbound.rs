@@ -92,9 +92,40 @@ fn a_refused_call_is_a_problem_if_the_app_needs_it() {
     for part in [&address, "spec.outbound.upstreams", "spec.outbound.direct"] {
         assert!(finding.contains(part), "{finding}");
     }
-    for (options, when) in [("", "ignored"), ("--outbound-direct=block", "needed")] {
+    for (options, when, warnings) in [
+        ("", "ignored", &["refused-call -"][..]),
+        (
+            "--outbound-direct=block",
+            "needed",
+            &["error-status GET /", "refused-call -"],
+        ),
+    ] {
         let (code, report, _, _) = examine(options, when);
         assert_eq!(code, 0, "{report:#}");
-        assert_eq!(kinds(&report["warnings"]), ["refused-call -"]);
+        assert_eq!(kinds(&report["warnings"]), warnings);
+        assert!(
+            !report["warnings"].to_string().contains("clock"),
+            "{report:#}"
+        );
     }
+}
+
+#[test]
+#[ignore = "slow; CI runs it with an optimized `byz`"]
+fn a_shared_database_is_a_problem_without_advice_for_http() {
+    let database = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = database.local_addr().unwrap();
+    let (url, port) = (
+        format!("STORE=postgres://{address}/shop"),
+        address.port().to_string(),
+    );
+    let app = ["env", &url, "python3", "-S", "-c", CALLER, &port, "ignored"];
+    let (code, report) = report("", &["GET /"], &app);
+    let finding = report["findings"][0].to_string();
+    assert_eq!(code, 1, "{report:#}");
+    assert!(
+        finding.contains(&format!("the shared database at {address}")),
+        "{finding}"
+    );
+    assert!(!finding.contains("upstreams"), "{finding}");
 }
