@@ -2298,6 +2298,14 @@ spec:
                     default: ''
                     description: Short digest of the app version in the spec.
                     type: string
+                  directConnections:
+                    description: |-
+                      Where the app has connected to while its library predates `spec.outbound.direct`. Unless that
+                      field is set, they hold back a switch by snapshot, after which they would be refused.
+                    items:
+                      type: string
+                    maxItems: 16
+                    type: array
                   previousVersion:
                     description: Label of the version before the latest switch. Its volumes are kept.
                     type: string

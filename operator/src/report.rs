@@ -234,5 +234,6 @@ fn app_version(inputs: &Inputs<'_>, old: &Status) -> AppVersionStatus {
         switch_sequence: switch::paused_at(inputs).or(old.app.switch_sequence),
         switch: attempt,
         previous_version: previous.or_else(|| old.app.previous_version.clone()),
+        direct_connections: situation.direct_connections(),
     }
 }

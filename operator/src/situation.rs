@@ -8,6 +8,7 @@ mod behavior;
 pub(crate) mod claims;
 mod decisions;
 pub(crate) mod desired;
+mod direct_connections;
 mod fingerprints;
 mod gateway;
 mod incarnations;

@@ -79,7 +79,7 @@ const RUN: Layout = Layout {
         ),
         (
             "Changing a service",
-            "reconfigure no-switch max-pause compare-path confirm-conversion secret-generation",
+            "reconfigure no-switch refuse-writes max-pause compare-path confirm-conversion secret-generation",
         ),
         ("Logs", "log-level quiet"),
     ],

@@ -38,6 +38,7 @@ mod restart_cases;
 mod sealing;
 mod shared;
 mod sidecar;
+mod sightings;
 mod supervisor;
 mod upstreams;
 mod variables;
@@ -150,6 +151,10 @@ struct ChangeArguments {
     /// Start an edited project in place of the old one, without asking
     #[arg(long, conflicts_with = "switch")]
     no_switch: bool,
+    /// Let a switch make repositories and files outside the project read-only, although a version from
+    /// an earlier release has written to them
+    #[arg(long, conflicts_with = "fresh")]
+    refuse_writes: bool,
     /// How long a switch may pause the service before it is undone [default: 2m]
     #[arg(long, value_name = "TIME")]
     max_pause: Option<String>,
@@ -164,6 +169,7 @@ impl ChangeArguments {
         Consent {
             reconfigure: self.reconfigure.then_some(true),
             switch: (self.switch || self.no_switch).then_some(self.switch),
+            refuses_writes: self.refuse_writes,
         }
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod launch;
 pub(crate) mod launcher;
 pub(crate) mod listeners;
 mod log_file;
+pub(crate) mod machine_writes;
 pub(crate) mod opt_outs;
 pub(crate) mod options;
 pub(crate) mod outbound;

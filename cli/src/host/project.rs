@@ -39,7 +39,7 @@ use tree::{Content, Tree};
 pub(crate) use arguments::ProjectArguments;
 pub(crate) use base::{AuditBase, Base, RecordedBase};
 pub(crate) use base::{Layout, Scan, Stage, is_database};
-pub(crate) use confinement::Confinement;
+pub(crate) use confinement::{Confinement, temporary_directories};
 pub(crate) use error::ProjectError;
 pub(crate) use mounts::{Mounts, enter_namespace, probe_guard};
 pub(crate) use read_only::ReadOnlyView;

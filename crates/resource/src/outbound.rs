@@ -168,6 +168,12 @@ impl Outbound {
             byzantine_config::Upstream::new(it.name.clone(), port, timeout)
         })
     }
+
+    /// Whether `HOST:PORT` has one of the `databasePorts`.
+    pub fn is_own_database(&self, address: &str) -> bool {
+        let port = address.rsplit(':').next().and_then(|it| it.parse().ok());
+        port.is_some_and(|it| self.database_ports.contains(&it))
+    }
 }
 
 impl Relay {

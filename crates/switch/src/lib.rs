@@ -18,12 +18,14 @@
 
 mod attempt;
 mod planner;
+mod reach;
 mod replica;
 mod settings;
 mod terms;
 
 pub use attempt::{Attempt, Hold, Stage};
 pub use planner::Planner;
+pub use reach::{IF_CONNECTS, refuses_unasked, witnessed};
 pub use replica::Replica;
 pub use settings::Settings;
 pub use terms::Terms;

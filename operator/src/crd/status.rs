@@ -209,6 +209,11 @@ pub struct AppVersionStatus {
     /// Label of the version before the latest switch. Its volumes are kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous_version: Option<String>,
+    /// Where the app has connected to while its library predates `spec.outbound.direct`. Unless that
+    /// field is set, they hold back a switch by snapshot, after which they would be refused.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub direct_connections: Vec<String>,
 }
 
 /// State of one replica.

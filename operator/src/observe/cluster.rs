@@ -99,9 +99,9 @@ impl Cluster {
         let pods = observed.pods();
         let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
         for (ordinal, answer) in self.answers(&pods).await {
+            outbound.insert(ordinal, answer.report.outbound.clone());
             observed.reports.insert(ordinal, answer.report);
             ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
-            outbound.insert(ordinal, answer.outbound);
         }
         self.nodes.describe(&self.client, &mut observed).await;
         Ok(Some(Examined {

@@ -90,6 +90,27 @@ impl<'a> Facts<'a> {
         (reports.len() >= witnesses).then_some(summary)
     }
 
+    /// A part of the fingerprint, if f+1 sidecars report one value for it, and only one.
+    pub(crate) fn fingerprint(&self, part: &str) -> Option<String> {
+        let mut values = self.named(|it| it.fingerprint.get(part).cloned().into_iter().collect());
+        values.pop_first().filter(|_| values.is_empty())
+    }
+
+    /// Where apps have connected to whose library cannot refuse that, if f+1 sidecars report any.
+    pub(crate) fn direct_connections(&self) -> Vec<String> {
+        /// The longest host name, a colon and a port.
+        const MAX_BYTES: usize = 253 + 6;
+        let is_address =
+            |it: &String| it.len() <= MAX_BYTES && it.bytes().all(|it| it.is_ascii_graphic());
+        let members = self.members();
+        let lenient = members.filter(|it| !Feature::RefusedDirectCalls.is_in(it.library));
+        let reports = lenient.flat_map(|it| &it.outbound).map(|report| {
+            let addresses = report.destinations.iter().map(|it| it.address.clone());
+            addresses.filter(is_address).collect()
+        });
+        byzantine_switch::witnessed(reports, self.faults as usize)
+    }
+
     /// Whether the sidecars are older than release 0.4.0. `None` unless f+1 members agree.
     pub(crate) fn has_old_sidecars(&self) -> Option<bool> {
         let is_old = |it: &Report| it.enrolment.is_none().then_some(it.is_old());

@@ -58,6 +58,9 @@ pub struct Report {
     pub app_version: Option<VersionReport>,
     /// Digests of the secret and the settings that all replicas must share.
     pub fingerprint: BTreeMap<String, String>,
+    /// What it says about its app's connections, if it can see them.
+    #[serde(deserialize_with = "crate::crd::lenient::known")]
+    pub outbound: Option<byzantine_status::OutboundStatus>,
     /// What it says about purges.
     #[serde(deserialize_with = "crate::crd::lenient::known")]
     pub held_data: Option<HeldData>,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::{LedgerStatus, OutboundStatus};
+use byzantine_status::LedgerStatus;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -40,7 +40,6 @@ pub(crate) struct Sidecars {
 pub(crate) struct Answer {
     pub(crate) report: Report,
     pub(crate) ledger: Option<LedgerStatus>,
-    pub(crate) outbound: Option<OutboundStatus>,
 }
 
 /// The members of `/status` that no plan depends on.
@@ -48,7 +47,6 @@ pub(crate) struct Answer {
 #[serde(rename_all = "camelCase")]
 struct Later {
     ledger: Option<LedgerStatus>,
-    outbound: Option<OutboundStatus>,
 }
 
 impl Default for Sidecars {
@@ -109,7 +107,6 @@ impl Sidecars {
         Some(Answer {
             report,
             ledger: later.ledger,
-            outbound: later.outbound,
         })
     }
 

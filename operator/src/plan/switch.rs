@@ -11,7 +11,7 @@ use byzantine_config::Operation;
 use byzantine_proof::{Configuration, is_version_label};
 use byzantine_resource::StateType;
 use byzantine_status::AppVersionStatus;
-use byzantine_switch::{Attempt, Planner, Replica, Terms};
+use byzantine_switch::{Attempt, Planner, Replica, Terms, refuses_unasked};
 use serde_json::json;
 
 use super::reconfiguration::reconfigurable;
@@ -182,6 +182,11 @@ fn label(
         }
         None => format!("{prefix}{}.{generation}", observed.now),
     };
+    let mut refused = situation.direct_connections();
+    refused.retain(|it| refuses_unasked(&observed.service.spec, it));
+    if !refused.is_empty() && situation.later_library(&name, current).is_some() {
+        return Err(Hold::Connections(refused));
+    }
     let label = situation
         .new_label(&name, current)
         .map_err(Hold::Unsealed)?;

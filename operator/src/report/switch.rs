@@ -120,6 +120,15 @@ pub(super) fn held(inputs: &Inputs<'_>) -> Option<Verdict> {
             let message = format!("the new app version is held back: {hold}. Next: {next}");
             Verdict::no(Reason::Stalled, message)
         }
+        Hold::Connections(addresses) => {
+            let message = format!(
+                "the new app version is held back: the app has connected to {}, which the new \
+                 version's library refuses. Next: {}",
+                addresses.join(", "),
+                byzantine_switch::IF_CONNECTS
+            );
+            Verdict::no(Reason::Stalled, message)
+        }
         Hold::User => Verdict::no(Reason::Stalled, OTHER_USER),
         Hold::WritableRoot => Verdict::no(Reason::Stalled, WRITABLE_ROOT),
         Hold::Unsealed(why) => unsealed(inputs, *why),

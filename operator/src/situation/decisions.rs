@@ -143,6 +143,8 @@ pub(crate) enum Hold {
     User,
     /// A conversion would not notice state that the app keeps in its container's own files.
     WritableRoot,
+    /// The new version's library would refuse the connections that the app has made to these.
+    Connections(Vec<String>),
     /// The new version's label cannot be computed yet.
     Unsealed(Unsealed),
     /// Some replicas run elsewhere, and operators coordinate no switch but a rotation.

@@ -58,6 +58,8 @@ pub(super) struct Plan {
 pub(super) struct Consent {
     pub(super) reconfigure: Option<bool>,
     pub(super) switch: Option<bool>,
+    /// Whether a switch may refuse writes that the old version has made.
+    pub(super) refuses_writes: bool,
 }
 
 impl Plan {

@@ -17,6 +17,7 @@ use tokio::time::sleep;
 
 use super::changes::{self, Changes};
 use super::last_run::LastRun;
+use super::sightings::Sightings;
 use super::supervisor::Supervisor;
 use super::version::Version;
 use super::{purging, readiness};
@@ -48,6 +49,7 @@ pub(super) struct Reconciler {
     taken: Option<Taken>,
     /// The label of the last purge, until this run has seen it complete.
     purge: Option<String>,
+    sightings: Sightings,
     current: Configuration,
     members: watch::Sender<Membership>,
     /// What the manifest and this run's relay ask of the configuration.
@@ -79,6 +81,7 @@ impl Reconciler {
             next,
             taken: None,
             purge: None,
+            sightings: Sightings::default(),
             current,
             members,
             outcalls: None,
@@ -105,7 +108,9 @@ impl Reconciler {
 
     /// Starts the replicas.
     pub(super) async fn start(&mut self) -> Result<(), CliError> {
-        let next = self.pending()?;
+        let (next, size) = (self.pending()?, self.size());
+        let inherited = block_in_place(|| self.sightings.inherit(&self.serving, size));
+        self.complain_once(inherited).await;
         // A replica that cannot join must not keep the members from starting.
         self.arrange_replicas(next.as_ref(), self.size()).await?;
         self.purge = self.local.chain()?.as_ref().and_then(purging::latest);
@@ -232,8 +237,15 @@ impl Reconciler {
     /// Follows the data directory once. An error is reported, and the next call tries again.
     async fn tick(&mut self) {
         let followed = self.follow().await;
-        self.complain_once(followed).await;
+        let watched = self.sightings.is_due().then(|| self.watch_apps());
+        self.complain_once(followed.and(watched.unwrap_or(Ok(()))))
+            .await;
         sleep(PERIOD).await;
+    }
+
+    fn watch_apps(&mut self) -> Result<(), CliError> {
+        let (size, have_started) = (self.size(), self.supervisor.has_been_ready());
+        block_in_place(|| self.sightings.note(&self.serving, size, have_started))
     }
 
     async fn complain_once(&mut self, result: Result<(), CliError>) {

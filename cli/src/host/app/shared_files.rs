@@ -76,7 +76,7 @@ pub(crate) fn temporary_database(directory: &Path) -> Option<PathBuf> {
     written.find(|it| it.starts_with("/tmp") && is_database(it) && processes.loses(it))
 }
 
-fn is_ignored(path: &Path) -> bool {
+pub(super) fn is_ignored(path: &Path) -> bool {
     let text = path.to_string_lossy();
     IGNORED.iter().any(|prefix| path.starts_with(prefix))
         || IGNORED_PARTS.iter().any(|part| text.contains(part))

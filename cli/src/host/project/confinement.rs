@@ -94,8 +94,8 @@ impl Prepared {
     }
 }
 
-/// Parents first.
-fn temporary_directories() -> Vec<PathBuf> {
+/// The directories whose new entries are private, parents first.
+pub(crate) fn temporary_directories() -> Vec<PathBuf> {
     let named = std::env::var_os("TMPDIR").map(PathBuf::from);
     let all = TEMPORARY.map(PathBuf::from).into_iter().chain(named);
     let mut all: Vec<_> = all.flat_map(fs::canonicalize).collect();

@@ -36,12 +36,15 @@ impl Situation<'_> {
             let next = change.next_secret.filter(|_| self.leaving.is_empty());
             let next = next.ok_or(Unsealed::Removal)?;
             let fingerprint = self.agreed(NEXT_SECRET).ok_or(Unsealed::NextSecret(next))?;
-            (Some(next), fingerprint)
+            (Some(next), fingerprint.to_owned())
         } else {
-            let fingerprint = self.agreed(SECRET).ok_or(Unsealed::Secret)?;
+            let fingerprint = self.observed.facts().fingerprint(SECRET);
+            let fingerprint = fingerprint
+                .filter(|it| is_digest(it))
+                .ok_or(Unsealed::Secret)?;
             (SecretName::of_label(current.app()), fingerprint)
         };
-        let seal = change.new.seal(fingerprint).with_library_of(current.app());
+        let seal = change.new.seal(&fingerprint).with_library_of(current.app());
         let library = later.or(seal.library());
         Ok(seal.with_library(library).label(name, secret))
     }
@@ -71,7 +74,10 @@ impl Situation<'_> {
         let reported = |ordinal| self.observed.reports.get(&ordinal)?.fingerprint.get(part);
         let mut values = self.local().map(reported);
         let first = values.next()??;
-        let is_digest = first.len() >= 8 && first.bytes().all(|it| it.is_ascii_hexdigit());
-        (is_digest && values.all(|it| it == Some(first))).then_some(first.as_str())
+        (is_digest(first) && values.all(|it| it == Some(first))).then_some(first.as_str())
     }
+}
+
+fn is_digest(text: &str) -> bool {
+    text.len() >= 8 && text.bytes().all(|it| it.is_ascii_hexdigit())
 }

@@ -61,6 +61,8 @@ pub(crate) struct World {
     pub(crate) admits: bool,
     /// The library that the service was created with.
     pub(crate) created_library: LibraryVersion,
+    /// What the sidecars say about their apps' connections, unless it is nothing.
+    pub(crate) outbound: BTreeMap<u32, byzantine_status::OutboundStatus>,
     /// What the sidecars say about purges, unless it is nothing.
     pub(crate) held_data: BTreeMap<u32, HeldData>,
     /// What keeps the sidecars from adopting the current behavior version.
@@ -151,6 +153,7 @@ impl World {
             stranded: BTreeSet::new(),
             admits: true,
             created_library: LibraryVersion::LATEST,
+            outbound: BTreeMap::new(),
             held_data: BTreeMap::new(),
             delay: Some(AdoptionDelay::AppNotServing),
             incompatible: None,
@@ -514,6 +517,7 @@ impl World {
             held_data: (!is_old).then(|| self.held_data.get(&replica).cloned().unwrap_or_default()),
             fingerprint: super::sealing::fingerprint(&self.observed, replica),
             directory: self.conversion(replica),
+            outbound: self.outbound.get(&replica).cloned(),
             ..Report::default()
         }
     }

@@ -9,6 +9,7 @@ use byzantine_switch::{Attempt, Hold, Planner, Replica, Stage, Terms};
 
 use super::Reconciler;
 use crate::commands::run::readiness::serves;
+use crate::commands::run::sightings;
 use crate::commands::run::version::Version;
 use crate::error::CliError;
 use crate::local::versions;
@@ -192,7 +193,11 @@ impl Reconciler {
     }
 
     async fn begin(&mut self, switching: &Switching<'_>) -> Result<Attempt, Refusal> {
-        let next = switching.next;
+        let (next, faults) = (switching.next, self.current.membership().f());
+        self.watch_apps()?;
+        if let Some(why) = sightings::objection(&self.serving, next, faults)? {
+            return Err(Refusal(why));
+        }
         if next.terms(&self.serving).handover().is_err() {
             self.console.announce(REPLAY_WARNING).await;
         }

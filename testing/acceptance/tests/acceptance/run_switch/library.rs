@@ -1,12 +1,14 @@
 //! The library belongs to the app's version, and a switch by snapshot takes the latest.
 
 use std::fs;
+use std::net::TcpListener;
 
 use byzantine_behavior::{LATEST, LibraryVersion};
+use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
-use byzantine_harness::{Call, Launch, Service};
+use byzantine_harness::{Call, Launch, Service, backups, recovery};
 use serde_json::{Value, json};
 use tempfile::{NamedTempFile, TempDir};
 
@@ -87,6 +89,19 @@ impl Adopted {
         tokio::task::block_in_place(|| byz([&[command, "--data", &data], more].concat()))
     }
 
+    /// Starts it after a recovery that has kept one call of version 8, and two of the latest.
+    async fn assert_continues(&mut self, recovered: &Ran) {
+        let (digest, latest) = (recovery::digest(recovered), LibraryVersion::LATEST.number());
+        self.service.reconfigure(self.launch.clone());
+        self.service.start().await;
+        let client = self.service.following(None);
+        client.accept_recovery(digest).await;
+        let call = Call::post("/", &json!({}), "recovered");
+        let entries = client.call(&call, 0).await.json();
+        assert_eq!(entries, json!([8, latest, latest, latest]));
+        self.service.stop().await;
+    }
+
     fn assert_audit_passes(&self, label: &str) {
         let project = self.project.path().to_str().unwrap();
         let version = format!("{label}={}", APP.join(" "));
@@ -157,4 +172,100 @@ async fn a_command_takes_the_latest_library_and_a_refused_one_does_not() {
     let latest = LibraryVersion::LATEST.number();
     assert_eq!(it.post(json!({})).await, json!([2, 2, latest]));
     it.service.stop().await;
+}
+
+/// Adoption: the app does each thing once, before a restart point, so no later start repeats it.
+#[tokio::test(flavor = "multi_thread")]
+async fn what_the_library_would_refuse_holds_a_switch_back_but_no_purge() {
+    let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = provider.local_addr().unwrap();
+    let outside = tempfile::tempdir().unwrap();
+    let (shared, file) = (
+        outside.path().to_str().unwrap(),
+        outside.path().join("orders"),
+    );
+    let mut it = Adopted::of_version(8, &DIRECTORY).await;
+    it.post(json!({"port": address.port(), "path": file})).await;
+    it.post(json!({"path": ".git/index"})).await;
+    let ran = it.run("exec", &["--", "true"]);
+    assert_eq!(ran.code, Some(1), "{ran:?}");
+    assert!(
+        ran.errors.contains(&format!("connected to {address},")),
+        "{ran:?}"
+    );
+    assert_eq!(it.run("purge", &["--yes"]).code, Some(0));
+    let purged = it.serving().await;
+    assert_eq!(purged.1, 8);
+
+    let named = [
+        address.to_string(),
+        file.display().to_string(),
+        "/.git".to_owned(),
+    ];
+    let block = "--outbound-direct=block";
+    for (options, expected) in [
+        (&[][..], [true; 3]),
+        (&[block, "--shared-path", shared], [false, false, true]),
+    ] {
+        let printed = it.switch(options).await;
+        let (before, why) = printed.split_once("was refused: ").expect(&printed);
+        assert_eq!(
+            named.each_ref().map(|it| why.contains(it)),
+            expected,
+            "{why}"
+        );
+        assert!(!before.contains("switching:"), "{before}");
+        assert_eq!(it.serving().await, purged);
+    }
+
+    let printed = it.switch(&[block, "--refuse-writes"]).await;
+    assert!(printed.contains("switched:"), "{printed}");
+    let size = || fs::metadata(&file).unwrap().len();
+    let before = size();
+    let entries = it.post(json!({"path": file})).await;
+    assert_eq!(entries, json!([8, 8, LibraryVersion::LATEST.number()]));
+    assert!(size() > before, "the shared path is remembered");
+    it.service.stop().await;
+    assert!(!it.service.data().join("versions/seen.json").exists());
+}
+
+/// Adoption: each copy of the service continues with the library of its app version.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_a_recovery_and_a_backup_follow_the_switch() {
+    let latest = LibraryVersion::LATEST.number();
+    let mut it = Adopted::of_version(8, &DIRECTORY).await;
+    it.post(json!({})).await;
+    assert!(it.switch(&[]).await.contains("switched:"));
+    assert_eq!(it.post(json!({})).await, json!([8, latest]));
+    let [exported, policy] =
+        ["exported", "policy"].map(|name| it.service.data().with_file_name(name));
+    let ran = it.run("export", &[exported.to_str().unwrap()]);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let entries = fs::read_to_string(exported.join("entries")).unwrap();
+    assert_eq!(entries, format!("[8, {latest}]"));
+
+    // Both recoveries must replay this call.
+    it.post(json!({})).await;
+    fs::copy(it.service.policy_file(), &policy).unwrap();
+    caught_up(&mut it.service, 2).await;
+    let backup = backups::take(&it.service, 2).await;
+    it.service.stop().await;
+    recovery::destroy(&it.service, &[0, 3]);
+    let recovered = recovery::recover(&it.service, &["--yes"]);
+    it.assert_continues(&recovered).await;
+
+    fs::remove_dir_all(it.service.data()).unwrap();
+    let paths = [backup, backups::identity(), policy];
+    let [backup, identity, policy] = paths.each_ref().map(|it| it.to_str().unwrap());
+    let options = [
+        "--accept-loss",
+        "--backup",
+        backup,
+        "--identity",
+        identity,
+        "--policy",
+        policy,
+    ];
+    let restored = it.run("recover", &options);
+    it.assert_continues(&restored).await;
 }
