@@ -50,7 +50,6 @@ use std::sync::Arc;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::Configuration;
-use byzantine_resource::StateType;
 use clap::Args;
 use tokio::sync::watch;
 
@@ -283,19 +282,7 @@ async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
     let relaying = relay.map(|it| it.run(members.subscribe(), console.clone(), phase.subscribe()));
     let (relaying, announceable) = (relaying.map(tokio::spawn), watcher.announceable());
     let watching = tokio::spawn(watcher.run(start.variables, phase.subscribe()));
-    let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
-    isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
-    if matches!(
-        plan.service.spec.app.state.kind,
-        StateType::Directory | StateType::Durable
-    ) {
-        let (first, phase) = (run.replica(0).0, phase.subscribe());
-        tokio::spawn(isolation::report_temporary_database(
-            first,
-            console.clone(),
-            phase,
-        ));
-    }
+    isolation::watch(&plan, &run, ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);
     let (serving, next) = (start.serving, start.next);
     let reconciler = Reconciler::new(supervisor, console.clone(), serving, next, current, members);

@@ -140,7 +140,6 @@ impl Report {
             report.add_generators(pair);
         }
         report.add_outbound(settings, observations);
-        report.add_refusals(&exchanges[0], pair);
         report.add_unordered(settings);
         report.add_idle_period(pair, observations);
         report.add_restart_point(settings, observations);
@@ -190,6 +189,7 @@ impl Report {
         for problem in &mut self.problems {
             problem.adapt_to(settings.state);
         }
+        self.add_refusals(&exchanges[0], pair);
     }
 
     /// Many apps only try a log or a cache, so of the refused writes only a database is a problem.

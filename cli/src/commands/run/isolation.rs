@@ -1,11 +1,15 @@
-//! Warns when an app is not isolated: other machines can reach it, or replicas share a file.
+//! Warns when an app is not isolated: other machines can reach it, replicas share a file, or a
+//! restart would lose its database.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_resource::StateType;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
+use super::directory::RunDirectory;
+use super::plan::Plan;
 use super::shared::Phase;
 use crate::host::app::listeners::{self, Listener};
 use crate::host::app::shared_files::{SharedFiles, temporary_database};
@@ -15,14 +19,19 @@ use crate::output::summary;
 /// The time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Starts both checks for the apps that are kept in `directories` and listen on `ports`.
+/// Starts the checks for the apps of `run`, which listen on `ports`.
 pub(super) fn watch(
-    directories: Vec<PathBuf>,
+    plan: &Plan,
+    run: &RunDirectory,
     ports: Vec<u16>,
     console: &Console,
     phase: watch::Receiver<Phase>,
 ) {
-    let files = SharedFiles::new(directories);
+    if let StateType::Directory | StateType::Durable = plan.service.spec.app.state.kind {
+        let check = report_temporary_database(run.replica(0).0, console.clone(), phase.clone());
+        tokio::spawn(check);
+    }
+    let files = SharedFiles::new((0..plan.replicas()).map(|it| run.replica(it).0).collect());
     tokio::spawn(report_shared_files(files, console.clone(), phase));
     tokio::spawn(report_open_ports(ports, console.clone()));
 }
@@ -46,7 +55,7 @@ async fn report_open_ports(ports: Vec<u16>, console: Console) {
 }
 
 /// For an app that is not rebuilt from its first request: warns once of a database in its `/tmp`.
-pub(super) async fn report_temporary_database(
+async fn report_temporary_database(
     directory: PathBuf,
     console: Console,
     phase: watch::Receiver<Phase>,
