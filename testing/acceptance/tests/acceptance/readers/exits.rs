@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use byzantine_harness::Call;
 use byzantine_harness::eventually::{until, within};
+use byzantine_harness::service::Part;
 use serde_json::json;
 
 use super::{Lookup, VICTIM, assert_no_difference, new_key, page, write, write_and_read};
@@ -35,6 +36,8 @@ async fn a_call_whose_connection_is_refused_is_not_given_up() {
     let mut service = launch.start().await;
     let deaf = app.0.path().join(format!("deaf-{VICTIM}"));
     fs::write(&deaf, "").unwrap();
+    // Only a start has a health check.
+    service.kill(VICTIM, Part::App);
     let log = service.replica_directory(VICTIM).join("sidecar.log");
     let count = |text: &str| fs::read_to_string(&log).unwrap().matches(text).count();
     let size = async || fs::metadata(&deaf).unwrap().len();
