@@ -31,7 +31,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_behavior::Feature;
 use byzantine_config::Connections;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Chain;
@@ -165,19 +164,17 @@ pub struct Executor {
 impl Executor {
     /// An executor that has not looked at the app yet.
     pub fn new(parts: ExecutorParts) -> Self {
-        let behavior = parts.responder.rules().behavior();
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let kind = parts.app.state.kind;
         let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
         let doubts = Doubts::open(&parts.left_out);
-        let mut replayer = Replayer::new(
+        let replayer = Replayer::new(
             Arc::clone(&parts.history),
             Arc::clone(&parts.blobs),
             Arc::clone(&parts.snapshots),
             kind,
             parts.left_out,
         );
-        replayer.plan(|it| it.set_strict(behavior.has(Feature::StrictReplay)));
         let client = AppClient::new(
             parts.app.address.clone(),
             parts.host,

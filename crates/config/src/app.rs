@@ -88,7 +88,7 @@ pub struct AppState {
 /// What happens when a replayed write gives another response than the certified one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplayCheck {
-    /// The replica stays unready. The default from behavior version 2 on.
+    /// The replica stays unready. The default.
     Strict,
     /// The difference is reported, and the replay continues.
     Report,

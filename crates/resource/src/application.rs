@@ -286,8 +286,7 @@ pub struct State {
 
 /// What happens when a replayed write does not reproduce the certified response. `Strict`: the
 /// replica stays unready and names the request. `Report`: it reports the difference and continues.
-/// Defaults to `Strict`, or to `Report` for services of behavior version 1. Not allowed for `None`
-/// state.
+/// Defaults to `Strict`. Not allowed for `None` state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Replay {
     /// The replica stays unready and names the request.

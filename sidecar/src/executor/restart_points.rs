@@ -16,7 +16,6 @@ mod stops;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_behavior::Feature;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Digest;
 use byzantine_recovery::directory::{Event, Member};
@@ -106,9 +105,7 @@ impl RestartPoints {
             let path = config.control.clone();
             SidecarError::ControlSocket { path, source }
         })?;
-        let is_replay_strict = replay.map_or(behavior.has(Feature::StrictReplay), |it| {
-            it == ReplayCheck::Strict
-        });
+        let is_replay_strict = replay.is_none_or(|it| it == ReplayCheck::Strict);
         *store.point_state().member() = Member::new(config.crash_safe, is_replay_strict);
         let command_files = CommandFiles::beside(&config.control);
         command_files.remove();

@@ -34,7 +34,7 @@ const DECLARE: &str = "if its files are complete at every moment, declare that w
 pub(super) struct Stops {
     grace: Duration,
     crash_safe: bool,
-    /// Whether the files of a failed stop are never used.
+    /// Whether the files of a failed stop are not used at a restart point either.
     is_strict: bool,
     /// The number of consecutive failed stops that were retried.
     failures: u32,
@@ -165,7 +165,7 @@ impl Stops {
             let warning = format!("{cause}. {SKIPPED}. {remedy}; {DECLARE}");
             return Verdict::Skip { warning };
         }
-        if is_typical && !self.is_strict {
+        if is_typical && !self.is_strict && occasion == Occasion::RestartPoint {
             let effect = "History is not pruned while it stops like this";
             let warning = format!("{cause}. {effect}. {remedy}; {DECLARE}");
             return Verdict::Unclean { warning };
@@ -219,21 +219,19 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_save_is_handed_over_only_by_an_app_that_is_known_to_fail() {
+    fn a_failed_save_is_never_handed_over() {
         let mut stops = Stops {
             grace: Duration::from_secs(1),
             crash_safe: false,
             is_strict: false,
             failures: 0,
         };
-        let mut judge = |last| stops.judge(FAILED, Occasion::Handover, last);
-        assert!((0..100).all(|_| matches!(judge(None), Verdict::Retry { .. })));
-        assert!(matches!(
-            judge(Some(Shutdown::Unclean)),
-            Verdict::Unclean { .. }
-        ));
-        let mut migrate = || stops.judge(FAILED, Occasion::Migration, None);
-        assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
+        for occasion in [Occasion::Handover, Occasion::Migration] {
+            for last in [None, Some(Shutdown::Unclean)] {
+                let mut verdicts = (0..100).map(|_| stops.judge(FAILED, occasion, last));
+                assert!(verdicts.all(|it| matches!(it, Verdict::Retry { .. })));
+            }
+        }
     }
 
     #[test]
