@@ -476,8 +476,7 @@ spec:
                         description: |-
                           What happens when a replayed write does not reproduce the certified response. `Strict`: the
                           replica stays unready and names the request. `Report`: it reports the difference and continues.
-                          Defaults to `Strict`, or to `Report` for services of behavior version 1. Not allowed for `None`
-                          state.
+                          Defaults to `Strict`. Not allowed for `None` state.
                         enum:
                         - Strict
                         - Report
@@ -712,8 +711,8 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      The behavior version of a new service. Defaults to 9. A service of an earlier version adopts
-                      the HTTP rules of this one. Removing or lowering the field does not undo that.
+                      The least behavior version. It need not be set: a new service has the latest version, and an
+                      earlier service adopts that by itself.
                     maximum: 9.0
                     minimum: 2.0
                     type: integer

@@ -6,7 +6,7 @@ pub(crate) mod limits;
 pub use behavior::Behavior;
 pub use byzantine_config::{
     APP_VOLUME_VARIABLE, App, AppState, Config, Enrolment, History, Ledger, MAX_BODY_LIMIT,
-    ProofTransport, ReplayCheck, StateDirectory, StateKind,
+    ProofTransport, ReplayCheck, StateDirectory, StateKind, TEST_BEHAVIOR_VARIABLE,
 };
 pub(crate) use byzantine_config::{
     ConfigError, Determinism, Http, Listen, Log, LogFormat, StateRoot,

@@ -3,6 +3,7 @@
 //! It waits for inputs, makes events of them, and gives the replica a turn on the sidecar's
 //! [`World`](byzantine_consensus::World).
 
+mod adoption;
 mod approval;
 mod catch_up;
 mod clients;
@@ -50,6 +51,7 @@ use rejoining::Rejoining;
 use retention::Maintenance;
 use world::DriverIo;
 
+pub(crate) use adoption::Adoption;
 pub(crate) use approval::{Proposal, Successor};
 use configuration::Backlog;
 pub(crate) use configuration::{ConfigurationParts, Inheritance, Offers};
@@ -397,6 +399,11 @@ impl Driver {
             Frame::State(message) => drop(self.transfer.try_send((from, message, permit))),
             frame => {
                 self.health.heard(from, &frame);
+                if let (Frame::Approve(it), Some(adoption)) =
+                    (&frame, &mut self.configuration.adoption)
+                {
+                    adoption.hear(from, *it);
+                }
                 self.witness(from, &frame);
                 self.events.push(Event::Received { from, frame });
                 self.permits.push(permit);

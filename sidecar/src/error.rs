@@ -46,6 +46,11 @@ pub enum SidecarError {
         path: PathBuf,
         source: std::io::Error,
     },
+    #[error("this replica has no data, and {} does not name the service's behavior version; for a \
+        new service, write {} to that file on every replica. To join an existing one, copy the file \
+        `behavior` from a member's key directory, or write 1 if no member has it",
+        path.display(), byzantine_behavior::LATEST)]
+    NoBehaviorRecord { path: PathBuf },
     #[error("cannot use the record {}: {source}; check its permissions, or copy it from another \
         replica", path.display())]
     InputsRecord {

@@ -108,7 +108,7 @@ pub async fn serve_until(
         () = &mut stop => return Ok(()),
     }
     let config = inputs_record::apply(config)?;
-    let behavior = Behavior::of(&config)?;
+    let behavior = Behavior::to_start(&config)?;
     let lock = directory::claim(&config.data, behavior)?;
     let ports = UpstreamPorts::open(&config.outbound.upstreams)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
@@ -382,6 +382,7 @@ impl Foundation {
         Some(ReaderPort {
             paths: self.config.reader_paths()?.clone(),
             outvoted: watch::Sender::default(),
+            sockets: watch::Sender::default(),
         })
     }
 
@@ -391,6 +392,7 @@ impl Foundation {
             roots: roots.map(|it| it.path.clone()).collect(),
             settings: self.config.readers.as_ref()?,
             outvoted: shared.readers.as_ref()?.outvoted.subscribe(),
+            sockets: shared.readers.as_ref()?.sockets.clone(),
             store: Arc::clone(self.stores.snapshots.directories()?),
             telemetry: Arc::clone(&self.stores.telemetry),
         })

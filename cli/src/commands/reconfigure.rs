@@ -174,6 +174,11 @@ async fn apply(arguments: &ApplyArguments) -> Result<(), CliError> {
     arguments.change.check()?;
     let target = Target::run(arguments.data.as_deref())?;
     let current = target.current().await?;
+    if arguments.change.is_adopted(&current) {
+        let behavior = current.http().behavior;
+        output::print(format_args!("behavior version {behavior} is in effect"));
+        return Ok(());
+    }
     let next = arguments.change.successor(&current, target.local())?;
     target.check(&current, &next)?;
     output::print(describe(&current, &next));

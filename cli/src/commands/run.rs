@@ -313,7 +313,7 @@ fn current_configuration(
     if let Some(changes) = changes {
         return changes.current.clone();
     }
-    let behavior = creation::first_behavior(&plan.service.spec.http).number();
+    let behavior = byzantine_sidecar::Behavior::goal().number();
     let http = changes::settings(&plan.service.spec.http, behavior);
     Configuration::initial(run.membership().clone(), http)
 }

@@ -1,5 +1,6 @@
 //! `byz status`: what the replicas say about themselves and each other.
 
+mod adoption;
 mod advice;
 mod configuration;
 mod convictions;

@@ -15,7 +15,7 @@ const RECORDER: &str = r#"{
     echo "directory $(pwd -P)"
     echo "input $(readlink /proc/$$/fd/0)"
     tr '\0' '\n' < /proc/$$/cmdline | sed '1d; s/^/argument /'
-    tr '\0' '\n' < /proc/$$/environ | sed '/^PATH=/d; s/^/variable /' | sort
+    tr '\0' '\n' < /proc/$$/environ | sed '/^PATH=/d; /^BYZANTINE_TEST_BEHAVIOR=/d; s/^/variable /' | sort
     echo
 } | sed "s/\([= ]\)$PORT\$/\1PORT/; s/\(BYZANTINE_PORT=9475\):.*/\1:REAL/" >> "$1"
 exec python3 app.py"#;
@@ -25,7 +25,6 @@ kind: ByzantineService
 metadata: {name: shop}
 spec:
   faultTolerance: 0
-  http: {behavior: VERSION}
   app:
     image: shop
     state: {type: Directory}
@@ -71,8 +70,7 @@ fn check_starts_of_version(behavior: u32, expected: &str) {
     let project = Project::new();
     let root = project.root.to_str().unwrap();
     project.write("project/start.sh", RECORDER);
-    let manifest = MANIFEST.replace("VERSION", &behavior.to_string());
-    project.write("shop.yaml", &manifest.replace("ROOT", root));
+    project.write("shop.yaml", &MANIFEST.replace("ROOT", root));
     let app = format!(
         "--view copy -- /bin/sh start.sh {root}/starts {{port}} {{replica}} {{data}}/db {root}/project/file"
     );
@@ -81,7 +79,15 @@ fn check_starts_of_version(behavior: u32, expected: &str) {
         assert_eq!(code, 0, "{printed}");
         take_starts(&project, command)
     };
-    let run = project.run(&format!("--port {} -f ../shop.yaml {app}", free_ports()));
+    let port = free_ports();
+    let mut run = project.command(&format!(
+        "run --data ../data --port {port} -f ../shop.yaml {app}"
+    ));
+    run.env(
+        byzantine_config::TEST_BEHAVIOR_VARIABLE,
+        behavior.to_string(),
+    );
+    let run = project.start(run);
     let mut found = take_starts(&project, "run");
     found += &starts_of(
         "bench",

@@ -133,9 +133,9 @@ fn a_snapshot_comes_before_the_choice_of_a_replica() {
     );
 }
 
-/// Adoption: the advice to adopt.
+/// Adoption: what delays it.
 #[test]
-fn on_kubernetes_an_earlier_version_is_advised_the_field_that_adopts_the_latest() {
+fn on_kubernetes_an_earlier_version_is_told_what_delays_the_latest() {
     let cluster = Cluster::new();
     let mut service = resource("first", 0);
     let member = |it| json!({"ordinal": it, "pod": format!("wallet-{it}-0")});
@@ -151,11 +151,15 @@ fn on_kubernetes_an_earlier_version_is_advised_the_field_that_adopts_the_latest(
             ..Status::default()
         });
         it["behavior"] = json!(7);
+        let delay = json!({"kind": "oldSidecar", "replica": 0});
+        it["behaviorAdoption"] = json!({"target": byzantine_behavior::LATEST, "delay": delay});
         let address = admin(&it).replace("http://", "");
         cluster.write(&format!("port-forward-wallet-{replica}-0"), &address);
     }
-    let patch = json!({"spec": {"http": {"behavior": byzantine_behavior::LATEST}}});
-    let patch = format!("byzantineservice wallet -n shop --type=merge -p '{patch}'`");
-    let text = cluster.check("status wallet -n shop", 0, &patch);
-    assert!(steps(&text)[0].starts_with("next: adopt"), "{text}");
+    let text = cluster.check(
+        "status wallet -n shop --verbose",
+        0,
+        "replica 0 runs a release without it",
+    );
+    assert!(text.contains("upgrade the remaining sidecars"), "{text}");
 }

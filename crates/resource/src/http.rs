@@ -40,8 +40,8 @@ pub struct Http {
     /// 10m.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub client_signatures: bool,
-    /// The behavior version of a new service. Defaults to 9. A service of an earlier version adopts
-    /// the HTTP rules of this one. Removing or lowering the field does not undo that.
+    /// The least behavior version. It need not be set: a new service has the latest version, and an
+    /// earlier service adopts that by itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = HttpSettings::LATEST_BEHAVIOR))]
     pub behavior: Option<u32>,

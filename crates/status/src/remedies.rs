@@ -17,7 +17,6 @@ impl Remedy {
     /// `service` names the service to `byz`, with a space before each argument: ` --data DIR`,
     /// ` --config FILE` or ` NAME -n NAMESPACE`.
     pub fn next_step(self, service: &str) -> String {
-        let is_local = service.is_empty() || service.starts_with(" -");
         match self {
             Self::Fetch => "wait; a snapshot is being fetched from the other replicas".to_owned(),
             Self::Repair => format!(
@@ -27,16 +26,9 @@ impl Remedy {
             Self::Snapshot => {
                 format!("run `byz snapshot{service}` to repair it from the replicas that serve")
             }
-            // Version 5 is the first with requested restart points. The latest version needs a
-            // quorum of apps, so it would stop a service on which only f+1 serve.
-            Self::Upgrade if is_local => format!(
-                "run `byz reconfigure apply --behavior 5{service}`, so that restart points can be \
-                 requested"
-            ),
             Self::Upgrade => format!(
-                "run `kubectl patch byzantineservice{service} --type=merge -p \
-                 '{{\"spec\":{{\"http\":{{\"behavior\":5}}}}}}'`, so that restart points can be \
-                 requested"
+                "run `byz status{service}` to see what delays behavior version 5, which the replicas \
+                 adopt by themselves so that restart points can be requested"
             ),
             Self::TrustSnapshot => format!(
                 "run `byz recover{service} --from-files` to trust one replica's snapshot, since \
@@ -69,17 +61,13 @@ mod tests {
         assert_eq!(most(&[KeptFiles, NoCopy]), Some((KeptFiles, 1)));
     }
 
-    /// Adoption: the advice names the first version with requested points.
     #[test]
     fn the_first_text_in_backticks_is_a_complete_command() {
         let (data, pods) = (" --data d", " notes -n shop");
-        let patch = r#"kubectl patch byzantineservice notes -n shop --type=merge -p '{"spec":{"http":{"behavior":5}}}'"#;
         for (remedy, service, expected) in [
             (Repair, data, "byz snapshot --data d"),
             (Snapshot, pods, "byz snapshot notes -n shop"),
-            (Upgrade, data, "byz reconfigure apply --behavior 5 --data d"),
-            (Upgrade, "", "byz reconfigure apply --behavior 5"),
-            (Upgrade, pods, patch),
+            (Upgrade, pods, "byz status notes -n shop"),
             (TrustSnapshot, data, "byz recover --data d --from-files"),
             (KeptFiles, pods, "byz recover notes -n shop --from-files"),
         ] {

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_behavior::adopted;
 use byzantine_determinism::workers;
 use byzantine_proof::Chain;
-use byzantine_status::{CallingStatus, Cause, LedgerStatus};
+use byzantine_status::{BehaviorAdoption, CallingStatus, Cause, LedgerStatus};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -110,16 +111,19 @@ impl ConfiguredAdmin {
         let health = admin.reporter.health.borrow().clone();
         let mut status = admin.reporter.status(&snapshot, health, &admin.telemetry);
         // For a moment, the snapshot is still that of the configuration before.
-        let is_current = |number| number != current.number() || number == 0;
+        let digest = current.digest().to_string();
+        let is_later =
+            |it: &BehaviorAdoption| adopted(status.behavior, Some(it.target)) != status.behavior;
+        status.behavior_adoption = snapshot.adoption.filter(is_later);
         status.configuration = Some(ConfigurationStatus {
             number: current.number(),
-            digest: current.digest().to_string(),
             epoch: current.membership().epoch(),
             app: current.app().to_owned(),
             start: self.chain.start(),
             member: self.member,
             paused_for: current.switch().map(|it| it.version.clone()),
-            successor: snapshot.successor.filter(|it| is_current(it.number)),
+            successor: snapshot.successor.filter(|it| it.digest != digest),
+            digest,
         });
         status.app_version = Some(self.version.borrow().clone());
         status.library = self.settings.library().number();

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use byzantine_behavior::{Feature, LibraryVersion, Version};
-use byzantine_config::{Config, ConfigError, Http, StateKind};
+use byzantine_config::{Config, ConfigError, Http, StateKind, TEST_BEHAVIOR_VARIABLE};
 use byzantine_proof::HttpSettings;
 
 /// A behavior version. `docs/earlier-releases/behavior-versions.md` lists the features of each.
@@ -46,6 +46,13 @@ impl Behavior {
         Self::V8,
         Self::V9,
     ];
+
+    /// The version that new services get and others adopt: the latest, except in tests.
+    pub fn goal() -> Self {
+        let given = std::env::var(TEST_BEHAVIOR_VARIABLE).ok();
+        let given = given.and_then(|it| Self::from_number(it.parse().ok()?));
+        given.unwrap_or(Self::LATEST)
+    }
 
     /// The version with this number, if this release knows it.
     pub const fn from_number(number: u32) -> Option<Self> {

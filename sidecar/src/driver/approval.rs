@@ -1,4 +1,5 @@
-//! Rule 35: when this replica approves the successor that its administrator has given it.
+//! Rule 35: when this replica approves the successor that its administrator has given it, or else an
+//! adoption.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
 use byzantine_proof::{Configuration, Member, ReplicaId};
 
 use super::Driver;
+use super::adoption::Adoption;
 use crate::peers::{PeerEvent, guest_id, is_guest};
 use crate::telemetry::status::SuccessorStatus;
 
@@ -36,11 +38,20 @@ pub(crate) enum Proposal {
     Invalid(SuccessorStatus),
 }
 
+/// What the core has been told to approve.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    Nothing,
+    Given,
+    Adoption,
+}
+
 /// How far the approval has come.
 pub(super) struct Approval {
     proposal: Proposal,
-    /// What it waits for; `None` once the core has been told to approve.
+    /// What the proposal waits for.
     obstacle: Option<String>,
+    choice: Choice,
     /// The latest STATUS of each guest.
     guests: BTreeMap<ReplicaId, (Status, Instant)>,
     /// What was certified at the start of the previous period and of this one, and since when.
@@ -52,9 +63,15 @@ impl Approval {
         Self {
             proposal: Proposal::None,
             obstacle: None,
+            choice: Choice::Nothing,
             guests: BTreeMap::new(),
             marks: (certified, certified, Instant::now()),
         }
+    }
+
+    /// Whether the administrator has given a successor that may follow.
+    pub(super) fn is_given(&self) -> bool {
+        self.successor().is_some()
     }
 
     fn successor(&self) -> Option<&Arc<Successor>> {
@@ -81,21 +98,52 @@ impl Driver {
             let proposal = self.configuration.proposal.borrow_and_update().clone();
             self.take_proposal(proposal);
         }
-        let waiting = self.approval.obstacle.is_some() && !self.core.is_suspended();
-        let Some(successor) = self.approval.successor().filter(|_| waiting).cloned() else {
+        if self.core.is_suspended() {
             return;
-        };
-        self.approval.obstacle = self.obstacle_to(&successor);
-        if self.approval.obstacle.is_none() {
-            let next = &successor.configuration;
-            tracing::info!(configuration = next.number(), "approving a reconfiguration");
-            self.events.push(Event::Approve(Some(next.to_text())));
         }
+        if let Some(successor) = self.approval.successor()
+            && (self.approval.obstacle.is_some() || self.lacks_app_for(successor))
+        {
+            self.approval.obstacle = self.obstacle_to(successor);
+        }
+        self.review_adoption();
+        self.choose();
+    }
+
+    /// An adoption is approved beside a given successor only once q others have decided for it.
+    fn choose(&mut self) {
+        let adoption = self.configuration.adoption.as_ref();
+        let adoption = adoption.and_then(Adoption::approved);
+        let given = self.approval.successor();
+        let given = given.filter(|_| self.approval.obstacle.is_none());
+        let choice = match (adoption, given) {
+            (Some(_), _) => Choice::Adoption,
+            (None, Some(_)) => Choice::Given,
+            (None, None) => Choice::Nothing,
+        };
+        if choice == self.approval.choice {
+            return;
+        }
+        let text = match (adoption, given) {
+            (Some(text), _) => {
+                tracing::info!("approving the adoption of a behavior version");
+                Some(text.to_owned())
+            }
+            (None, Some(successor)) => {
+                let next = &successor.configuration;
+                tracing::info!(configuration = next.number(), "approving a reconfiguration");
+                Some(next.to_text())
+            }
+            (None, None) => None,
+        };
+        self.approval.choice = choice;
+        self.events.push(Event::Approve(text));
     }
 
     /// Starts the approval over, as after a restart of the core.
     pub(super) fn reset_approval(&mut self) {
         self.approval.obstacle = Some(String::new());
+        self.approval.choice = Choice::Nothing;
         self.events.push(Event::Approve(None));
     }
 
@@ -117,9 +165,13 @@ impl Driver {
     /// Rule 35: what this replica waits for before it approves.
     fn obstacle_to(&self, successor: &Successor) -> Option<String> {
         let target = self.approval.marks.0;
-        let staying = || successor.staying.iter().copied();
         if let Some(obstacle) = self.old_release(successor) {
             return Some(obstacle);
+        }
+        if self.lacks_app_for(successor) {
+            let why = "a later behavior version needs a quorum of apps, and this replica's app does \
+                       not serve";
+            return Some(why.to_owned());
         }
         for (Member { id, .. }, address) in &successor.joining {
             let heard = self.approval.guests.get(&guest_id(*id));
@@ -135,15 +187,10 @@ impl Driver {
                 ));
             }
         }
-        // An abstention starts over in the successor, and ends only if that has a quorum without it.
-        let votes = |id: &ReplicaId| match self.replica.peers().get(id) {
-            _ if *id == self.config.replica => self.replica.standing().abstention.is_none(),
-            status => status.is_some_and(|it| it.certified >= target && it.awaits.is_none()),
-        };
         let guests = self.approval.guests.values();
         let next = successor.configuration.membership();
-        let ready =
-            staying().filter(votes).count() + guests.filter(|(it, _)| it.awaits.is_none()).count();
+        let ready = self.up_to_date(successor.staying.iter().copied())
+            + guests.filter(|(it, _)| it.awaits.is_none()).count();
         let needed = next.order_quorum().max(next.reply_quorum());
         if ready < needed {
             return Some(format!(
@@ -154,14 +201,33 @@ impl Driver {
         (!successor.approved).then(|| "it is proposed, and not approved yet".to_owned())
     }
 
+    /// How many of these members have caught up and can vote. An abstention starts over in the
+    /// successor, and ends only if that has a quorum without it.
+    pub(super) fn up_to_date(&self, members: impl Iterator<Item = ReplicaId>) -> usize {
+        let target = self.approval.marks.0;
+        let votes = |id: &ReplicaId| match self.replica.peers().get(id) {
+            _ if *id == self.config.replica => self.replica.standing().abstention.is_none(),
+            status => status.is_some_and(|it| it.certified >= target && it.awaits.is_none()),
+        };
+        members.filter(votes).count()
+    }
+
+    /// Whether the successor raises the behavior version.
+    fn adopts(&self, successor: &Successor) -> bool {
+        let current = self.world.parts.behavior.number();
+        adopted(current, Some(successor.configuration.http().behavior)) != current
+    }
+
+    /// Rule 56: an administrator's adoption needs a quorum of apps too.
+    fn lacks_app_for(&self, successor: &Successor) -> bool {
+        self.adopts(successor) && !self.app_allows(successor.configuration.http().behavior)
+    }
+
     /// Rule 56: a replica whose release could not run in the successor.
     fn old_release(&self, successor: &Successor) -> Option<String> {
-        let (behavior, current) = (
-            successor.configuration.http().behavior,
-            self.world.parts.behavior,
-        );
+        let behavior = successor.configuration.http().behavior;
         // Once a version is adopted, no member can delay a change by posing as a release without it.
-        if adopted(current.number(), Some(behavior)) == current.number() {
+        if !self.adopts(successor) {
             return None;
         }
         let mut lacking = self.world.parts.peers.lacking(Version::of(behavior));
@@ -209,7 +275,7 @@ impl Driver {
         Some(SuccessorStatus {
             number: next.number(),
             digest: next.digest().to_string(),
-            approves: self.approval.obstacle.is_none(),
+            approves: self.approval.choice == Choice::Given,
             approvals: approvals.matching,
             needed,
             detail: self.approval.obstacle.clone().unwrap_or(waits),

@@ -10,6 +10,7 @@ use byzantine_consensus::{Approvals, Execution, Members, Outcome, Sequence};
 use tokio::sync::{mpsc, watch};
 
 use super::Driver;
+use super::adoption::Adoption;
 use super::approval::Proposal;
 use super::lifecycle::Core;
 use crate::config::App;
@@ -30,6 +31,8 @@ const LINGER: Duration = Duration::from_millis(10);
 pub(crate) struct ConfigurationParts {
     pub(crate) members: Members,
     pub(crate) proposal: watch::Receiver<Proposal>,
+    /// Absent for a guest, and once the service has the latest behavior version.
+    pub(crate) adoption: Option<Adoption>,
     /// Where the approvals that the core sees are published.
     pub(crate) approvals: watch::Sender<Approvals>,
     /// Becomes true when a peer has proved that the configuration has ended.

@@ -5,6 +5,7 @@ use std::time::Instant;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{ScheduleStanding, Standing, Status};
 use byzantine_proof::ReplicaId;
+use byzantine_status::BehaviorAdoption;
 
 use super::rejoining::Links;
 use super::{Driver, SNAPSHOT_INTERVAL};
@@ -29,6 +30,8 @@ pub(crate) struct Snapshot {
     pub guest: bool,
     /// The successor that it has been given.
     pub successor: Option<SuccessorStatus>,
+    /// The behavior version that it is about to adopt.
+    pub adoption: Option<BehaviorAdoption>,
     /// When this was taken; `None` before the first time.
     pub taken: Option<Instant>,
 }
@@ -97,6 +100,7 @@ impl Driver {
             rejoining: self.startup.rejoining.is_some(),
             guest: is_guest(self.config.replica),
             successor: self.successor_status(),
+            adoption: self.adoption_status(),
             taken: Some(Instant::now()),
         });
     }

@@ -29,6 +29,7 @@ use crate::runtime::tasks::{lock, run_blocking};
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::{DirectorySnapshots, Topic, hot_journal};
 use crate::storage::disk_space::DiskMonitor;
+use crate::submission::readers::ReaderSockets;
 use crate::telemetry::Telemetry;
 use blame::{Blame, Remedy};
 use freshness::Freshness;
@@ -54,6 +55,7 @@ pub(crate) struct Readers {
     roots: Vec<PathBuf>,
     /// Whether they reach only their own sockets.
     is_separate: bool,
+    sockets: watch::Sender<ReaderSockets>,
     /// The longest time that a start of all of them is known to need.
     usual_start: Duration,
     /// How long reads have waited since a start last succeeded. All later calls wait with them.
@@ -68,6 +70,7 @@ pub(crate) struct Readers {
 pub(crate) struct ReaderParts<'a> {
     pub(crate) settings: &'a byzantine_config::Readers,
     pub(crate) outvoted: watch::Receiver<Option<Sequence>>,
+    pub(crate) sockets: watch::Sender<ReaderSockets>,
     /// The directories of the app's state.
     pub(crate) roots: Vec<PathBuf>,
     /// Shows their warnings.
@@ -98,6 +101,7 @@ impl Readers {
             blame: Blame::default(),
             roots: parts.roots,
             is_separate: main.separates_readers(Sequence(u64::MAX)),
+            sockets: parts.sockets,
             usual_start: Duration::ZERO,
             waited: Duration::ZERO,
             has_run: false,
@@ -213,6 +217,11 @@ impl Readers {
         }
         self.compare(reads, &outcomes).await;
         self.freshness.note_reads(outcomes.len(), Instant::now());
+        if *self.sockets.borrow() == ReaderSockets::Untried && outcomes.iter().any(Option::is_some)
+        {
+            self.report_reach();
+            self.note_sockets(ReaderSockets::Own);
+        }
         outcomes
     }
 
@@ -321,6 +330,10 @@ impl Readers {
         Some(warnings::unready(self.ready() > 0, why))
     }
 
+    fn note_sockets(&self, seen: ReaderSockets) {
+        self.sockets.send_modify(|it| *it = seen.max(*it));
+    }
+
     /// The first such warning stays.
     fn report_reach(&self) {
         if self.store.has_warning(Topic::ReaderSockets) {
@@ -328,7 +341,10 @@ impl Readers {
         }
         let warning = self.processes.iter().find_map(|it| match it.reach()? {
             Reach::Unwatched => Some(warnings::unwatched()),
-            Reach::Foreign(address) => Some(warnings::foreign(&address, self.is_separate)),
+            Reach::Foreign(address) => {
+                self.note_sockets(ReaderSockets::Foreign);
+                Some(warnings::foreign(&address, self.is_separate))
+            }
             Reach::Watched => None,
         });
         if let Some(warning) = warning {

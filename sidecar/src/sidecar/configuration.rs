@@ -22,7 +22,9 @@ use super::{Foundation, Shared};
 use crate::admin::{Admin, ConfiguredAdmin, Excerpts, HeldDataReporter, LedgerReporter, Reporter};
 use crate::config::Behavior;
 use crate::config::limits::buffered_bytes;
-use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
+use crate::driver::{
+    self, Adoption, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts,
+};
 use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
 use crate::message::point_request::has_requested_points;
@@ -174,6 +176,7 @@ impl Opened<'_> {
         let configuration = driver::ConfigurationParts {
             members: seat.members(),
             proposal: shared.proposal.subscribe(),
+            adoption: seat.adoption(),
             approvals: shared.approvals.clone(),
             superseded: superseded.subscribe(),
             health: shared.health.clone(),
@@ -280,6 +283,11 @@ impl Seat<'_> {
             }
         }
         watcher
+    }
+
+    fn adoption(&self) -> Option<Adoption> {
+        let state = self.foundation.config.app.state.kind;
+        Adoption::of(self.configuration(), state, Behavior::goal()).filter(|_| self.member)
     }
 
     fn outcall_voter(&self, shared: &Shared) -> Option<OutcallVoter> {

@@ -25,6 +25,9 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Between two requests for a proof to one peer.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
 
+const OUTDATED: &str = "outdated: the service has adopted a behavior version meanwhile; propose the \
+                        change again, or withdraw it";
+
 /// Publishes the successor until it is dropped. `verdict` is the one that the executor has derived
 /// during a pause; the administrator's file takes precedence.
 pub(super) async fn watch_successor(
@@ -39,7 +42,7 @@ pub(super) async fn watch_successor(
         ticks.tick().await;
         let (config, chain, verdict) =
             (Arc::clone(&config), chain.clone(), verdict.borrow().clone());
-        let found = run_blocking(move || read_proposal(&config, chain.current(), verdict)).await;
+        let found = run_blocking(move || read_proposal(&config, &chain, verdict)).await;
         proposal.send_if_modified(|last| {
             let changed = *last != found;
             if let (true, Proposal::Invalid(status)) = (changed, &found) {
@@ -51,23 +54,24 @@ pub(super) async fn watch_successor(
     }
 }
 
-fn read_proposal(
-    config: &Config,
-    current: &Configuration,
-    verdict: Option<Configuration>,
-) -> Proposal {
-    let invalid = |next: Option<&Configuration>, why| {
+fn read_proposal(config: &Config, chain: &Chain, verdict: Option<Configuration>) -> Proposal {
+    let current = chain.current();
+    let unusable = |next: Option<&Configuration>, detail| {
         Proposal::Invalid(SuccessorStatus {
             number: next.map_or(0, Configuration::number),
             digest: next.map_or_default(|it| it.digest().to_string()),
             needed: current.membership().order_quorum(),
-            detail: format!("refused: {why}"),
+            detail,
             ..SuccessorStatus::default()
         })
     };
+    let invalid = |next: Option<&Configuration>, why| unusable(next, format!("refused: {why}"));
     // An earlier one is used up, and a later one waits until this replica has caught up.
     let follows = |it: &Configuration| it.number() == current.number() + 1;
     let given = match Configurations::new(&config.keys).successor() {
+        Ok(Some((next, _))) if is_overtaken(chain, &next) => {
+            Some(Err(unusable(Some(&next), OUTDATED.to_owned())))
+        }
         Ok(given) => given.filter(|(it, _)| follows(it)).map(|(next, approved)| {
             let checked = match current.change_to(&next) {
                 Ok(Change::Resume(_)) => Err("only the replicas can end a switch".to_owned()),
@@ -85,6 +89,17 @@ fn read_proposal(
         (Some(Err(invalid)), None) => invalid,
         (None, None) => Proposal::None,
     }
+}
+
+/// Whether an adoption has taken the number of `next`. No administrator has asked for it, so none
+/// expects that.
+fn is_overtaken(chain: &Chain, next: &Configuration) -> bool {
+    let mut steps = chain.configurations().zip(chain.configurations().skip(1));
+    steps.any(|(before, taken)| {
+        taken.number() == next.number()
+            && taken.http().behavior != before.http().behavior
+            && taken != next
+    })
 }
 
 /// Rule 34, and whether this replica could run in the successor.

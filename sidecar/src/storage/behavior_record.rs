@@ -2,7 +2,7 @@
 //!
 //! There are two records. Whoever creates a service writes one beside the shared secret. Each
 //! replica pins the version beside its keys before it has any data, and from then on only the pin
-//! counts. Releases without versions wrote neither, so no record means [`Behavior::V1`].
+//! counts. Releases without versions wrote neither, so data without a record has [`Behavior::V1`].
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -55,21 +55,35 @@ impl Behavior {
     /// # Errors
     /// [`SidecarError::BehaviorRecord`].
     pub fn of(config: &Config) -> Result<Self, SidecarError> {
-        Self::of_replica(shared(config), &config.keys, &config.data)
+        let known = Self::of_replica(shared(config), &config.keys, &config.data)?;
+        Ok(known.unwrap_or_default())
     }
 
-    fn of_replica(service: &Path, keys: &Path, data: &Path) -> Result<Self, SidecarError> {
+    /// Like [`Self::of`], but an empty replica on a plain host must be told. A new service would get
+    /// version 1, and any other guess would replay an old one wrongly. The operator writes the record
+    /// for every new service.
+    pub(crate) fn to_start(config: &Config) -> Result<Self, SidecarError> {
+        let known = Self::of_replica(shared(config), &config.keys, &config.data)?;
+        let implied = config.enrolment.as_ref().map(|_| Self::V1);
+        known
+            .or(implied)
+            .ok_or_else(|| SidecarError::NoBehaviorRecord {
+                path: shared(config).join(RECORD),
+            })
+    }
+
+    fn of_replica(service: &Path, keys: &Path, data: &Path) -> Result<Option<Self>, SidecarError> {
         if let Some(pinned) = Self::read(keys)? {
-            return Ok(pinned);
+            return Ok(Some(pinned));
         }
         if let Some(stored) = directory::behavior(data) {
-            return Ok(stored);
+            return Ok(Some(stored));
         }
         if keys.join(VOTE_MARK).exists() {
             // It ran under a release that pinned nothing, and has lost its ledger since.
-            return Ok(Self::V1);
+            return Ok(Some(Self::V1));
         }
-        Ok(Self::read(service)?.unwrap_or_default())
+        Self::read(service)
     }
 
     /// Records the version beside a replica's keys, unless it is there.
@@ -108,16 +122,20 @@ mod tests {
         }
 
         fn behavior(&self) -> Result<Behavior, SidecarError> {
+            self.known().map(Option::unwrap)
+        }
+
+        fn known(&self) -> Result<Option<Behavior>, SidecarError> {
             Behavior::of_replica(self.0.path(), &self.path("keys"), &self.path("data"))
         }
     }
 
-    /// Old data: a service without a record has version 1.
+    /// Old data: a new replica joins a service of an earlier version.
     #[test]
     fn a_new_replica_follows_the_record_of_its_service() {
         let new = Replica::of_service(Some(Behavior::V2));
         assert_eq!(new.behavior().unwrap(), Behavior::V2);
-        assert_eq!(Replica::of_service(None).behavior().unwrap(), Behavior::V1);
+        assert_eq!(Replica::of_service(None).known().unwrap(), None);
     }
 
     /// Old data: a replica stays with the version that it was created with.

@@ -1,7 +1,9 @@
-//! What the driver and the executor share about readers: their calls, and when one was outvoted.
+//! What the driver and the executor share about readers: their calls, their sockets, and when one was
+//! outvoted.
 
 use byzantine_config::ReaderPaths;
 use byzantine_consensus::{ExecutionItem, Judgement, Sequence};
+use byzantine_status::AdoptionDelay;
 use tokio::sync::watch;
 
 /// The driver's end.
@@ -10,6 +12,29 @@ pub(crate) struct ReaderPort {
     pub(crate) paths: ReaderPaths,
     /// The last sequence in which only the answers of readers were not the certified ones.
     pub(crate) outvoted: watch::Sender<Option<Sequence>>,
+    pub(crate) sockets: watch::Sender<ReaderSockets>,
+}
+
+/// Which sockets the readers have used since this process started, while none is refused.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ReaderSockets {
+    /// They have served no call, and may connect only for one.
+    #[default]
+    Untried,
+    /// None is known to have used another's.
+    Own,
+    Foreign,
+}
+
+impl ReaderSockets {
+    /// Rule 56: why a version that refuses foreign sockets is not adopted.
+    pub(crate) const fn delay(self) -> Option<AdoptionDelay> {
+        match self {
+            Self::Untried => Some(AdoptionDelay::ReadersUntried),
+            Self::Own => None,
+            Self::Foreign => Some(AdoptionDelay::ReaderSockets),
+        }
+    }
 }
 
 /// Whether a call runs on a reader. That follows from the log and the version alone, so a replay

@@ -133,15 +133,9 @@ fn a_paused_service_refuses_requests_across_a_restart_until_the_pause_ends() {
 fn a_replica_that_has_lost_its_proofs_does_not_start() {
     let (directory, mut replicas) =
         crate::service::serving_of_version(byzantine_sidecar::Behavior::V1);
-    let initial = current(&replicas[0]);
     let format = directory.path().join("replica-0/data/FORMAT");
-    assert_eq!(std::fs::read(&format).unwrap(), b"byzantine-data/4\n");
-    let mut http = initial.http().clone();
-    http.behavior = byzantine_behavior::LATEST;
-    reconfigure(
-        &replicas.each_ref(),
-        &initial.successor(Change::Http(http)).unwrap(),
-    );
+    let has_adopted = |it: &Replica| current(it).http().behavior == byzantine_behavior::LATEST;
+    eventually("the adoption", || replicas.iter().all(has_adopted));
     let adopted = byzantine_behavior::Version::of(byzantine_behavior::LATEST).data_format;
     let expected = format!("byzantine-data/{adopted} behavior=1\n");
     assert_eq!(std::fs::read_to_string(&format).unwrap(), expected);
@@ -176,6 +170,26 @@ fn a_replica_that_has_lost_its_proofs_does_not_start() {
     eventually("a replica that sits out", || {
         page(replicas[0].admin, "/status").is_ok_and(|(_, it)| it.contains(r#""sitsOut": true"#))
     });
+}
+
+#[test]
+fn an_empty_replica_does_not_start_without_the_record_of_its_version() {
+    let (directory, [mut replica, ..]) = serving();
+    replica.process.stop();
+    std::fs::remove_dir_all(directory.path().join("replica-0/data")).unwrap();
+    for record in [keys(&replica), directory.path().to_owned()] {
+        std::fs::remove_file(record.join("behavior")).unwrap();
+    }
+    std::fs::remove_file(keys(&replica).join("has-voted")).unwrap();
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_byzantine-sidecar"))
+        .args(["--replica", "0", "--config"])
+        .arg(&replica.config)
+        .output()
+        .unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let advice = format!("write {} to that file", byzantine_behavior::LATEST);
+    assert!(!output.status.success() && said.contains(&advice), "{said}");
+    assert!(!keys(&replica).join("behavior").exists());
 }
 
 #[test]

@@ -32,6 +32,7 @@ impl Pod {
         let config = prepare(&directory);
         byz.args(["sidecar", "--config"])
             .arg(directory.join("sidecar.json"));
+        byz.envs(service.kept_version());
         let sidecar = spawn(&mut byz, &directory.join("sidecar.log"));
         eventually("the sidecar starts", async || service.status(replica).await).await;
 

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_sidecar::telemetry::status::ConfigurationStatus;
+use byzantine_sidecar::Behavior;
+use byzantine_sidecar::telemetry::status::{AdoptionDelay, ConfigurationStatus};
 use tokio::process::Command;
 
 use crate::eventually::until;
@@ -80,4 +81,24 @@ pub async fn all_in(service: &mut Service, number: u64, epoch: u64) {
         configuration(service, replica, |it| it.member).await;
         service.ready(replica).await;
     }
+}
+
+/// Waits until every replica is ready, and has the latest behavior version.
+pub async fn adopted(service: &mut Service) {
+    for replica in service.replicas() {
+        let reported = async || {
+            let status = service.status(replica).await?;
+            Some((status.behavior, status.behavior_adoption))
+        };
+        let done = Some((Behavior::LATEST.number(), None));
+        until("the adoption", reported, |it| *it == done).await;
+        service.ready(replica).await;
+    }
+}
+
+/// Waits until a replica reports this delay of its adoption.
+pub async fn delayed(service: &Service, replica: u8, delay: AdoptionDelay) {
+    let reported = async || Some(service.status(replica).await?.behavior_adoption?.delay);
+    let what = format!("replica {replica} reports {delay:?}");
+    until(&what, reported, |it| *it == Some(delay)).await;
 }

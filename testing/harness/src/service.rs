@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::{Configuration, Membership, Policy};
+use byzantine_sidecar::config::TEST_BEHAVIOR_VARIABLE;
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status, VoidStatus};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
@@ -53,6 +54,8 @@ pub struct Launch {
     /// The working directory of `byz run`; absent means the test's own.
     project: Option<PathBuf>,
     variables: Vec<(&'static str, PathBuf)>,
+    /// The behavior version of a new service, beyond which none adopts by itself.
+    version: Option<u32>,
 }
 
 /// A running service. Dropping it kills every process of it.
@@ -88,14 +91,17 @@ impl Launch {
             archive: None,
             project: None,
             variables: Vec::new(),
+            version: None,
         }
     }
 
-    /// An archived service: `project/byzantineservice.yaml` and the data directory `data`.
+    /// An archived service: `project/byzantineservice.yaml` and the data directory `data`. It keeps its
+    /// behavior version until [`Service::allow_adoption`].
     pub fn archived(archive: &Path) -> Self {
         Self {
             options: vec!["-f".to_owned(), "byzantineservice.yaml".to_owned()],
             archive: Some(archive.to_owned()),
+            version: Some(1),
             ..Self::wallet()
         }
     }
@@ -147,6 +153,13 @@ impl Launch {
     pub fn with_variable(mut self, name: &'static str, value: &str) -> Self {
         self.variables.push((name, value.into()));
         self
+    }
+
+    /// Creates the service with a behavior version, which it keeps until [`Service::allow_adoption`].
+    #[must_use]
+    pub fn of_version(self, version: u32) -> Self {
+        let version = Some(version);
+        Self { version, ..self }
     }
 
     /// With another `byz` than the one beside the tests.
@@ -227,7 +240,18 @@ impl Service {
 
     /// Uses the command and options of `launch` from the next start on.
     pub fn reconfigure(&mut self, launch: Launch) {
-        self.launch = launch;
+        let version = self.launch.version;
+        self.launch = Launch { version, ..launch };
+    }
+
+    /// Lets it adopt the latest behavior version from the next start on.
+    pub const fn allow_adoption(&mut self) {
+        self.launch.version = None;
+    }
+
+    /// The variable that keeps its behavior version, if it has one.
+    pub fn kept_version(&self) -> Option<(&'static str, String)> {
+        Some((TEST_BEHAVIOR_VARIABLE, self.launch.version?.to_string()))
     }
 
     /// Starts `byz run` without waiting for any replica.
@@ -238,6 +262,7 @@ impl Service {
             .arg(self.data());
         command.args(&self.launch.options).env("NO_COLOR", "1");
         command.envs(self.launch.variables.iter().cloned());
+        command.envs(self.kept_version());
         if !self.launch.command.is_empty() {
             command.arg("--").args(&self.launch.command);
         }
@@ -473,7 +498,7 @@ impl Service {
     }
 
     /// A replica's configuration; none while it does not answer.
-    pub(crate) async fn configuration(&self, replica: u8) -> Option<Configuration> {
+    pub async fn configuration(&self, replica: u8) -> Option<Configuration> {
         let url = format!("{}/configuration", self.administration(replica));
         let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Configuration::parse(&page.text()).ok()

@@ -75,7 +75,7 @@ pub(super) struct ChangeArguments {
     /// Whether replicas verify client signatures
     #[arg(long, value_name = "SETTING", value_parser = ["on", "off"], help_heading = HTTP)]
     client_signatures: Option<String>,
-    /// The behavior version, 1 to 8; cannot be lowered
+    /// The least behavior version; the replicas adopt the latest one without it
     #[arg(long, value_name = "N", help_heading = HTTP)]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(HttpSettings::LATEST_BEHAVIOR)))]
     behavior: Option<u32>,
@@ -193,6 +193,12 @@ impl ChangeArguments {
         Ok(next.map_err(ReconfigurationError::Succession)?)
     }
 
+    /// Whether it asks only for a behavior version that the service has reached.
+    pub(super) fn is_adopted(&self, current: &Configuration) -> bool {
+        let is_same = |it: HttpSettings| it.normalized() == *current.http();
+        self.behavior.is_some() && self.http(current.http()).is_ok_and(is_same)
+    }
+
     fn changes_members(&self) -> bool {
         !(self.replace.is_empty() && self.rotate.is_empty() && self.add.is_empty())
             || self.replicas.or(self.faults).is_some()
@@ -239,7 +245,7 @@ impl ChangeArguments {
         let retention = self.key_retention.map(milliseconds);
         let signs = self.client_signatures.as_ref().map(|it| it == "on");
         let settings = HttpSettings {
-            behavior: self.behavior.unwrap_or(current.behavior),
+            behavior: byzantine_behavior::adopted(current.behavior, self.behavior),
             max_body_bytes: self.max_body_bytes.unwrap_or(current.max_body_bytes),
             key_retention_ms: retention.unwrap_or(current.key_retention_ms),
             drop_request_headers: list(&self.drop_request_headers, &current.drop_request_headers),

@@ -137,11 +137,6 @@ pub(super) fn wants_switch(plan: &Plan, edits: &str) -> bool {
 pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpSettings {
     let [old, new] = [before, now].map(|http| settings(http, current.behavior));
     let mut next = current.clone();
-    next.behavior = byzantine_behavior::adopted(current.behavior, now.behavior);
-    if !current.has(Feature::ClientHost) && next.has(Feature::ClientHost) {
-        // They were ignored so far.
-        next.hosts.clone_from(&new.hosts);
-    }
     macro_rules! update {
         ($($field:ident),*) => {$(
             if old.$field != new.$field {

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use byzantine_behavior::Feature;
-use byzantine_resource::{ByzantineService, Http, StateType};
+use byzantine_resource::{ByzantineService, StateType};
 use byzantine_sidecar::config::StateDirectory;
 use byzantine_sidecar::storage::directory_snapshots::Exclude;
 use byzantine_sidecar::{Behavior, SidecarError};
@@ -40,29 +40,26 @@ pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
     Ok(exists.then_some(Behavior::V1))
 }
 
-/// The behavior version that a new service gets.
-pub(super) fn first_behavior(http: &Http) -> Behavior {
-    http.behavior
-        .and_then(Behavior::from_number)
-        .unwrap_or(Behavior::LATEST)
-}
-
 /// Records the behavior version and the default restart rule, before any replica has keys or data,
-/// and then reads the project. A service of version 1 has neither a record nor a project.
+/// and then reads the project. A service of version 1 has no project.
 pub(super) fn record(
     service: &ByzantineService,
     project: &ProjectArguments,
     directory: &Path,
 ) -> Result<Option<Scan>, CliError> {
     match behavior(directory)? {
-        Some(known) if !known.has(Feature::ProjectCopy) => {
-            return legacy::run_without_project(project, directory).map(|()| None);
+        Some(known) => {
+            // An empty replica needs it.
+            if Behavior::read(directory)?.is_none() {
+                known.write(directory)?;
+            }
+            if !known.has(Feature::ProjectCopy) {
+                return legacy::run_without_project(project, directory).map(|()| None);
+            }
         }
-        Some(known) if Behavior::read(directory)?.is_none() => known.write(directory)?,
-        Some(_) => {}
         None => {
             files::write_atomically(&directory.join(STARTING_FILE), b"")?;
-            let behavior = first_behavior(&service.spec.http);
+            let behavior = Behavior::goal();
             // First, so that a start that is cut short is repeated from here.
             files::remove_all(&directory.join(StateDirectory::AT_MOST_RECORD))?;
             if let Some((name, text)) = service.spec.restart_record(behavior.number()) {

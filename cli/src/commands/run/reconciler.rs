@@ -1,6 +1,7 @@
 //! Decides which replicas run: follows the service's configuration, and carries out the changes
 //! that the options or `byz reconfigure` ask for.
 
+mod adoption;
 mod operation;
 mod outcalls;
 mod switch;
@@ -56,6 +57,8 @@ pub(super) struct Reconciler {
     outcalls: Option<Outcalls>,
     /// False while the service must not be announced as ready, because that is not in force yet.
     announceable: watch::Sender<bool>,
+    /// False once the configuration is known to have the hosts that the options ask for.
+    may_ignore_hosts: bool,
     /// The configuration and the approved successor for which the replicas are arranged.
     arranged: Option<(u64, Option<Digest>)>,
     /// The last line about progress or an error, which is not repeated.
@@ -86,6 +89,7 @@ impl Reconciler {
             members,
             outcalls: None,
             announceable: watch::Sender::new(true),
+            may_ignore_hosts: true,
             arranged: None,
             reported: String::new(),
             reported_at: Instant::now(),
@@ -148,9 +152,10 @@ impl Reconciler {
         }
         loop {
             self.tick().await;
+            let admitted = self.admit_ignored_hosts().await;
             let purged = self.continue_purge().await;
             let operated = Box::pin(self.operate()).await;
-            self.complain_once(purged.and(operated)).await;
+            self.complain_once(admitted.and(purged).and(operated)).await;
         }
     }
 
@@ -161,9 +166,13 @@ impl Reconciler {
 
     async fn change(&mut self, changes: Changes) -> Result<(), CliError> {
         if let Some(size) = changes.size {
-            let current = self.settled().await?;
-            let change = reconfiguration::resized(&current, size, &self.local)?;
-            self.order(&current, change).await?;
+            let mut current = self.settled().await?;
+            // Another change may take the number for which this one was approved.
+            while Size::of(current.membership()) != size {
+                let change = reconfiguration::resized(&current, size, &self.local)?;
+                self.order(&current, change).await?;
+                current = self.settled().await?;
+            }
             self.update_record(|record| record.resize(size, size))?;
         }
         if let Some(http) = changes.http {
@@ -174,9 +183,12 @@ impl Reconciler {
     }
 
     async fn change_http(&mut self, before: &Http, now: &Http) -> Result<(), CliError> {
-        let current = self.settled().await?;
-        let settings = changes::merged(current.http(), before, now);
-        if settings != *current.http() {
+        loop {
+            let current = self.settled().await?;
+            let settings = changes::merged(current.http(), before, now);
+            if settings == *current.http() {
+                break;
+            }
             self.order(&current, Change::Http(settings)).await?;
         }
         let text = changes::http_record(now);
@@ -207,6 +219,7 @@ impl Reconciler {
         {
             self.tick().await;
         }
+        self.await_adoption().await;
         if self.current.number() > 0 {
             return Ok(self.current.clone());
         }
@@ -340,6 +353,11 @@ impl Reconciler {
                 "reconfigured: configuration {number}, epoch {epoch}, tolerating {faults} faulty \
                  of {count} replicas"
             );
+            self.console.announce(text).await;
+        }
+        let behavior = current.http().behavior;
+        if behavior != self.current.http().behavior {
+            let text = format!("the service has adopted behavior version {behavior}");
             self.console.announce(text).await;
         }
         if let (Some(switch), None) = (current.switch(), &self.next) {

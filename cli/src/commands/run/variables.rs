@@ -51,7 +51,9 @@ pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<
 }
 
 fn is_ignored(name: &str) -> bool {
-    IGNORED.contains(&name) || IGNORED_PREFIXES.iter().any(|it| name.starts_with(it))
+    name == byzantine_config::TEST_BEHAVIOR_VARIABLE
+        || IGNORED.contains(&name)
+        || IGNORED_PREFIXES.iter().any(|it| name.starts_with(it))
 }
 
 /// The likeliest causes first.

@@ -227,17 +227,13 @@ mod tests {
         assert!(error.contains("not Directory"), "{error}");
     }
 
-    /// Adoption: the advice names the first version with requested points.
     #[test]
     fn each_outcome_takes_two_of_four_reports_or_the_only_one() {
         let differs = json!({"ordinal": 10, "peer": 0, "fromCertified": false, "count": 1,
             "files": ["app.log\n(content)"]});
         for (report, expected) in [
             (json!({"certifiedOrdinal": 9}), "certified"),
-            (
-                json!({"points": {}}),
-                "`byz reconfigure apply --behavior 5 --data d`",
-            ),
+            (json!({"points": {}}), "`byz status --data d`"),
             (
                 json!({"points": {"canRequest": true, "skippedOrdinal": 10}}),
                 "was skipped",

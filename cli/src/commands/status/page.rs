@@ -9,8 +9,8 @@ use super::differences::Agreed;
 use super::findings::{Finding, Section};
 use super::verdict::{self, Verdict};
 use super::{
-    advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs, replicas,
-    reports, schedules, table, warnings,
+    adoption, advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs,
+    replicas, reports, schedules, table, warnings,
 };
 use crate::output;
 use crate::service::availability::{faults_left, newest};
@@ -82,6 +82,7 @@ impl Page<'_> {
             Section::new("data held", held_data::findings(answers, self.now_ms)),
             outbound::section(answers),
             Section::new("warnings", warnings::findings(answers)),
+            Section::new("behavior version", adoption::findings(answers)),
             Section::new("schedules", schedules::findings(answers)),
             self.operator.section(),
         ]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_behavior::{Feature, LATEST};
+use byzantine_behavior::Feature;
 use byzantine_status::{Cause, DirectoryDifference, Status};
 
 use super::differences::Agreed;
@@ -23,14 +23,12 @@ pub(super) fn findings(
         let saying = statuses.iter().flatten().filter(|it| says(it));
         saying.count() >= witnesses(statuses).max(1)
     };
-    let found = if enough(&|it| Feature::QuorumResponses.is_in(it.behavior)) {
-        let has_split = agreed.has_pages() && enough(&|it| unresolved(it).is_some());
-        let choice = has_split.then(|| choice(statuses, service));
-        choice.or_else(|| snapshot(statuses, service))
-    } else {
-        let have_differed = agreed.has_pages() || enough(&|it| !it.divergences.is_empty());
-        have_differed.then(|| adoption(service))
-    };
+    if !enough(&|it| Feature::QuorumResponses.is_in(it.behavior)) {
+        return Vec::new();
+    }
+    let has_split = agreed.has_pages() && enough(&|it| unresolved(it).is_some());
+    let choice = has_split.then(|| choice(statuses, service));
+    let found = choice.or_else(|| snapshot(statuses, service));
     found.into_iter().collect()
 }
 
@@ -76,27 +74,4 @@ fn snapshot(statuses: &[Option<Status>], service: &str) -> Option<Finding> {
         "{condition}run `byz snapshot{service}` to compare the apps' files and repair them now"
     );
     (!waiting.is_empty()).then(|| Finding::new(text).advising("", step))
-}
-
-fn adoption(service: &str) -> Finding {
-    let text = format!(
-        "under this service's behavior version, a page that differs can stop the service; from \
-         version {} on, it costs only that request",
-        Feature::QuorumResponses.since()
-    );
-    let how = if service.starts_with(" --config") {
-        format!(
-            "run `byz reconfigure propose{service} --behavior {LATEST}`, and have a quorum approve it"
-        )
-    } else if service.is_empty() || service.starts_with(" -") {
-        format!("run `byz reconfigure apply --behavior {LATEST}{service}`")
-    } else {
-        format!(
-            "set spec.http.behavior in the manifest, or run\n  `kubectl patch \
-             byzantineservice{service} --type=merge -p \
-             '{{\"spec\":{{\"http\":{{\"behavior\":{LATEST}}}}}}}'`"
-        )
-    };
-    let step = format!("adopt behavior version {LATEST}: {how}");
-    Finding::new(text).advising("", step)
 }

@@ -84,7 +84,7 @@ pub enum SuccessionError {
     TooMany,
     #[error("the behavior version cannot be lowered")]
     Behavior,
-    #[error("outcalls need behavior version {needed}; adopt that version first")]
+    #[error("outcalls need behavior version {needed}; `byz status` shows what delays its adoption")]
     OutcallsUnsupported { needed: u32 },
 }
 

@@ -62,6 +62,7 @@ fn readers_are_blamed_only_if_no_other_answer_differs() {
     let readers = ReaderPort {
         paths: ReaderPaths::new(vec!["!/1".to_owned()]),
         outvoted: tokio::sync::watch::Sender::default(),
+        sockets: tokio::sync::watch::Sender::default(),
     };
     for (second, blame) in [
         ("right", Effect::ReaderOutvoted(FIRST, 0)),

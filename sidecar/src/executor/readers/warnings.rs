@@ -45,7 +45,7 @@ pub(super) fn foreign(address: &str, is_blocked: bool) -> String {
     format!(
         "A reader has used {address}, which this service's behavior version allows. If a GET writes \
          through it, replays lack that change. Next: if it belongs to a server that holds state, run \
-         `byz snapshot` and then turn the readers off. Otherwise adopt the latest behavior version, \
-         which blocks it."
+         `byz snapshot` and then turn the readers off. Otherwise exclude the paths that need it in \
+         readOnlyPaths."
     )
 }

@@ -57,7 +57,7 @@ async fn restart(service: &mut Service, key: &str) -> (Option<u64>, usize) {
 async fn a_stop_takes_a_point_once_version_5_is_adopted_and_an_audit_repeats_it() {
     let manifest = tempfile::NamedTempFile::with_suffix(".json").unwrap();
     let state = json!({"type": "Directory", "restartEvery": 10});
-    let spec = json!({"app": {"image": "unused", "state": state}, "http": {"behavior": 4}});
+    let spec = json!({"app": {"image": "unused", "state": state}});
     let resource = json!({
         "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
         "metadata": {"name": "tally"}, "spec": spec,
@@ -65,7 +65,7 @@ async fn a_stop_takes_a_point_once_version_5_is_adopted_and_an_audit_repeats_it(
     fs::write(&manifest, resource.to_string()).unwrap();
     let launch = Launch::command(&APP).in_project(&project("tally"));
     let launch = launch.with_options(&["-f", manifest.path().to_str().unwrap()]);
-    let mut service = launch.start().await;
+    let mut service = launch.of_version(4).start().await;
     write(&mut service, "/", 0..3).await;
     assert_eq!(restart(&mut service, "version 4").await, (None, 1));
 

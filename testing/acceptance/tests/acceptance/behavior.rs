@@ -17,19 +17,6 @@ fn journal() -> Launch {
     Launch::command(&["python3", &app.display().to_string()])
 }
 
-/// The same launch for a behavior version, and the directory of the manifest that names it.
-pub(crate) fn of_version(launch: Launch, version: u32) -> (Launch, tempfile::TempDir) {
-    let directory = tempfile::tempdir().expect("a temporary directory can be made");
-    let manifest = directory.path().join("service.yaml");
-    let text = format!(
-        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata: {{name: app}}\n\
-         spec: {{app: {{image: unused}}, http: {{behavior: {version}}}}}\n"
-    );
-    std::fs::write(&manifest, text).expect("the directory is writable");
-    let options = ["-f", &manifest.display().to_string()];
-    (launch.with_options(&options), directory)
-}
-
 /// The verified body of a successful response at `/entries`.
 fn entries(service: &Service, gateway: u8, words: &[&str]) -> Option<String> {
     let policy = service.policy_file().display().to_string();
@@ -86,7 +73,7 @@ async fn a_service_of_version_7_adopts_the_current_one() {
 /// The data format rises, and still names the version that decides the app's time and randomness.
 /// Adoption: a retry and a replay find the earlier responses.
 async fn adopts(created: u32, adopted: u32, raised_format: &str) {
-    let (launch, _manifest) = of_version(journal(), created);
+    let launch = journal().of_version(created);
     let mut service = launch.start().await;
     let first = post(&service, 0, "old", &FIRST).expect("the first attempt runs");
     apply(&service, &["--behavior", &adopted.to_string()]).await;
@@ -109,7 +96,7 @@ async fn adopts(created: u32, adopted: u32, raised_format: &str) {
 /// Adoption: a replay follows the rules of each version.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_keeps_version_2_until_it_adopts_version_3_and_replays_both() {
-    let (launch, _manifest) = of_version(journal(), 2);
+    let launch = journal().of_version(2);
     let mut service = launch.start().await;
     let first = post(&service, 0, "old", &FIRST).expect("the first attempt runs");
     assert!(first.contains("grpc-timeout"), "{first}");

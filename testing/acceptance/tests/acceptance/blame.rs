@@ -3,11 +3,8 @@
 use byzantine_adversary::Fault;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
-use byzantine_harness::reconfigure::all_in;
 use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::ObservationKind;
-
-use crate::behavior::of_version;
 
 fn app() -> Launch {
     let app = repository().join("testing/acceptance/apps/tosses.py");
@@ -73,24 +70,6 @@ async fn a_liar_is_named_beside_a_page_that_differs() {
     let text = status_with(&service, "- GET /: 12 requests, only on replica 2\n").await;
     assert!(text.contains("wrong response (replica 2)"), "{text}");
     assert_eq!(text.matches("wrong response").count(), 1, "{text}");
-    service.stop().await;
-}
-
-/// Adoption: the advised command works.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_version_7_is_advised_a_command_that_adopts_the_current_one() {
-    let (launch, _manifest) = of_version(app(), 7);
-    let mut service = launch.start().await;
-    let text = status_with(&service, ": serving\n").await;
-    assert!(!text.contains("behavior"), "{text}");
-    assert_eq!(get(&service, "/noise", "noise").await, 502);
-    let text = status_with(&service, "\nnext: adopt behavior version").await;
-    let command = text.split('`').nth(1).expect("it has a command");
-    let ran = byz(command.split(' ').skip(1));
-    assert_eq!(ran.code, Some(0), "{command}: {ran:#?}");
-    all_in(&mut service, 1, 0).await;
-    let text = status_with(&service, "\nnext: make the app give the same").await;
-    assert!(!text.contains("behavior"), "{text}");
     service.stop().await;
 }
 

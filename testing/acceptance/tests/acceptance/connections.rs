@@ -8,8 +8,6 @@ use byzantine_harness::message::Message;
 use byzantine_harness::programs::repository;
 use byzantine_harness::{Launch, Service};
 
-use crate::behavior::of_version;
-
 /// Longer than a sidecar keeps an idle connection.
 const IDLE: Duration = Duration::from_secs(1);
 
@@ -60,7 +58,7 @@ async fn a_new_service_asks_to_close_only_behind_a_body_that_could_be_a_request(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_is_not_reused_after_an_error_or_a_response_without_a_body() {
-    let (launch, _manifest) = reusing(&[]);
+    let launch = reusing(&[]);
     let mut service = launch.start().await;
     let spoilers = [("GET", 500), ("HEAD", 200), ("GET", 204), ("GET", 304)];
     for ((method, status), total) in spoilers.into_iter().zip(1..) {
@@ -78,7 +76,7 @@ async fn a_connection_is_not_reused_after_an_error_or_a_response_without_a_body(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_that_meets_a_closing_connection_is_repeated_with_new_ones() {
-    let (launch, _manifest) = reusing(&[]);
+    let launch = reusing(&[]);
     let mut service = launch.start().await;
     for total in 1..=4 {
         assert_eq!(call(&service, "GET", "/status/404").status(), 404);
@@ -94,7 +92,7 @@ async fn a_replay_that_meets_a_closing_connection_is_repeated_with_new_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_with_a_502_that_took_effect_is_not_lost_to_a_closing_connection() {
-    let (launch, _manifest) = reusing(&[]);
+    let launch = reusing(&[]);
     let mut service = launch.start().await;
     assert_eq!(call(&service, "GET", "/status/404").status(), 404);
     tokio::time::sleep(IDLE).await;
@@ -111,7 +109,7 @@ async fn a_write_with_a_502_that_took_effect_is_not_lost_to_a_closing_connection
 async fn a_history_with_many_writes_that_never_reached_the_app_replays() {
     let marker = tempfile::NamedTempFile::new().unwrap();
     let variable = format!("DROP_WHILE={}", marker.path().display());
-    let (launch, _manifest) = reusing(&[&variable]);
+    let launch = reusing(&[&variable]);
     let mut service = launch.start().await;
     for total in 1..=6 {
         assert_eq!(call(&service, "POST", "/flaky").status(), 502);
@@ -127,11 +125,7 @@ async fn a_history_with_many_writes_that_never_reached_the_app_replays() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_waits_for_its_connections_passes_busy_restart_points() {
     let project = tempfile::tempdir().unwrap();
-    let (launch, manifest) = reusing(&["SAVES=1"]);
-    let file = manifest.path().join("service.yaml");
-    let state = "unused, state: {type: Directory, restartEvery: 10}";
-    let text = std::fs::read_to_string(&file).unwrap();
-    std::fs::write(file, text.replace("unused", state)).unwrap();
+    let launch = reusing(&["SAVES=1"]).with_options(&["--state=directory", "--restart-every=10"]);
     let launch = launch.in_project(project.path());
     let mut service = launch.start().await;
     for total in 1..=35 {
@@ -143,7 +137,7 @@ async fn an_app_that_waits_for_its_connections_passes_busy_restart_points() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_names_the_cause_of_an_unusable_response() {
-    let (launch, _manifest) = reusing(&[]);
+    let launch = reusing(&[]);
     let mut service = launch.start().await;
     assert_eq!(call(&service, "GET", "/folded").status(), 502);
     caught_up(&mut service, 0).await;
@@ -168,11 +162,11 @@ async fn an_app_at_another_loopback_address_is_named() {
 
 /// A service of the last behavior version that reuses connections.
 /// Before adoption: connections are reused.
-fn reusing(variables: &[&str]) -> (Launch, tempfile::TempDir) {
+fn reusing(variables: &[&str]) -> Launch {
     let app = repository().join("testing/acceptance/apps/careless.py");
     let app = app.display().to_string();
     let command = [&["env"], variables, &["python3", "-S", &app]].concat();
-    of_version(Launch::command(&command), 3)
+    Launch::command(&command).of_version(3)
 }
 
 /// The verified response to a request without a body.

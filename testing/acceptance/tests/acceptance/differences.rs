@@ -162,9 +162,7 @@ async fn a_write_that_fails_once_on_two_memory_apps_heals() {
 /// Adoption: pages that differ, on both sides of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_of_version_7_adopts_the_current_one_and_then_keeps_serving() {
-    let mut spec = directory();
-    spec["http"] = json!({"behavior": 7});
-    let mut notes = Notes::start(spec).await;
+    let mut notes = Notes::of_version(directory(), None, 7).await;
     notes.write().await;
     assert_eq!(notes.show("GET", "aaab").await, Some('a'));
     notes.has_replayed(3).await;

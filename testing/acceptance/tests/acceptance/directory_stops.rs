@@ -31,7 +31,6 @@ fn existing(faults: &Path, options: &[&str]) -> Launch {
         "metadata": {"name": "saver"},
         "spec": {
             "app": {"image": "saver", "command": ["saver"], "state": state},
-            "http": {"behavior": 2},
         },
     });
     let file = faults.join("service.yaml");
@@ -40,6 +39,7 @@ fn existing(faults: &Path, options: &[&str]) -> Launch {
         .in_project(&project())
         .with_options(&["-f", file.to_str().unwrap()])
         .with_options(options)
+        .of_version(2)
 }
 
 fn project() -> PathBuf {

@@ -61,7 +61,7 @@ fn launch(interpreter: &str, source: &str, directory: &Path) -> Launch {
 
 /// Before adoption: connections are reused.
 async fn sees(launch: Launch, version: u32, connection: &str) {
-    let (launch, _manifest) = crate::behavior::of_version(launch, version);
+    let launch = launch.of_version(version);
     let mut service = launch.with_options(&["--no-project"]).start().await;
     for number in 1..=5 {
         let response = service.client().call(&call(number), 0).await;

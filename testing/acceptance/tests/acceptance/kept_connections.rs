@@ -23,7 +23,7 @@ const HIT: &[u8] = b"POST /hit HTTP/1.1\r\nhost: x\r\ncontent-length: 1\r\n\r\nx
 /// Before adoption: connections are reused.
 async fn skips_up_to(limit: usize, command: &[&str]) {
     let launch = Launch::command(command).with_options(&["--no-project"]);
-    let (launch, _manifest) = crate::behavior::of_version(launch, 3);
+    let launch = launch.of_version(3);
     let mut service = launch.start().await;
     for length in [4 << 10, 16 << 10, 128 << 10, 100, 1 + (128 << 10), 101] {
         let call = Call {

@@ -1,6 +1,7 @@
 //! The long tests: each starts the real programs as a user would, and tries to break them. They are
 //! one program, since linking all of the sidecar nine times takes minutes.
 
+mod adoption;
 mod app_files;
 mod audit;
 mod audited_points;

@@ -22,7 +22,7 @@ const EXPIRY: i64 = 61;
 /// Old data: a snapshot of version 4 lacks the state of the app's generators.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_earlier_service_replays_its_whole_log_if_the_replay_from_a_snapshot_differs() {
-    let mut draws = Draws::start(&json!({"behavior": 4})).await;
+    let mut draws = Draws::of_version(4).await;
     draws.draw().await;
     draws.read(INTERVAL).await;
     draws.draw().await;
@@ -35,7 +35,7 @@ async fn an_earlier_service_replays_its_whole_log_if_the_replay_from_a_snapshot_
 /// A replay from the first snapshot would pass here, and no later one would repeat the next draw.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_service_restarts_with_its_generator_even_if_no_replayed_request_shows_it() {
-    let mut draws = Draws::start(&json!({})).await;
+    let mut draws = Draws::start().await;
     draws.service.printed("--exact-snapshots").await;
     draws.draw().await;
     draws.read(INTERVAL + 1).await;
@@ -49,7 +49,7 @@ async fn a_new_service_restarts_with_its_generator_even_if_no_replayed_request_s
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bodies_are_pruned_only_once_the_snapshots_are_declared_exact() {
-    let mut draws = Draws::start(&json!({})).await;
+    let mut draws = Draws::start().await;
     draws.read(2 * INTERVAL + 1).await;
     draws.machine.advance(EXPIRY);
     draws.read(INTERVAL / 2).await;
@@ -66,7 +66,7 @@ async fn bodies_are_pruned_only_once_the_snapshots_are_declared_exact() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_switch_bodies_are_pruned_and_a_replica_without_snapshots_fetches_the_floor() {
-    let mut draws = Draws::start(&json!({})).await;
+    let mut draws = Draws::start().await;
     draws.read(INTERVAL).await;
     draws
         .relaunch(&["--secret-generation", "1", "--switch"])
@@ -91,7 +91,7 @@ async fn after_a_switch_bodies_are_pruned_and_a_replica_without_snapshots_fetche
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_that_differs_displaces_no_served_files_and_the_others_are_named() {
-    let mut draws = Draws::start(&json!({})).await;
+    let mut draws = Draws::start().await;
     draws.draw().await;
     draws.restart().await;
     draws.draw().await;
@@ -134,27 +134,33 @@ struct Draws {
 }
 
 impl Draws {
-    async fn start(http: &Value) -> Self {
+    async fn start() -> Self {
+        Self::of_version(byzantine_behavior::LATEST).await
+    }
+
+    /// Old data: an earlier version decides what a snapshot holds.
+    async fn of_version(version: u32) -> Self {
         let outside = tempfile::tempdir().unwrap();
-        let mut manifest = json!({
+        let manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
             "kind": "ByzantineService",
             "metadata": {"name": "draws"},
             "spec": {
                 "app": {"image": "draws", "state": {"snapshotPath": "/snapshot"}},
                 "consensus": {"checkpointInterval": 8},
-                "http": http,
+                "http": {"keyRetention": "1m"},
                 "storage": {"ledger": {"keepBodies": "1m"}},
             },
         });
-        manifest["spec"]["http"]["keyRetention"] = json!("1m");
         let [file, skew] = ["service.yaml", "skew"].map(|it| outside.path().join(it));
         fs::write(&file, manifest.to_string()).unwrap();
         let app = repository().join("testing/acceptance/apps/draws.py");
         let [app, file, skew] = [&app, &file, &skew].map(|it| it.to_str().unwrap());
         let machine = Machine::preloaded(outside.path());
         let launch = Launch::command(&["python3", app, skew]).on(&machine);
-        let launch = launch.with_options(&["--no-project", "-f", file]);
+        let launch = launch
+            .with_options(&["--no-project", "-f", file])
+            .of_version(version);
         Self {
             service: launch.clone().start().await,
             launch,

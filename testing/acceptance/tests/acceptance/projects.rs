@@ -285,7 +285,8 @@ async fn the_directory_of_an_earlier_release_is_left_alone() {
     assert_eq!(working, app.canonicalize().unwrap());
     service.stop().await;
     assert_eq!(names(&app), ["kept"]);
-    assert!(!service.data().join("behavior").exists());
+    let recorded = fs::read_to_string(service.data().join("behavior"));
+    assert_eq!(recorded.unwrap(), "1\n", "an empty replica needs it");
     let console = service.console();
     assert_eq!(
         console.matches("by an earlier release").count(),

@@ -11,8 +11,6 @@ use byzantine_sidecar::telemetry::status::ObservationKind;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::behavior::of_version;
-
 const CLIENTS: usize = 16;
 
 /// The writes of each client.
@@ -49,7 +47,7 @@ async fn fastapi_loses_no_write_even_if_a_background_task_raises() {
 #[tokio::test(flavor = "multi_thread")]
 async fn fastapi_loses_no_write_on_reused_connections() {
     if let Some(launch) = fastapi() {
-        let (launch, _manifest) = of_version(launch, REUSING);
+        let launch = launch.of_version(REUSING);
         loses_no_write(launch, &ANSWERED).await;
     }
 }
@@ -83,7 +81,7 @@ async fn http_server_loses_no_write() {
 /// Before adoption: connections are reused.
 #[tokio::test(flavor = "multi_thread")]
 async fn http_server_loses_no_write_on_reused_connections() {
-    let (launch, _manifest) = of_version(http_server(), REUSING);
+    let launch = http_server().of_version(REUSING);
     loses_no_write(launch, &UNANSWERED).await;
 }
 

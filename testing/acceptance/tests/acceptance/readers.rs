@@ -240,11 +240,11 @@ async fn an_outvoted_reader_is_replaced_and_only_a_second_difference_rebuilds_an
     let app = Lookup::new();
     let state = json!({"type": "Directory", "crashSafe": true});
     let container = json!({"image": "unused", "state": state, "readers": 2});
-    let spec = json!({"app": container, "http": {"behavior": 7}});
+    let spec = json!({"app": container});
     let launch = app
         .command()
         .with_options(&["-f", &manifest(app.0.path(), &spec)]);
-    let mut service = launch.start().await;
+    let mut service = launch.of_version(7).start().await;
     write_and_read_with_victim(&service, 0..1).await;
     let (main, first) = (
         service.pid(VICTIM, Part::App),

@@ -8,8 +8,6 @@ use byzantine_harness::programs::repository;
 use byzantine_harness::reconfigure::{all_in, apply};
 use byzantine_harness::{Launch, Service};
 
-use crate::behavior::of_version;
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_gets_its_first_response() {
     let mut service = journal().start().await;
@@ -23,7 +21,7 @@ async fn a_retry_gets_its_first_response() {
 /// Adoption: a replay follows the rules of each version.
 #[tokio::test(flavor = "multi_thread")]
 async fn gateways_protect_version_3_which_then_adopts_version_4_and_replays_both() {
-    let (launch, _manifest) = of_version(journal(), 3);
+    let launch = journal().of_version(3);
     let mut service = launch.start().await;
     let expired = retries_get_the_first_response(&mut service).await;
     // The log has a 408 for this request, which the gateway withholds.

@@ -8,9 +8,10 @@ use std::fs;
 use byzantine_adversary::Fault;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
+use byzantine_harness::reconfigure::{adopted, all_in, delayed};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::Status;
+use byzantine_sidecar::telemetry::status::{AdoptionDelay, Status};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -227,23 +228,10 @@ async fn a_snapshot_under_writes_has_every_earlier_one() {
     assert_eq!(again.errors, "", "nothing is requested or awaited");
 }
 
-fn manifest_of_version(behavior: u32) -> tempfile::NamedTempFile {
-    let manifest = tempfile::NamedTempFile::with_suffix(".yaml").unwrap();
-    let state = json!({"type": "Directory", "path": "/data"});
-    let app = json!({"image": "notes", "command": ["notes"], "state": state});
-    let service = json!({
-        "apiVersion": "byzantine.dev/v1alpha1", "kind": "ByzantineService",
-        "metadata": {"name": "notes"}, "spec": {"app": app, "http": {"behavior": behavior}},
-    });
-    fs::write(&manifest, service.to_string()).unwrap();
-    manifest
-}
-
 /// Before adoption: two of four apps can acknowledge a write.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of_them() {
-    let manifest = manifest_of_version(7);
-    let mut notes = Notes::with_an_expired_write(&["-f", manifest.path().to_str().unwrap()]).await;
+    let mut notes = Notes::of_version(7, UNDECLARED).await.expire().await;
     for replica in [0, 1] {
         notes.service.kill(replica, Part::App);
         notes.reports(replica, |it| it.app.replay_mismatch).await;
@@ -263,21 +251,70 @@ async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of
     notes.has(count.unwrap()).await;
 }
 
-/// Adoption: the advised command works.
+/// Adoption: the latest version would certify no response of two apps.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_earlier_behavior_version_is_told_the_command_that_allows_snapshots() {
-    let manifest = manifest_of_version(4);
-    let notes = Notes::start(&["-f", manifest.path().to_str().unwrap()]).await;
-    notes.write("/").await;
-    notes.settle().await;
-    let refused = notes.run("byz snapshot --data DIR").await;
-    assert_eq!(refused.code, Some(1), "{refused:#?}");
-    let upgrade = refused.errors.split('`').nth(1).unwrap();
-    notes.succeeds(upgrade).await;
-    for replica in notes.service.replicas() {
-        notes.reports(replica, |it| it.behavior == 5).await;
+async fn with_two_of_four_apps_an_adoption_waits_says_so_and_the_service_keeps_answering() {
+    let mut notes = Notes::of_version(7, UNDECLARED).await;
+    notes.write_five().await;
+    notes.service.kill_everything();
+    let faults = ["expired-2", "expired-3"];
+    for fault in faults {
+        notes.fault(fault);
     }
-    notes.succeeds("byz snapshot --data DIR").await;
+    notes.service.allow_adoption();
+    notes.service.spawn();
+    for replica in [2, 3] {
+        notes.reports(replica, |it| it.app.replay_mismatch).await;
+    }
+    let (count, needed) = (2, 3);
+    for replica in [0, 1] {
+        delayed(
+            &notes.service,
+            replica,
+            AdoptionDelay::Approvals { count, needed },
+        )
+        .await;
+    }
+    let status = notes.run("byz status --data DIR").await.output;
+    let cause = "needs a quorum of apps, and the app does not serve on replicas 2, 3";
+    assert!(status.contains(cause), "{status}");
+    // With two apps, many requests get a 502.
+    let read = async || {
+        let response = notes
+            .service
+            .client()
+            .call(&Call::get("/", notes.key()), 0)
+            .await;
+        (response.status() == 200).then(|| response.json())
+    };
+    until("two apps answer", read, |it| *it == Some(json!(5))).await;
+    assert_eq!(notes.service.status(0).await.unwrap().behavior, 7);
+
+    for (replica, fault) in (2..).zip(faults) {
+        fs::remove_file(notes.faults.path().join(fault)).unwrap();
+        notes.service.kill(replica, Part::App);
+    }
+    adopted(&mut notes.service).await;
+    notes.has(5).await;
+}
+
+/// Adoption: version 5 comes first, because the latest needs the apps that only it can repair.
+#[tokio::test(flavor = "multi_thread")]
+async fn two_apps_of_version_4_whose_replays_differ_are_repaired_and_adopt_the_latest() {
+    let mut notes = Notes::of_version(4, CRASH_SAFE).await;
+    notes.write_five().await;
+    for replica in [2, 3] {
+        notes.fault(&format!("expired-{replica}"));
+        notes.service.kill(replica, Part::App);
+        notes.reports(replica, |it| it.app.replay_mismatch).await;
+    }
+    notes.advised("byz status --data DIR").await;
+    notes.service.stop().await;
+    notes.service.allow_adoption();
+    notes.service.spawn();
+    adopted(&mut notes.service).await;
+    all_in(&mut notes.service, 2, 0).await;
+    notes.has(5).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -558,13 +595,26 @@ impl Notes {
 
     /// Five notes, of which a replay refuses the third.
     async fn with_an_expired_write(options: &[&str]) -> Self {
-        let notes = Self::start(options).await;
+        Self::start(options).await.expire().await
+    }
+
+    /// Before adoption: it keeps that version until the test allows another.
+    async fn of_version(version: u32, options: &[&str]) -> Self {
+        let faults = tempfile::tempdir().unwrap();
+        Self::of(Self::launch(&faults, options).of_version(version), faults).await
+    }
+
+    async fn expire(self) -> Self {
+        self.write_five().await;
+        self.fault("expired");
+        self
+    }
+
+    async fn write_five(&self) {
         for path in ["/", "/", "/dated", "/", "/"] {
-            notes.write(path).await;
+            self.write(path).await;
         }
-        notes.settle().await;
-        notes.fault("expired");
-        notes
+        self.settle().await;
     }
 
     fn fault(&self, name: &str) {

@@ -288,14 +288,13 @@ impl Counter {
             tempfile::tempdir().unwrap(),
             state["type"].as_str().unwrap(),
         );
-        let http = behavior.map_or_else(|| json!({}), |it| json!({"behavior": it}));
         let manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
             "kind": "ByzantineService",
             "metadata": {"name": "counter"},
             "spec": {"app": {
                 "image": "counter", "command": ["python3"], "timeout": "3s", "state": state,
-            }, "http": http},
+            }},
         });
         let file = faults.path().join("service.yaml");
         fs::write(&file, manifest.to_string()).unwrap();
@@ -303,6 +302,7 @@ impl Counter {
         let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
         let launch = Launch::command(&["python3", "-S", app, kind, "{data}", directory]);
         let launch = launch.with_options(&["--no-project", "-f", file]);
+        let launch = launch.of_version(behavior.unwrap_or(byzantine_behavior::LATEST));
         let service = launch.sharing(faults.path()).start().await;
         Self { service, faults }
     }

@@ -8,8 +8,6 @@ use byzantine_harness::programs::{byz, program, repository};
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 
-use crate::behavior::of_version;
-
 const NAMED: &str = "the app has several worker processes";
 const ADVISED: &str = "run one worker";
 
@@ -20,7 +18,7 @@ const WITHOUT_CAUSES: u32 = 5;
 #[tokio::test(flavor = "multi_thread")]
 async fn forked_workers_are_named_also_in_an_earlier_service() {
     let launch = launch(&["python3", "-S", &app(), "3"]);
-    let (launch, _manifest) = of_version(launch, WITHOUT_CAUSES);
+    let launch = launch.of_version(WITHOUT_CAUSES);
     are_named(launch).await;
 }
 

@@ -11,12 +11,11 @@ use byzantine_harness::eventually::until;
 use byzantine_harness::exchange::Received;
 use byzantine_harness::pod::Pod;
 use byzantine_harness::programs::{program, repository};
-use byzantine_harness::reconfigure::{all_in, keygen};
+use byzantine_harness::reconfigure::{adopted, all_in, delayed, keygen};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Load, Service};
 use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
+use byzantine_sidecar::telemetry::status::{AdoptionDelay, ObservationKind, Status};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -127,11 +126,13 @@ async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
     }
 
     let service = &mut upgrade.service;
+    delayed(service, 0, AdoptionDelay::Unreachable { replica: 3 }).await;
     let keys = keygen(service, "r3", &[], &lost.join("keys"));
     let pod = start_pod(service, 3, &program("byz"), &upgrade.app).await;
     upgrade.pods.push(pod);
     agree(service, &["--replace", &format!("3={keys}")]).await;
-    all_in(service, 1, 1).await;
+    adopted(service).await;
+    all_in(service, 2, 1).await;
     // Now there is no quorum without the new replica.
     upgrade.pods.remove(0).stop().await;
     load.more(10).await;
@@ -140,6 +141,52 @@ async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
     stop.send(true).unwrap();
     wallet.finish(load).await;
     wallet.check("replaced").await;
+    upgrade.finish("/balances").await;
+    assert!(client.liars().is_empty(), "{:?}", client.refusals());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_adoption_waits_for_the_last_sidecar_and_a_failed_rollout_returns() {
+    let mut upgrade = Upgrade::start(Launch::wallet_with(""), released_wallet()).await;
+    let client = upgrade.service.client();
+    let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
+    let (stop, stopped) = watch::channel(false);
+    let mut load = wallet.keep_paying(PAUSE, stopped);
+    for replica in [3, 2, 1] {
+        upgrade.replace(replica, &mut load).await;
+    }
+    upgrade
+        .waits(AdoptionDelay::OldSidecar { replica: 0 })
+        .await;
+
+    // Between two images. After a restart, the others have never seen its release.
+    upgrade.pods.remove(0).stop().await;
+    for replica in [1, 2, 3] {
+        upgrade.pods.remove(0).stop().await;
+        let pod = start_pod(&upgrade.service, replica, &program("byz"), &upgrade.app).await;
+        upgrade.pods.push(pod);
+        upgrade.service.ready(replica).await;
+    }
+    load.more(100).await;
+    upgrade
+        .waits(AdoptionDelay::Unreachable { replica: 0 })
+        .await;
+
+    let pod = start_pod(&upgrade.service, 0, &released_byz(), &upgrade.app).await;
+    upgrade.pods.insert(0, pod);
+    upgrade.service.ready(0).await;
+    for replica in [1, 2, 3] {
+        upgrade.restart_with(replica, &released_byz()).await;
+        load.more(10).await;
+    }
+    all_in(&mut upgrade.service, 0, 0).await;
+    for replica in [3, 2, 1, 0] {
+        upgrade.replace(replica, &mut load).await;
+    }
+    released_client_verifies(&upgrade.service, "/total");
+    stop.send(true).unwrap();
+    wallet.finish(load).await;
+    wallet.check("returned and upgraded").await;
     upgrade.finish("/balances").await;
     assert!(client.liars().is_empty(), "{:?}", client.refusals());
 }
@@ -240,6 +287,7 @@ impl Upgrade {
     async fn start_as_given(launch: Launch, app: Vec<String>) -> Self {
         let mut service = launch.run_by(&released_byz()).start().await;
         service.stop().await;
+        service.allow_adoption();
         let mut pods = Vec::new();
         for replica in service.replicas() {
             pods.push(start_pod(&service, replica, &released_byz(), &app).await);
@@ -277,10 +325,7 @@ impl Upgrade {
         for replica in self.service.replicas().rev() {
             self.replace(replica, &mut load).await;
         }
-        let latest = Behavior::LATEST.number();
-        agree(&self.service, &["--behavior", &latest.to_string()]).await;
         all_in(&mut self.service, 1, 0).await;
-        assert_eq!(self.service.status(0).await.unwrap().behavior, latest);
         load.more(10).await;
         stop.send(true).unwrap();
         let opened = load.finish().await;
@@ -300,7 +345,12 @@ impl Upgrade {
         self.pods.insert(index, pod);
         self.service.ready(replica).await;
         let status = self.service.status(replica).await.unwrap();
-        assert_eq!(status.behavior, behavior);
+        // Replica 0 is the last.
+        if replica == 0 {
+            adopted(&mut self.service).await;
+        } else {
+            assert_eq!(status.behavior, behavior);
+        }
         // It must continue from its own data: with that of its peers, all else would pass too.
         let set_aside = self
             .service
@@ -315,11 +365,29 @@ impl Upgrade {
 
     /// Replaces a pod with one that has today's sidecar.
     async fn restart(&mut self, replica: u8) {
+        self.restart_with(replica, &program("byz")).await;
+    }
+
+    async fn restart_with(&mut self, replica: u8, byz: &Path) {
         let index = usize::from(replica);
         self.pods.remove(index).stop().await;
-        let pod = start_pod(&self.service, replica, &program("byz"), &self.app).await;
+        let pod = start_pod(&self.service, replica, byz, &self.app).await;
         self.pods.insert(index, pod);
         self.service.ready(replica).await;
+    }
+
+    /// Replicas 1 to 3 are a quorum, and have written nothing that the release cannot open.
+    async fn waits(&self, delay: AdoptionDelay) {
+        let released = byzantine_behavior::Version::of(RELEASED_BEHAVIOR).data_format;
+        for replica in 1..4 {
+            delayed(&self.service, replica, delay).await;
+            let file = self
+                .service
+                .replica_directory(replica)
+                .join("ledger/FORMAT");
+            let format = std::fs::read_to_string(file).unwrap();
+            assert!(format.starts_with(&format!("byzantine-data/{released} ")));
+        }
     }
 
     /// Leaves a body in the log that the journal app's next configuration refuses.
@@ -328,7 +396,7 @@ impl Upgrade {
         self.same_at_every_gateway(&large.clone().key("large"), 0)
             .await;
         agree(&self.service, &["--max-body", "1MiB"]).await;
-        all_in(&mut self.service, 1, 0).await;
+        all_in(&mut self.service, 2, 0).await;
         assert_eq!(large.send(&self.service.gateway(0)).await.status, 413);
     }
 
@@ -351,7 +419,7 @@ impl Upgrade {
         }
         let change: Vec<&str> = change.iter().map(String::as_str).collect();
         agree(&self.service, &change).await;
-        all_in(&mut self.service, 1, 1).await;
+        all_in(&mut self.service, 2, 1).await;
     }
 
     async fn check(&self, upgraded: u8, requests: Vec<Request>) {

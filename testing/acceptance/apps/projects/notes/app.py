@@ -1,6 +1,7 @@
 """Notes in SQLite, which a replay can answer differently.
 
-A POST to /dated is refused once the directory FAULTS holds the file `expired`. With `unequal`, each
+A POST to /dated is refused once the directory FAULTS holds the file `expired`, and by replica 2 alone
+with `expired-2`. With `unequal`, each
 replica also writes a file of its own. With `unseeded`, the app starts only on an existing database.
 With `expired`, a POST to /quiet is not stored, but has the same response. A POST to /deep also
 makes a folder that is too deep for a snapshot. With `wal`, the database is in WAL mode.
@@ -42,7 +43,8 @@ class Notes(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
-        if self.path == "/dated" and (FAULTS / "expired").exists():
+        names = ["expired", "expired-" + os.environ.get("BYZANTINE_REPLICA", "")]
+        if self.path == "/dated" and any((FAULTS / it).exists() for it in names):
             self.respond(403)
             return
         if (FAULTS / "unequal").exists():

@@ -51,7 +51,16 @@ impl Notes {
         Self::start_on(spec, None).await
     }
 
-    pub(super) async fn start_on(mut spec: Value, machine: Option<&Machine>) -> Self {
+    pub(super) async fn start_on(spec: Value, machine: Option<&Machine>) -> Self {
+        Self::of_version(spec, machine, byzantine_behavior::LATEST).await
+    }
+
+    /// Adoption: a service can begin with an earlier version.
+    pub(super) async fn of_version(
+        mut spec: Value,
+        machine: Option<&Machine>,
+        version: u32,
+    ) -> Self {
         let tolerated = spec["faultTolerance"].as_u64().unwrap_or(1);
         spec["app"]["image"] = json!("notes");
         spec["app"]["command"] = json!(["python3"]);
@@ -70,7 +79,8 @@ impl Notes {
         let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
         let mut launch = Launch::command(&["python3", "-S", app, "{data}", directory])
             .sharing(faults.path())
-            .with_options(&["--no-project", "-f", file]);
+            .with_options(&["--no-project", "-f", file])
+            .of_version(version);
         if let Some(machine) = machine {
             launch = launch.on(machine);
         }

@@ -2,11 +2,11 @@
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::repository;
-use byzantine_harness::reconfigure::all_in;
+use byzantine_harness::reconfigure::{adopted, delayed};
 use byzantine_harness::{Launch, Service};
-use serde_json::json;
+use byzantine_sidecar::telemetry::status::AdoptionDelay;
 
-use super::{READERS, manifest, page, read, warnings, write};
+use super::{READERS, page, read, warnings, write};
 
 const WAYS: [&str; 6] = ["path", "abstract", "datagram", "tcp", "udp", "pipe"];
 
@@ -56,30 +56,24 @@ async fn a_reader_reaches_its_own_sockets_and_none_of_the_main_process() {
 
 /// Adoption: readers lose the socket of the main process.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_version_7_keeps_serving_with_a_warning_until_it_adopts_the_next() {
-    let files = tempfile::tempdir().unwrap();
-    let of_version = |behavior: u32| {
-        let state = json!({"type": "Directory", "crashSafe": true});
-        let app = json!({"image": "unused", "state": state, "readers": 2});
-        manifest(
-            files.path(),
-            &json!({"app": app, "http": {"behavior": behavior}}),
-        )
-    };
-    let mut service = command(&["-f", &of_version(7)]).start().await;
+async fn a_service_of_version_7_adopts_only_once_its_readers_have_served_without_such_a_socket() {
+    let mut service = launch(&[]).of_version(7).start().await;
+    service.stop().await;
+    service.allow_adoption();
+    service.start().await;
+    delayed(&service, 0, AdoptionDelay::ReadersUntried).await;
     // Outside a pod, a reader's connection to another process's port counts as a call to another service.
     let allowed: Vec<_> = WAYS.into_iter().filter(|it| *it != "tcp").collect();
     assert_ways(&service, &allowed, "main", "sent").await;
     warns(&service, "has used stream").await;
+    for replica in service.replicas() {
+        delayed(&service, replica, AdoptionDelay::ReaderSockets).await;
+    }
     service.stop().await;
 
-    service.reconfigure(command(&[
-        "-f",
-        &of_version(byzantine_sidecar::Behavior::LATEST.number()),
-        "--reconfigure",
-    ]));
-    service.spawn();
-    all_in(&mut service, 1, 0).await;
+    service.start().await;
+    assert_ways(&service, &["path"], "own", "sent").await;
+    adopted(&mut service).await;
     assert_all_ways(&service, "main", "refused").await;
     service.stop().await;
 }
