@@ -268,6 +268,7 @@ mod tests {
         }
     }
 
+    /// Old data: labels are in the log, so this spelling must not change either.
     #[test]
     fn a_library_follows_the_state_type() {
         let library = Some(LibraryVersion::V9);

@@ -14,7 +14,7 @@ use super::plan::Plan;
 use super::version::Version;
 use super::{legacy, replay};
 use crate::error::CliError;
-use crate::host::app::launch::{AppLaunch, Preload, Variables, Workspace};
+use crate::host::app::launch::{AppLaunch, Preload, Workspace};
 use crate::host::app::launcher;
 use crate::host::app::output_pipe::PIPES_FILE;
 use crate::host::app::process::Launch;
@@ -41,7 +41,7 @@ pub(super) fn app(
         .as_ref()
         .map_or(Workspace::Legacy(&directory), Workspace::Project);
     let mut variables = upstream_ports::closed(&plan.removed_upstreams);
-    variables.extend(self::variables(plan, replica));
+    variables.extend(super::variables::given(plan, replica));
     variables.extend(run.wiring(plan, replica)?.variables);
     let behavior = version.library()?;
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
@@ -124,17 +124,4 @@ fn preload(
         page: run.replica(replica).page(),
         behavior,
     })
-}
-
-/// The manifest's variables, with the replica's own instead where it has some.
-pub(super) fn variables(plan: &Plan, replica: usize) -> Variables {
-    let spec = &plan.service.spec;
-    let own = spec
-        .overrides
-        .iter()
-        .find(|one| usize::try_from(one.ordinal) == Ok(replica));
-    let own = own.into_iter().flat_map(|one| &one.env);
-    let all = spec.app.env.iter().chain(own);
-    all.filter_map(|variable| Some((variable.name.clone(), variable.value.clone()?)))
-        .collect()
 }

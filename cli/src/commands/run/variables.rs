@@ -1,4 +1,4 @@
-//! Notices changes of the app's environment variables, on which a replay may depend.
+//! The app's environment variables, and their changes, on which a replay may depend.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,6 +8,7 @@ use byzantine_proof::Digest;
 
 use super::plan::Plan;
 use super::sealing::SECRET_FILE;
+use crate::host::app::launch::Variables;
 use crate::host::project::Scan;
 use crate::output::abridged;
 
@@ -22,6 +23,19 @@ const DIGEST_BYTES: usize = 2;
 
 const MAX_SHOWN: usize = 30;
 
+/// The manifest's variables, with the replica's own instead where it has some.
+pub(super) fn given(plan: &Plan, replica: usize) -> Variables {
+    let spec = &plan.service.spec;
+    let own = spec
+        .overrides
+        .iter()
+        .find(|one| usize::try_from(one.ordinal) == Ok(replica));
+    let own = own.into_iter().flat_map(|one| &one.env);
+    let all = spec.app.env.iter().chain(own);
+    all.filter_map(|variable| Some((variable.name.clone(), variable.value.clone()?)))
+        .collect()
+}
+
 /// Gives `scan` the variables of this run. Returns a sentence about those that have changed.
 pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<String> {
     let secret = Secret::read(&directory.join(SECRET_FILE)).ok()?;
@@ -29,7 +43,7 @@ pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<
         let name = name.to_string_lossy().into_owned();
         (name, value.into_encoded_bytes())
     });
-    let given = super::launch::variables(plan, 0).into_iter();
+    let given = given(plan, 0).into_iter();
     let given = given.chain(plan.outbound().variables());
     let given = given.map(|(name, value)| (name, value.into_bytes()));
     let all = inherited.filter(|(name, _)| !is_ignored(name)).chain(given);
