@@ -1,4 +1,4 @@
-//! Rule 103: which version of the preloaded library and the launcher an app version has.
+//! Rule 105: which version of the preloaded library and the launcher an app version has.
 
 use byzantine_behavior::{LibraryVersion, Version};
 use byzantine_proof::{Configuration, Handover};

@@ -1,4 +1,4 @@
-//! Rule 104: what holds back a switch that would give the app a stricter library.
+//! Rule 106: what holds back a switch that would give the app a stricter library.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ pub const IF_CONNECTS: &str = "set spec.outbound.direct (--outbound-direct) to A
     connections, or to Block if the new version does without them; list the port of a replica's own \
     database in spec.outbound.databasePorts (--database-port)";
 
-/// Rule 104: what the replicas' reports show, the most often reported first.
+/// Rule 106: what the replicas' reports show, the most often reported first.
 ///
 /// That is nothing unless more than `faults` of them report something. Correct replicas need not
 /// report the same, since a name can have several addresses.
@@ -33,7 +33,7 @@ pub fn witnessed<T: Ord>(reports: impl IntoIterator<Item = BTreeSet<T>>, faults:
     all.into_iter().map(|(item, _)| item).collect()
 }
 
-/// Rule 104: whether a version with this spec would be refused a connection to `HOST:PORT`, although
+/// Rule 106: whether a version with this spec would be refused a connection to `HOST:PORT`, although
 /// its owner has not asked for that.
 pub fn refuses_unasked(spec: &Spec, address: &str) -> bool {
     spec.app.determinism() == Determinism::Provided

@@ -171,7 +171,7 @@ impl VersionSettings {
         }
     }
 
-    /// Rule 103: why this version's library must not follow the serving one in that way.
+    /// Rule 105: why this version's library must not follow the serving one in that way.
     fn wrong_library(&self, current: &Configuration, handover: Handover) -> Option<String> {
         let serving = self.created.library(current.app());
         let due = next_library(current, serving, &self.label, handover);

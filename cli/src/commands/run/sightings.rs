@@ -106,7 +106,7 @@ impl Sightings {
     }
 }
 
-/// Rule 104: why `next` must not follow `serving` yet, with the next step.
+/// Rule 106: why `next` must not follow `serving` yet, with the next step.
 pub(super) fn objection(
     serving: &Version,
     next: &Version,

@@ -181,7 +181,7 @@ impl Version {
         Ok(created.unwrap_or(Behavior::LATEST).library(&self.label))
     }
 
-    /// Rule 103: gives this next version the library that is due after `old` in `current`. The service
+    /// Rule 105: gives this next version the library that is due after `old` in `current`. The service
     /// may have adopted a behavior version since the run began.
     pub(super) fn follow(&mut self, old: &Self, current: &Configuration) -> Result<(), CliError> {
         let (label, file) = (

@@ -49,7 +49,7 @@ impl Situation<'_> {
         Ok(seal.with_library(library).label(name, secret))
     }
 
-    /// Rule 103: the library of a new version with this name, unless it is that of the serving one.
+    /// Rule 105: the library of a new version with this name, unless it is that of the serving one.
     pub(super) fn later_library(
         &self,
         name: &str,
