@@ -7,7 +7,7 @@ pub enum Scope {
     Adoptable,
     /// Those that were created with it.
     Created,
-    /// Those that were created with it. The preloaded library or the launcher implements it.
+    /// Those whose app version has it. A switch by snapshot brings it to an earlier service.
     Library,
 }
 
@@ -42,8 +42,6 @@ features! {
     RefusedStreams: 2, Adoptable;
     /// The 502 for responses that differ names the cause.
     VerdictByCause: 2, Adoptable;
-    /// `spec.app.state.replay` defaults to `Strict`.
-    StrictReplay: 2, Created;
     /// An app with provided determinism and no health path must only listen.
     ListeningProbe: 2, Created;
     /// The state type can be `Directory`.
@@ -139,7 +137,7 @@ features! {
     /// Only the response to git's own POST is cut anew, and no rewritten content keeps a digest.
     TrueDigests: 8, Adoptable;
     /// `byz run` sets `PYTHONUNBUFFERED`, so what a Python app prints appears at once.
-    UnbufferedPython: 8, Created;
+    UnbufferedPython: 8, Library;
     /// The order of a new Rust `HashMap` does not depend on which thread of a pool reads the request.
     HashSeeds: 8, Library;
     /// A copy of OpenSSL that the app loads while it runs, as from a Python wheel, draws agreed bytes.

@@ -59,8 +59,8 @@ pub fn adopted(current: u32, wanted: Option<u32>) -> u32 {
     current.max(wanted.unwrap_or(current))
 }
 
-/// The versions that changed the preloaded library or the launcher. A service keeps the one that
-/// it was created with, because a replay must find what the first run found.
+/// The versions that changed the preloaded library or the launcher. A version of the app keeps the one
+/// that it began with, because a replay must find what the first run found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LibraryVersion {
     /// That of behavior version 1.

@@ -75,7 +75,7 @@ pub(super) struct ChangeArguments {
     /// Whether replicas verify client signatures
     #[arg(long, value_name = "SETTING", value_parser = ["on", "off"], help_heading = HTTP)]
     client_signatures: Option<String>,
-    /// The least behavior version; the replicas adopt the latest one without it
+    /// The least behavior version, 1 to 9; the replicas adopt the latest one without it
     #[arg(long, value_name = "N", help_heading = HTTP)]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(HttpSettings::LATEST_BEHAVIOR)))]
     behavior: Option<u32>,

@@ -21,7 +21,7 @@ fn in_release(feature: Feature, version: u32) -> bool {
         F::WideLimits | F::HiddenRetryCounters | F::VerdictByCause | F::ListeningProbe => {
             !(version == 1)
         }
-        F::StrictReplay | F::ProjectCopy | F::RaisableBodyLimit | F::GroupedIndex => version != 1,
+        F::ProjectCopy | F::RaisableBodyLimit | F::GroupedIndex => version != 1,
         F::DirectoryState => !(version < 2),
         F::HiddenDeadlines => !matches!(version, 1 | 2),
         F::LongUnreadBodies | F::CleanStops | F::IdlePoints | F::PackedBodies => version >= 3,

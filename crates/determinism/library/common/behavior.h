@@ -24,6 +24,7 @@
 #define DRIFT_CAUSES 6 // The library reports why a response may depend on the machine.
 #define ARM64_LAUNCHER 7 // The launcher serves Go and static programs on arm64.
 #define GO_FIPS 7 // Go 1.26 can use `crypto/rand` in FIPS 140-3 mode.
+#define UNBUFFERED_PYTHON 8 // `byz run` sets `PYTHONUNBUFFERED`, so what a Python app prints appears at once.
 #define HASH_SEEDS 8 // The order of a new Rust `HashMap` does not depend on which thread of a pool reads the request.
 #define ALL_OPENSSL 8 // A copy of OpenSSL that the app loads while it runs, as from a Python wheel, draws agreed bytes.
 #define MICROSECOND_CLOCK 9 // The wall clock has microseconds.
