@@ -72,6 +72,7 @@ const SOURCES: &[&str] = &[
     "common/listing.c",
     "common/loopback.c",
     "process/fresh_tmp.c",
+    "common/unix_sockets.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
@@ -88,6 +89,7 @@ const LAUNCHER_SOURCES: &[&str] = &[
     "../library/common/page.c",
     "../library/common/reader.c",
     "../library/common/refused_writes.c",
+    "../library/common/unix_sockets.c",
     "../library/common/upstreams.c",
     "agent/agent.c",
     "agent/agent_clock.c",

@@ -21,7 +21,9 @@ const OWN_PORTS: usize = SETTINGS_BYTES + 8;
 const UNLISTED: usize = 600;
 const SLOTS: usize = UNLISTED + 8;
 const SLOT_BYTES: usize = 256;
-const LENGTH: usize = SLOTS + 64 * SLOT_BYTES;
+const OWN_UNIX: usize = SLOTS + 64 * SLOT_BYTES;
+const UNIX_COUNTS: usize = OWN_UNIX + 256 * 8;
+const LENGTH: usize = UNIX_COUNTS + 16;
 
 /// The state of a slot that has been written.
 const COMPLETE: u32 = 2;
@@ -31,6 +33,9 @@ const REFUSES_DIRECT: u32 = 4;
 
 /// The default ports of widely used database servers.
 const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 26257, 27017];
+
+/// Parts of the paths at which they have their Unix sockets.
+const DATABASE_SOCKETS: [&str; 6] = ["pgsql", "mysql", "maria", "mongo", "redis", "valkey"];
 
 /// Which destinations are a replica's own, and what happens to connections to the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,9 +61,10 @@ pub struct OutboundPolicy {
 /// A service to which the app has connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Destination {
-    /// `HOST:PORT` in printable ASCII, with the host's name if the library saw it resolved.
+    /// `HOST:PORT` in printable ASCII, with the host's name if the library saw it resolved, or
+    /// `unix:PATH`.
     pub address: String,
-    /// Whether its port, or a variable of the app, shows it to be a database server.
+    /// Whether its port or path, or a variable of the app, shows it to be a database server.
     pub is_database: bool,
     /// Its port, if it is on the loopback interface.
     pub local_port: Option<u16>,
@@ -137,7 +143,7 @@ impl Outbound {
     /// # Errors
     /// What the system says.
     pub fn forget(&self) -> io::Result<()> {
-        let zeros = vec![0; LENGTH - UNLISTED];
+        let zeros = vec![0; OWN_UNIX - UNLISTED];
         self.file.write_all_at(&zeros, UNLISTED as u64)
     }
 }
@@ -173,7 +179,10 @@ impl Connections {
     fn parse(table: &[u8]) -> Self {
         let own = table[OWN_PORTS..UNLISTED].as_chunks().0;
         let mut found = BTreeMap::<String, Destination>::new();
-        let slots = table[SLOTS..].as_chunks::<SLOT_BYTES>().0.iter();
+        let slots = table[SLOTS..OWN_UNIX].as_chunks::<SLOT_BYTES>().0.iter();
+        let own_unix = table[OWN_UNIX..UNIX_COUNTS].as_chunks::<8>().0;
+        // Another process may connect just before the library records the socket.
+        let slots = slots.filter(|it| it[4..6] != [0, 0] || !own_unix.contains(&field(*it, 8)));
         let slots = slots.filter(|it| u32::from_ne_bytes(field(*it, 0)) == COMPLETE);
         for new in slots.map(Destination::parse) {
             // The app may try a server of its own before that listens.
@@ -199,14 +208,20 @@ impl Destination {
         let host = IpAddr::from(Ipv6Addr::from(field::<16>(slot, 8))).to_canonical();
         let name = slot[40..].split(|it| *it == 0).next().unwrap_or_default();
         let is_plain = |it: &u8| it.is_ascii_alphanumeric() || b"-._".contains(it);
-        let address = if !name.is_empty() && name.iter().all(is_plain) {
+        let address = if port == 0 {
+            let shown = |it: &u8| char::from(if it.is_ascii_graphic() { *it } else { b'?' });
+            format!("unix:{}", String::from_iter(name.iter().map(shown)))
+        } else if !name.is_empty() && name.iter().all(is_plain) {
             format!("{}:{port}", String::from_utf8_lossy(name))
         } else {
             SocketAddr::new(host, port).to_string()
         };
+        let is_in_path = |it: &&str| port == 0 && address.to_lowercase().contains(it);
+        let is_usual =
+            USUAL_DATABASE_PORTS.contains(&port) || DATABASE_SOCKETS.iter().any(is_in_path);
         Self {
             address,
-            is_database: slot[6] != 0 || USUAL_DATABASE_PORTS.contains(&port),
+            is_database: slot[6] != 0 || is_usual,
             local_port: (host.is_loopback() || host.is_unspecified()).then_some(port),
             allowed: u64::from_ne_bytes(field(slot, 24)),
             blocked: u64::from_ne_bytes(field(slot, 32)),
@@ -245,7 +260,7 @@ mod tests {
         };
         for mask in [0xff, 0x7f, 0x61, 0x1b].repeat(25) {
             let mut table: Vec<u8> = (0..LENGTH).map(|_| next() & mask).collect();
-            for slot in table[SLOTS..].chunks_mut(SLOT_BYTES) {
+            for slot in table[SLOTS..OWN_UNIX].chunks_mut(SLOT_BYTES) {
                 slot[..4].copy_from_slice(&COMPLETE.to_ne_bytes());
             }
             let found = Connections::parse(&table).destinations;

@@ -12,8 +12,8 @@ pub const IF_SERVICE: &str = "list the service in spec.outbound.upstreams of a m
 /// For a database server.
 pub const IF_DATABASE: &str = "a shared database gets each write from every replica and every \
     replay, so give each replica its own: SQLite in the app's directory, or a server that the app's \
-    command starts. If each replica has its own already, list the port in \
-    spec.outbound.databasePorts (--database-port)";
+    command starts. If each replica has its own already, connect over TCP and list the port \
+    in spec.outbound.databasePorts (--database-port)";
 
 const TO_ALLOW: &str = "If the calls are safe to repeat, set spec.outbound.direct to Allow \
     (--outbound-direct allow), which takes a switch to a new app version";

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The app's TCP connections to destinations that are not the replica's own, since its pod or
+/// The app's connections to destinations that are not the replica's own, since its pod or
 /// `byz run` started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -21,9 +21,9 @@ pub struct OutboundStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OutboundDestination {
-    /// `HOST:PORT`.
+    /// `HOST:PORT`, or `unix:PATH`.
     pub address: String,
-    /// Whether its port, or a variable of the app, shows it to be a database server.
+    /// Whether its port or path, or a variable of the app, shows it to be a database server.
     pub is_database: bool,
     /// The attempts to connect that were let through.
     pub allowed: u64,

@@ -156,8 +156,10 @@ static int is_on_machine(long number) {
 /// Go resolves names by itself, so they are unknown here.
 static long admit(int file, const void *address, uint32_t length) {
     int is_app = has_port(address, length, agent.ports.seen) && is_local(address);
-    long refusal = is_app ? 0 : admit_connection(file, address, length, "");
-    return is_app || refusal ? refusal : admit_destination(file, address, length);
+    if (is_app) return 0;
+    long refusal = admit_connection(file, address, length, "");
+    if (!refusal) refusal = admit_destination(file, address, length);
+    return refusal ? refusal : admit_unix_connection(file, address, length);
 }
 
 /// 0, or the error that a call must fail with.
@@ -187,6 +189,7 @@ long go_syscall(const struct goroutine *self, const uintptr_t *frame,
                                          : kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
     unsigned file = call[1];
     if ((call[0] == SYS_bind || call[0] == SYS_listen) && !result) note_own_socket(file);
+    if (call[0] == SYS_bind && !result) note_binding(file);
     if (call[0] == SYS_listen && !result) note_listener(file);
     if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)
         maybe_device[result] = after((const char *)call[2], "/dev/") != NULL;

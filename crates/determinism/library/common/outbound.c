@@ -8,6 +8,7 @@
 #include "database_variables.h"
 #include "machine.h"
 #include "system.h"
+#include "unix_sockets.h"
 #include "upstreams.h"
 
 enum { FREE, WRITING, COMPLETE };
@@ -84,6 +85,34 @@ static int is_own(const void *address, uint16_t port) {
     return table->policy & OWNS_LOOPBACK || is_own_port(port);
 }
 
+// ---- The replica's own Unix sockets ----
+
+static int is_own_unix(uint64_t socket) {
+    for (int i = 0; i < OWN_UNIX; i++)
+        if (table->own_unix[0][i] == socket || table->own_unix[1][i] == socket) return 1;
+    return 0;
+}
+
+static void add_own_unix(uint64_t socket) {
+    int list = page->starting != 0;
+    if (socket && !is_own_unix(socket)) table->own_unix[list][table->unix_counts[list]++ % OWN_UNIX] = socket;
+}
+
+APART void note_binding(int file) {
+    struct sockaddr_un address;
+    uint32_t length = sizeof address;
+    if (!table || !is_stream(file) || SYSTEM(getsockname, file, &address, &length)) return;
+    if (length <= sizeof address && is_unix(&address, length)) add_own_unix(identify_unix(&address, length));
+}
+
+APART static int is_own_socket(const struct sockaddr_un *address, uint32_t length, uint64_t socket) {
+    // A Durable app's database is known by its path, since it gets another inode when its server restarts.
+    uint64_t name = identify_name(address, length);
+    if (table->policy & HAS_DATABASE && page->starting) add_own_unix(name);
+    return table->policy & OWNS_LOOPBACK || is_own_unix(socket) || is_own_unix(name) ||
+           is_socket_in(page->files.origin, address->sun_path, socket);
+}
+
 // ---- Counting ----
 
 /// Returns true if `slot` counts this destination. A host with a name is compared by name, since its addresses
@@ -91,6 +120,7 @@ static int is_own(const void *address, uint16_t port) {
 static int is_destination(const struct destination *slot, const struct host *host, uint16_t port,
                           const char *name) {
     if (slot->state != COMPLETE || slot->port != port) return 0;
+    if (!port) return is_same_host(&slot->host, host);
     for (int i = 0; i < NAME_BYTES - 1; i++) {
         if (slot->name[i] != name[i]) return 0;
         if (!name[i]) break;
@@ -98,15 +128,16 @@ static int is_destination(const struct destination *slot, const struct host *hos
     return *name || is_same_host(&slot->host, host);
 }
 
-APART static void count(const struct host *host, uint16_t port, const char *name, int is_blocked) {
+/// `name` ends with a zero or after `size` bytes. That of an abstract socket also begins with a zero.
+APART static void count(const struct host *host, uint16_t port, const char *name, uint32_t size, int is_blocked) {
     for (struct destination *slot = table->destinations; slot < table->destinations + DESTINATIONS; slot++) {
         uint32_t free = FREE;
         if (__atomic_compare_exchange_n((uint32_t *)&slot->state, &free, WRITING, 0, __ATOMIC_ACQUIRE,
                                         __ATOMIC_ACQUIRE)) {
             slot->port = port;
-            slot->is_database = names_database(*app_variables, port);
+            slot->is_database = port && names_database(*app_variables, port);
             slot->host = *host;
-            for (int i = 0; i < NAME_BYTES - 1 && name[i]; i++) slot->name[i] = name[i];
+            for (uint32_t i = 0; i < size && (name[i] || (!port && !i)); i++) slot->name[i] = name[i] ? name[i] : '@';
             slot->state = COMPLETE;
         }
         if (!is_destination(slot, host, port, name)) continue;
@@ -132,6 +163,20 @@ APART static uint64_t identify(uint32_t file) {
     return (uint64_t)file << 32 | (uint32_t)about.st_ino;
 }
 
+/// Counts a connection to another service, and returns 0 or the error that it must fail with. An app that waits
+/// for a server of its own expects ECONNREFUSED from one that `is_near`. One that `is_spared` is only counted.
+static inline long admit(int file, const struct host *host, uint16_t port, const char *name, uint32_t size,
+                         int is_near, int is_spared) {
+    int is_refused = table->policy & REFUSES_DIRECT, is_blocked = !is_spared && (is_refused || is_blocking());
+    if (table->policy & UNCOUNTED) return is_blocked ? -EPERM : 0;
+    count(host, port, name, size, is_blocked);
+    if (is_blocked) return is_refused && is_near ? -ECONNREFUSED : -EPERM;
+    if (is_spared) return 0;
+    tracked[file % TRACKED] = identify(file);
+    has_tracked = 1;
+    return 0;
+}
+
 APART long admit_connection(int file, const void *address, uint32_t length, const char *name) {
     struct host host;
     uint16_t port = table ? host_of(address, length, &host) : 0;
@@ -140,15 +185,16 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     // is not the app, and may make no outcalls.
     if (upstream_at(address, length).real) return table->policy & UNCOUNTED ? -EPERM : 0;
     if (is_own(address, port)) return 0;
-    int is_refused = table->policy & REFUSES_DIRECT, is_blocked = is_refused || is_blocking();
-    if (table->policy & UNCOUNTED) return is_blocked ? -EPERM : 0;
-    count(&host, port, name, is_blocked);
-    // An app that waits for a server of its own expects this error until that server listens.
-    if (is_refused && is_local(address)) return -ECONNREFUSED;
-    if (is_blocked) return -EPERM;
-    tracked[file % TRACKED] = identify(file);
-    has_tracked = 1;
-    return 0;
+    return admit(file, &host, port, name, NAME_BYTES - 1, is_local(address), 0);
+}
+
+APART long admit_unix_connection(int file, const void *address, uint32_t length) {
+    if (!table || !is_unix(address, length) || !is_stream(file)) return 0;
+    const char *path = ((const struct sockaddr_un *)address)->sun_path;
+    uint64_t socket = is_system_socket(path) ? 0 : identify_unix(address, length);
+    if (!socket || is_own_socket(address, length, socket)) return 0;
+    struct host host = {{socket, socket >> 32}};
+    return admit(file, &host, 0, path, length - PATH_AT, 1, !HAS(page->behavior, REFUSED_DIRECT_CALLS));
 }
 
 /// The sidecar turns on blocking before it sends a replay, when the app may still be working on the last new

@@ -1,4 +1,4 @@
-// Defines the table that counts the app's TCP connections to other services, and says when to block them.
+// Defines the table that counts the app's connections to other services, and says when to block them.
 //
 // The table is the separate file `PAGE.outbound`, so that it works in every behavior version. The sidecar
 // writes the first part, and the app the second. `src/outbound.rs` has the same offsets.
@@ -11,14 +11,14 @@
 /// Keeps a function's variables out of its callers' frames, for the small stack of a goroutine.
 #define APART __attribute__((noinline))
 
-enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, DESTINATIONS = 64, NAME_BYTES = 216 };
+enum { DNS_PORT = 53, DATABASE_PORTS = 32, OWN_PORTS = 256, OWN_UNIX = 128, DESTINATIONS = 64, NAME_BYTES = 216 };
 
 /// The bits of `policy`.
 enum { BLOCKS_REPLAYS = 1, OWNS_LOOPBACK = 2, HAS_DATABASE = 4, UNCOUNTED = 8, REFUSES_DIRECT = 16 };
 
 struct destination {
     _Atomic uint32_t state; // 0: free; 1: being written; 2: complete
-    uint16_t port;
+    uint16_t port;          // 0 for a Unix socket, whose identity begins `host` and whose path is `name`
     uint16_t is_database; // whether a variable of the app shows that
     struct host host;
     _Atomic uint64_t allowed, blocked;
@@ -35,9 +35,12 @@ struct outbound {
     _Atomic uint16_t own_ports[OWN_PORTS]; // on loopback; the second half is replaced in turn
     _Atomic uint64_t unlisted;             // connections whose destination found no free slot
     struct destination destinations[DESTINATIONS];
+
+    // Servers listen as the app starts, so their sockets have the second list, where no later one replaces them.
+    _Atomic uint64_t own_unix[2][OWN_UNIX], unix_counts[2];
 };
 
-_Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 16992,
+_Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 19056,
                "src/outbound.rs differs");
 
 /// Maps `PAGE.outbound` and `PAGE.upstreams` for the page at `path`. Without the table, no connection is
@@ -47,11 +50,17 @@ void watch_outbound(struct page *page, const char *path, char ***variables);
 /// The real port that the app may bind only on loopback, in network byte order, or 0.
 uint16_t loopback_port(void);
 
+/// Call after `bind`. Records a Unix socket as the app's own.
+void note_binding(int file);
+
 /// Call after `listen`. Records the socket's port as the app's own, so that connections to it are not counted.
 void note_listener(int file);
 
 /// Call before `connect`. Counts the connection, and returns 0 or the negative error that it must fail with.
 long admit_connection(int file, const void *address, uint32_t length, const char *name);
+
+/// The same for a Unix socket. Call it after the check of reader.h, which must see each of a reader's attempts.
+long admit_unix_connection(int file, const void *address, uint32_t length);
 
 /// Call after the app has read a request. If that request is a replay and replays are blocked, shuts down the
 /// open connections to other services, which the replay could otherwise use through a pool.

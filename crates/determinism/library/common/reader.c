@@ -8,13 +8,11 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
-#include <sys/un.h>
 
 #include "machine.h"
 #include "outbound.h"
 #include "system.h"
-
-enum { PATH_AT = offsetof(struct sockaddr_un, sun_path) };
+#include "unix_sockets.h"
 
 /// What `identify` returns for an address that reaches no socket, and for one that needs no check, such as that
 /// of DNS.
@@ -26,24 +24,9 @@ void watch_reader(const char *path) { record = map_beside(path, ".reader", sizeo
 
 // ---- Telling sockets apart ----
 
-static uint64_t mix(uint64_t hash, uint64_t value) { return ((hash ^ value) * 0x100000001b3) | 1ULL << 63; }
-
-/// Identifies a Unix socket by its inode, because a file can have several paths.
-APART static uint64_t identify_file(const char *path) {
-    struct stat about;
-    if (kernel(SYS_newfstatat, AT_FDCWD, (long)path, (long)&about, 0, 0, 0)) return NOTHING;
-    return S_ISSOCK(about.st_mode) ? mix(mix(AF_UNIX, about.st_dev), about.st_ino) : NOTHING;
-}
-
 static uint64_t identify(int file, const void *address, uint32_t length) {
-    const struct sockaddr_un *local = address;
     if (!address || length <= PATH_AT || length > sizeof(struct sockaddr_storage)) return HARMLESS;
-    if (local->sun_family == AF_UNIX) {
-        if (local->sun_path[0]) return identify_file(local->sun_path);
-        uint64_t hash = AF_UNIX;
-        for (uint32_t at = PATH_AT; at < length; at++) hash = mix(hash, ((const uint8_t *)address)[at]);
-        return hash;
-    }
+    if (is_unix(address, length)) return identify_unix(address, length);
     struct host host;
     uint16_t port = host_of(address, length, &host);
     return port && port != DNS_PORT ? mix(mix(AF_INET, is_stream(file)), port) : HARMLESS;

@@ -37,7 +37,7 @@ WRAP(int, bind, int file, const void *address, uint32_t length) {
     if (has_port(address, length, ports.seen)) length = with_port(&real, address, ports.real), address = &real;
     address = confine_listener(file, address, length, &real);
     int result = ORIGINAL(bind)(file, address, length);
-    if (!result) note_own_socket(file);
+    if (!result) note_binding(file), note_own_socket(file);
     return result;
 }
 
@@ -55,6 +55,7 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     address = follow_listener(file, address, length, &real);
     long refusal = admit_connection(file, address, length, name_of(address, length));
     if (!refusal) refusal = admit_destination(file, address, length);
+    if (!refusal) refusal = admit_unix_connection(file, address, length);
     return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);
 }
 

@@ -56,6 +56,7 @@ fn the_agent_fits_on_a_goroutine_stack() {
         "library/common/outbound.c",
         "library/common/reader.c",
         "library/common/refused_writes.c",
+        "library/common/unix_sockets.c",
         "library/common/upstreams.c",
     ] {
         let mut compiler = compiler("cc", PROCESSORS[usize::from(IS_ARM64)]);

@@ -1,6 +1,8 @@
 //! An app's connections to other services.
 
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::symlink;
+use std::os::unix::net::UnixListener;
 
 use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy};
 use byzantine_test_support::free_address;
@@ -17,6 +19,10 @@ crate::on_each_libc!(
     a_direct_call_fails_alike_in_new_calls_and_replays,
     a_server_of_the_apps_own_can_be_awaited,
     a_variable_shows_a_database_off_its_usual_port,
+    a_unix_socket_of_the_machine_is_refused_and_named,
+    the_apps_own_unix_sockets_are_reached,
+    a_durable_app_keeps_its_unix_socket_when_the_server_restarts,
+    earlier_libraries_only_count_what_they_have_let_pass,
     the_apps_port_is_bound_to_loopback
 );
 
@@ -181,6 +187,115 @@ fn a_variable_shows_a_database_off_its_usual_port(libc: Libc) {
         let all = Connections::read(&replica.path("page")).destinations;
         let found = all.iter().find(|it| it.local_port == Some(port));
         assert_eq!(found.map(|it| it.is_database), Some(is_database));
+    }
+}
+
+/// A server outside the replica's directory, and its path.
+fn unix_server(name: &str) -> (tempfile::TempDir, UnixListener, String) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join(name).display().to_string();
+    let listener = UnixListener::bind(&path).expect("a short path");
+    (directory, listener, path)
+}
+
+fn a_unix_socket_of_the_machine_is_refused_and_named(libc: Libc) {
+    for (name, is_database) in [(".s.PGSQL.5432", true), ("mail.sock", false)] {
+        let (directory, server, path) = unix_server(name);
+        let (mut replica, mut table, mut app) = blocking(libc, refusing);
+        let dial = &*format!("unix dial {path}");
+        assert_eq!(app.ask(dial), REFUSED, "at the start");
+        for is_replay in [NEW, REPLAY] {
+            assert_eq!(replica.call(&mut table, is_replay, &mut app, dial), REFUSED);
+        }
+        symlink(directory.path(), replica.path("linked")).expect("a link");
+        assert_eq!(app.ask(&format!("unix dial linked/{name}")), REFUSED);
+        server.set_nonblocking(true).expect("a socket");
+        assert!(server.accept().is_err());
+        assert_eq!(seen(&replica), [(format!("unix:{path}"), 0, 4)]);
+        let found = Connections::read(&replica.path("page")).destinations;
+        assert_eq!(found[0].is_database, is_database);
+
+        let (mut replica, mut table, mut app) = blocking(libc, |_| {});
+        for (is_replay, command, expected) in [
+            (NEW, dial, "done"),
+            (REPLAY, "again", "cut"),
+            (REPLAY, dial, "blocked"),
+        ] {
+            let said = replica.call(&mut table, is_replay, &mut app, command);
+            assert_eq!(said, expected, "with direct calls allowed");
+        }
+    }
+}
+
+fn the_apps_own_unix_sockets_are_reached(libc: Libc) {
+    let (mut replica, mut table, mut app) = blocking(libc, refusing);
+    let mut database = Process::start(replica.command(libc.app()).env("BYZANTINE_START", "0"));
+    let outside = tempfile::tempdir().expect("a directory");
+    let path = outside.path().join("redis.sock").display().to_string();
+    let hidden = format!("@{path}");
+    for name in [&path, &hidden] {
+        assert_eq!(database.ask(&format!("unix listen {name}")), "done");
+    }
+    replica.call(&mut table, NEW, &mut app, "moment");
+    for later in 0..300 {
+        assert_eq!(app.ask(&format!("unix listen {hidden}{later}")), "done");
+    }
+    // The library does not see what a static program binds.
+    let inside = replica.path("static.sock").display().to_string();
+    let _unseen = UnixListener::bind(&inside).expect("a short path");
+    for name in [&path, &hidden, &inside, "static.sock"] {
+        assert_eq!(app.ask(&format!("unix dial {name}")), "done", "{name}");
+    }
+    assert_eq!(app.ask("unix dial none"), "No such file or directory");
+    assert_eq!(seen(&replica), []);
+}
+
+fn a_durable_app_keeps_its_unix_socket_when_the_server_restarts(libc: Libc) {
+    let (_directory, _server, path) = unix_server("mysql.sock");
+    let durable = |it: &mut OutboundPolicy| (it.refuses_direct, it.has_database) = (true, true);
+    let (mut replica, mut table, mut app) = blocking(libc, durable);
+    let dial = &*format!("unix dial {path}");
+    assert_eq!(app.ask(dial), "done");
+    std::fs::remove_file(&path).expect("it exists");
+    let _restarted = UnixListener::bind(&path).expect("a free path");
+    assert_eq!(replica.call(&mut table, NEW, &mut app, dial), "done");
+    assert_eq!(seen(&replica), []);
+}
+
+/// Old data: a replay needs what the earlier library did.
+fn earlier_libraries_only_count_what_they_have_let_pass(libc: Libc) {
+    let (_directory, _server, path) = unix_server("redis.sock");
+    let (mut replica, mut policy) = (Replica::new(Behavior::V2), OutboundPolicy::default());
+    policy.blocks_replays = true;
+    let mut table = Outbound::open(&replica.path("page"), &policy).expect("a table");
+    let mut app = Process::start(&mut replica.command(libc.app()));
+    let mut replay = |command: &str| replica.call(&mut table, REPLAY, &mut app, command);
+    assert_eq!(replay(&format!("unix dial {path}")), "done");
+    assert_eq!(replay("again"), "sent");
+    assert_eq!(seen(&replica), [(format!("unix:{path}"), 1, 0)]);
+}
+
+/// In a mount namespace of its own, where the test's directory takes the place of `/run`.
+#[test]
+#[ignore = "needs user namespaces; `cargo xtask ci` runs it"]
+fn name_lookups_and_logging_keep_their_sockets() {
+    let (replica, _table, _) = blocking(Libc::Host, refusing);
+    let run = tempfile::tempdir().expect("a directory");
+    let mut command = replica.command("unshare");
+    let script = "mount --bind \"$1\" /run && exec \"$0\"";
+    command.args(["--map-root-user", "--mount", "sh", "-c", script]);
+    let mut app = Process::start(command.arg(Libc::Host.app()).arg(run.path()));
+    for (name, expected) in [
+        ("nscd/socket", "done"),
+        ("systemd/resolve/io.systemd.Resolve", "done"),
+        ("systemd/userdb/io.systemd.Multiplexer", "done"),
+        ("systemd/journal/stdout", "done"),
+        ("mysqld/mysqld.sock", REFUSED),
+    ] {
+        let path = run.path().join(name);
+        std::fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
+        let _server = UnixListener::bind(path).expect("a short path");
+        assert_eq!(app.ask(&format!("unix dial /run/{name}")), expected);
     }
 }
 

@@ -559,6 +559,7 @@ fn tools() -> String {
 | destinations that a replica names | 64; further ones are only counted |
 | `outbound.databasePorts` | 16 |
 | loopback ports that count as the app's own | the first 128 and the latest 128 |
+| Unix sockets that count as the app's own | the latest 128 that it bound while it started, and the latest 128 others |
 | open connections of one process that a replay shuts down | 1,024; fewer if descriptors exceed that number |
 
 ## Readers

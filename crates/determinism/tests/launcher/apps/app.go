@@ -112,6 +112,14 @@ func everywhere() {
 	fmt.Println(server.Addr(), err)
 }
 
+// Connects to a Unix socket of its own, and to that of another server.
+func unixSockets() {
+	listener, _ = net.Listen("unix", os.Getenv("OWN"))
+	_, own := net.Dial("unix", os.Getenv("OWN"))
+	_, other := net.Dial("unix", os.Getenv("PROVIDER"))
+	fmt.Println(own, errors.Unwrap(other))
+}
+
 var listener net.Listener
 
 var dialed net.Conn
@@ -157,6 +165,8 @@ func main() {
 			machine()
 		case "everywhere":
 			everywhere()
+		case "unix":
+			unixSockets()
 		case "dial":
 			fmt.Println(dial())
 		case "peer":

@@ -1,6 +1,7 @@
 //! What a Go program can reach, and who can reach it.
 
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::net::UnixListener;
 
 use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy};
 use byzantine_test_support::free_address;
@@ -62,5 +63,26 @@ fn a_port_on_all_interfaces_is_bound_to_loopback() {
         assert_eq!(app.ask("everywhere"), format!("127.0.0.1:{seen} <nil>"));
         TcpStream::connect(("127.0.0.1", real)).unwrap();
         assert!(TcpStream::connect(("127.0.0.2", real)).is_err());
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn only_its_own_unix_socket_is_reached() {
+    let policy = OutboundPolicy {
+        refuses_direct: true,
+        ..OutboundPolicy::default()
+    };
+    for program in APPS.iter() {
+        let (replica, outside) = (Replica::new(Behavior::LATEST), tempfile::tempdir().unwrap());
+        let [own, shared] = ["own.sock", "mysql.sock"].map(|it| outside.path().join(it));
+        let _database = UnixListener::bind(&shared).unwrap();
+        Outbound::open(&replica.path("page"), &policy).unwrap();
+        let mut command = launched(&replica, program);
+        let mut app = Process::start(command.env("OWN", own).env("PROVIDER", &shared));
+        assert_eq!(app.ask("unix"), "<nil> connect: connection refused");
+        let seen = Connections::read(&replica.path("page")).destinations;
+        let seen = Vec::from_iter(seen.into_iter().map(|it| (it.address, it.is_database)));
+        assert_eq!(seen, [(format!("unix:{}", shared.display()), true)]);
     }
 }

@@ -50,6 +50,7 @@ void draw_beside(const char *what);
 void bind_to(const char *host, const char *port, const char *how);
 void listen_on(const char *host, const char *port);
 void show_host(void);
+void use_unix(const char *how, const char *name);
 void dial(const char *host, const char *port, int type);
 void send_again(void);
 void show_peer(void);

@@ -1,7 +1,9 @@
 // What the app sees of its machine.
 #include <errno.h>
 #include <netdb.h>
+#include <stddef.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/utsname.h>
 
 #include "app.h"
@@ -54,6 +56,17 @@ void dial(const char *host, const char *port, int type) {
     printf("%s", !failed ? "connected" : errno == EPERM ? "blocked" : strerror(errno));
     if (failed) close(client);
     else dialed = client;
+}
+
+/// Listens on a Unix socket, or connects to it. A name that begins with @ is abstract.
+void use_unix(const char *how, const char *name) {
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    socklen_t length = offsetof(struct sockaddr_un, sun_path) + strlen(strcpy(address.sun_path, name));
+    if (*name == '@') address.sun_path[0] = 0;
+    int file = socket(AF_UNIX, SOCK_STREAM, 0);
+    int failed = is(how, "listen") ? bind(file, (void *)&address, length) || listen(file, 8)
+                                   : connect(dialed = file, (void *)&address, length);
+    printf("%s", !failed ? "done" : errno == EPERM ? "blocked" : strerror(errno));
 }
 
 void send_again(void) { printf("%s", send(dialed, "x", 1, MSG_NOSIGNAL) == 1 ? "sent" : "cut"); }

@@ -79,6 +79,7 @@ static void run(const char *program, const char *line) {
     else if (is(name, "listen")) listen_on(first, second);
     else if (is(name, "bind")) bind_to(first, second, third);
     else if (is(name, "dial")) dial(first, second, is(third, "udp") ? SOCK_DGRAM : SOCK_STREAM);
+    else if (is(name, "unix")) use_unix(first, second);
     else if (is(name, "again")) send_again();
     else if (is(name, "peer")) show_peer();
     else if (is(name, "host")) show_host();
