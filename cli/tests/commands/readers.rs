@@ -137,10 +137,12 @@ fn a_reader_sees_every_write_and_can_change_nothing() {
 #[test]
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn readers_work_without_the_library_a_shared_port_or_a_mounted_project() {
+    // An app is refused unless one of its processes binds a socket with the library.
+    let bypassing = r#"python3 -Sc 'import socket; socket.socket().bind(("", 0))'; exec env -u LD_PRELOAD python3 -S shell.py"#;
     for (script, options, files) in [
         (SERVE, "--determinism own", "row node_modules/row"),
         (SERVE, "--view copy", "row"),
-        ("exec env -u LD_PRELOAD python3 -S shell.py", "", PRIVATE),
+        (bypassing, "", PRIVATE),
     ] {
         let service = Service::new(script);
         let _run = service.run(&format!("{READERS} {options}"));

@@ -37,7 +37,8 @@ fn ports_seen(script: &str) -> (usize, [bool; 2]) {
 #[ignore = "slow; CI runs it with an optimized `byz`"]
 fn apps_share_a_port_or_fall_back_to_their_own() {
     assert_eq!(ports_seen("exec python3 app.py"), (1, [false; 2]));
-    let bypassing = "exec env -u LD_PRELOAD python3 app.py";
+    // An app is refused unless one of its processes binds a socket with the library.
+    let bypassing = r#"python3 -Sc 'import socket; socket.socket().bind(("", 0))'; exec env -u LD_PRELOAD python3 app.py"#;
     assert_eq!(ports_seen(bypassing), (4, [true; 2]));
     // The app would go on with the helper of another replica. Each value of PORT stands for one
     // port of a free block: the doctor's are ephemeral, so other tests may listen next to them.

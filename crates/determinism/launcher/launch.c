@@ -2,6 +2,7 @@
 #include <fcntl.h>
 
 #include "../library/common/idle.h"
+#include "../library/common/outbound.h"
 #include "launcher.h"
 
 static const char DEFAULT_PATH[] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -51,6 +52,7 @@ void execute(const char *path, char **arguments, enum strictness strictness) {
     struct program program = inspect_program(file);
     struct page *page = program.kind == PROGRAM_OTHER ? NULL : page_of_app();
     if (page) begin_agreed_timing(variable("BYZANTINE_PAGE"), variable(TIMING_VARIABLE));
+    if (page && program.kind != PROGRAM_GO) watch_outbound(page, variable("BYZANTINE_PAGE"), &environment), note_reached();
     const char *problem = page ? provide(file, &program, page, page->behavior) : NULL;
     // A static program may be an init or a shell, which needs neither time nor randomness.
     if (problem && program.kind == PROGRAM_GO && strictness != LENIENT)

@@ -23,7 +23,8 @@ const SLOTS: usize = UNLISTED + 8;
 const SLOT_BYTES: usize = 256;
 const OWN_UNIX: usize = SLOTS + 64 * SLOT_BYTES;
 const UNIX_COUNTS: usize = OWN_UNIX + 256 * 8;
-const LENGTH: usize = UNIX_COUNTS + 16;
+const IS_REACHED: usize = UNIX_COUNTS + 16;
+const LENGTH: usize = IS_REACHED + 8;
 
 /// The state of a slot that has been written.
 const COMPLETE: u32 = 2;
@@ -136,6 +137,15 @@ impl Outbound {
             self.is_replaying = Some(is_replay);
         }
         Ok(())
+    }
+
+    /// Whether the table of the page at `page` shows that no server of the app has had the library or
+    /// the launcher. That says nothing before the app listens.
+    pub fn is_unreached(page: &Path) -> bool {
+        let mut mark = [0; 8];
+        let table = open(&table_of(page), false);
+        let read = table.and_then(|it| it.read_exact_at(&mut mark, IS_REACHED as u64));
+        read.is_ok() && mark == [0; 8]
     }
 
     /// Removes the destinations that earlier processes of the app have recorded.

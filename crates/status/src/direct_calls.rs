@@ -47,3 +47,14 @@ pub fn refusal(address: &str, is_database: bool) -> String {
     let name = name(address, is_database);
     format!("refused the app's connection to {name}: {WHY_REFUSED}")
 }
+
+/// Why an app with provided determinism does not become ready, although it listens.
+pub const UNREACHED: &str = "neither the preloaded library nor the launcher reaches the app's \
+    server, so it would have its own time and random numbers, and every replica would make each of \
+    its calls to other services";
+
+/// The ways on. A service can change neither field.
+pub const IF_UNREACHED: &str = "start a Go or static program with the launcher (on Kubernetes, \
+    spec.app.launcher: true and spec.app.command), and let scripts pass on LD_PRELOAD and \
+    BYZANTINE_*; or, if the app is safe without them, set spec.app.determinism to Own \
+    (--determinism own). A change of launcher or determinism needs a new service";

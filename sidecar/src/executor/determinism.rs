@@ -243,6 +243,12 @@ impl Inputs {
         self.page.is_some()
     }
 
+    /// Whether the app may serve only if the library or the launcher reaches it. Otherwise nothing would
+    /// refuse its direct calls.
+    pub(super) fn must_reach_app(&self) -> bool {
+        self.outbound.is_some() && self.behavior.has(Feature::RefusedDirectCalls)
+    }
+
     pub(super) const fn page(&self) -> Option<&Page> {
         self.page.as_ref()
     }

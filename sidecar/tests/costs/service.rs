@@ -193,6 +193,7 @@ fn configure(home: &Path, id: u8, [gateways, peers, admins]: [&[SocketAddr; 4]; 
             "state": {"type": "Memory"},
         },
     });
+    crate::support::mark_reached(&own.join("page"));
     std::fs::write(own.join("sidecar.json"), settings.to_string()).unwrap();
     own.join("sidecar.json")
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
+use byzantine_determinism::{Outbound, OutboundPolicy};
 use byzantine_proof::{Membership, ReplicaId, SavedResponse, ServiceName};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::storage::keystore::Keystore;
@@ -115,4 +116,14 @@ pub(crate) fn page_with(
     stream.read_to_end(&mut whole)?;
     let saved = SavedResponse::parse(&whole).map_err(io::Error::other)?;
     Ok((saved.status, String::from_utf8_lossy(saved.body).into()))
+}
+
+/// Leaves the preloaded library's mark, which ends the table beside `page`, for an app that is a thread
+/// of the test.
+pub(crate) fn mark_reached(page: &Path) {
+    Outbound::open(page, &OutboundPolicy::default()).unwrap();
+    let path = page.with_added_extension("outbound");
+    let mut table = std::fs::read(&path).unwrap();
+    *table.last_mut().unwrap() = 1;
+    std::fs::write(path, table).unwrap();
 }

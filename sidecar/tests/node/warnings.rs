@@ -8,7 +8,7 @@ use nix::sys::stat::Mode;
 use serde_json::{Value, json};
 
 use crate::service::serving;
-use crate::support::{Sidecar, eventually, page};
+use crate::support::{Sidecar, eventually, mark_reached, page};
 
 #[test]
 fn the_status_has_the_warning_of_the_launcher_and_no_other_file() {
@@ -19,6 +19,7 @@ fn the_status_has_the_warning_of_the_launcher_and_no_other_file() {
     settings["app"]["determinism"] =
         json!({"library": path("library.so"), "page": path("page"), "start": 1});
     fs::write(&replica.config, settings.to_string()).unwrap();
+    mark_reached(&path("page"));
     replica.process = Sidecar::start(0, &replica.config);
     let status = || serde_json::from_str::<Status>(&page(replica.admin, "/status").ok()?.1).ok();
     let is_well = || status().is_some_and(|it| it.ready && it.reasons.is_empty());

@@ -52,6 +52,8 @@ pub(super) enum Kind {
     ReadersUntested,
     /// The app needs a direct connection, which a service refuses.
     DirectCall,
+    /// Neither the preloaded library nor the launcher reaches the app, so a service refuses it.
+    Unreached,
     /// The app calls an upstream outside a write.
     MisplacedOutcall,
     /// The app calls an upstream while it starts.

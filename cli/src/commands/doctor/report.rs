@@ -345,6 +345,8 @@ impl Report {
     }
 
     fn add_outbound(&mut self, settings: &Settings, observations: &Observations) {
+        let unreached = other_services::unreached(settings, observations.replicas(settings));
+        self.problems.extend(unreached);
         for it in &observations.destinations {
             let pairs = [&observations.own, &observations.provided];
             match other_services::refusal(settings, pairs, it) {

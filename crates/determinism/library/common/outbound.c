@@ -32,6 +32,10 @@ void watch_outbound(struct page *of, const char *path, char ***variables) {
 
 uint16_t loopback_port(void) { return table ? table->loopback_port : 0; }
 
+void note_reached(void) {
+    if (table && !table->is_reached) table->is_reached = 1;
+}
+
 // ---- The replica's own ports and addresses ----
 
 static int is_own_port(uint16_t port) {
@@ -102,6 +106,7 @@ APART void note_binding(int file) {
     struct sockaddr_un address;
     uint32_t length = sizeof address;
     if (!table || !is_stream(file) || SYSTEM(getsockname, file, &address, &length)) return;
+    note_reached();
     if (length <= sizeof address && is_unix(&address, length)) add_own_unix(identify_unix(&address, length));
 }
 

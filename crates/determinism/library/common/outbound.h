@@ -38,9 +38,10 @@ struct outbound {
 
     // Servers listen as the app starts, so their sockets have the second list, where no later one replaces them.
     _Atomic uint64_t own_unix[2][OWN_UNIX], unix_counts[2];
+    _Atomic uint64_t is_reached; // see `note_reached`
 };
 
-_Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 19056,
+_Static_assert(offsetof(struct outbound, unlisted) == 600 && sizeof(struct outbound) == 19064,
                "src/outbound.rs differs");
 
 /// Maps `PAGE.outbound` and `PAGE.upstreams` for the page at `path`. Without the table, no connection is
@@ -49,6 +50,11 @@ void watch_outbound(struct page *page, const char *path, char ***variables);
 
 /// The real port that the app may bind only on loopback, in network byte order, or 0.
 uint16_t loopback_port(void);
+
+/// Records that a server of the app has the library or the launcher. Until then the replica is not ready. Call it
+/// when a process binds a stream socket or accepts a connection, and when the launcher starts a static program
+/// whose calls it cannot see.
+void note_reached(void);
 
 /// Call after `bind`. Records a Unix socket as the app's own.
 void note_binding(int file);

@@ -1,6 +1,7 @@
 // Replaces `accept` and `accept4`, to notice that a process serves connections.
 #include <stdint.h>
 
+#include "../common/outbound.h"
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
 #include "../process/workers.h"
@@ -9,6 +10,7 @@
 static void before_accept(int listener) {
     end_threaded_start();
     note_acceptor(shared(), listener);
+    note_reached();
 }
 
 WRAP(int, accept, int listener, void *address, uint32_t *length) {

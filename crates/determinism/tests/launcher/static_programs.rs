@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
+use byzantine_determinism::{
+    Behavior, LauncherSupport, Outbound, OutboundPolicy, launcher_support,
+};
 
 use crate::replica::{Process, Replica, START, numbers};
 use crate::support::{IS_ARM64, build, confined, launched, launcher, outcome, recorded};
@@ -146,4 +148,15 @@ fn programs_are_classified_without_running() {
     for other in ["/bin/sh", LOADER, "/", "/absent"] {
         assert_eq!(support(other.as_ref()), LauncherSupport::NotNeeded);
     }
+}
+
+#[test]
+fn a_static_program_counts_as_reached_under_the_launcher() {
+    let replica = Replica::new(Behavior::LATEST);
+    let page = replica.path("page");
+    Outbound::open(&page, &OutboundPolicy::default()).unwrap();
+    drop(replica.start(&APP));
+    assert!(Outbound::is_unreached(&page));
+    drop(Process::start(&mut launched(&replica, &*APP)));
+    assert!(!Outbound::is_unreached(&page));
 }

@@ -162,7 +162,7 @@ impl Caller {
                 Arc::clone(&client),
                 Arc::clone(&instances),
                 &parts.app,
-                parts.inputs.are_provided(),
+                &parts.inputs,
                 parts.responder.rules().has(Feature::ListeningProbe),
             ),
             app: parts.app,

@@ -5,11 +5,14 @@
 //! only until it has passed one.
 
 use std::io::ErrorKind;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use byzantine_behavior::Feature;
+use byzantine_determinism::Outbound;
 use byzantine_status::Cause;
+use byzantine_status::direct_calls::{IF_UNREACHED, UNREACHED};
 use http::StatusCode;
 use serde::Deserialize;
 
@@ -18,6 +21,7 @@ use super::failure::CallFailure;
 use super::health::Health;
 use super::instance::{Instance, Instances};
 use crate::config::App;
+use crate::executor::determinism::Inputs;
 use crate::runtime::backoff::Backoff;
 use crate::runtime::tasks::lock;
 use crate::telemetry::detail::Detail;
@@ -52,6 +56,8 @@ pub(in crate::executor) struct Prober {
     /// The last instance that has passed one.
     started: Arc<Mutex<Option<Instance>>>,
     awaits_loading: bool,
+    /// The page of an app that may serve only if the library or the launcher reaches it.
+    guarded_page: Option<PathBuf>,
 }
 
 impl Prober {
@@ -59,9 +65,11 @@ impl Prober {
         client: Arc<AppClient>,
         instances: Arc<Instances>,
         app: &App,
-        is_provided: bool,
+        inputs: &Inputs,
         may_only_listen: bool,
     ) -> Self {
+        let is_provided = inputs.are_provided();
+        let guarded = app.determinism.as_ref().filter(|_| inputs.must_reach_app());
         Self {
             client,
             instances,
@@ -71,6 +79,7 @@ impl Prober {
             starts_by_http: !(is_provided && may_only_listen && app.health_path.is_none()),
             started: Arc::default(),
             awaits_loading: false,
+            guarded_page: guarded.map(|it| it.page.clone()),
         }
     }
 
@@ -144,12 +153,21 @@ impl Prober {
 
     async fn check_start(&self) -> Result<(), Detail> {
         if self.needs_http() {
-            self.ask_health().await
+            self.ask_health().await?;
         } else if self.awaits_loading {
-            self.port_health(self.client.has_loaded().await)
+            self.port_health(self.client.has_loaded().await)?;
         } else {
-            self.port_health(self.client.accepts().await)
+            self.port_health(self.client.accepts().await)?;
         }
+        self.check_reached()
+    }
+
+    /// Call this only once the app listens.
+    fn check_reached(&self) -> Result<(), Detail> {
+        if (self.guarded_page.as_deref()).is_some_and(Outbound::is_unreached) {
+            return Err(format!("The app is refused: {UNREACHED}. Next: {IF_UNREACHED}.").into());
+        }
+        Ok(())
     }
 
     async fn try_leftovers(&self, instance: &Instance) {
@@ -168,10 +186,11 @@ impl Prober {
     /// One health check. The error is a message for the operator.
     pub(in crate::executor) async fn check_health(&self) -> Result<(), Detail> {
         if self.needs_http() {
-            self.ask_health().await
+            self.ask_health().await?;
         } else {
-            self.port_health(self.client.listens().await)
+            self.port_health(self.client.listens().await)?;
         }
+        self.check_reached()
     }
 
     /// One HTTP check.

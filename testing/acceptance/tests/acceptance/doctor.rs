@@ -227,7 +227,11 @@ fn constant_server(flags: &[&str], prefix: &str) -> String {
     assert!(built.unwrap().success());
     let script = format!("{prefix} {}; exit", text(&server));
     let (code, printed) = project.doctor(&[NO_PAUSE], &["sh", "-c", &script]);
-    assert_eq!(code, 0, "{printed}");
+    // Each prefix keeps the library and the launcher from the server.
+    let is_refused = !prefix.is_empty();
+    assert_eq!(code, i32::from(is_refused), "{printed}");
+    let is_named = printed.contains("no replica would become ready");
+    assert_eq!(is_named, is_refused, "{printed}");
     printed
 }
 

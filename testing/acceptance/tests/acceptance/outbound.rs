@@ -82,6 +82,8 @@ fn mailer(ports: &[&str]) -> Launch {
 const SHOP: &str = "
 import http.server, os, sys, urllib.request
 class Shop(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(404)
     def do_POST(self):
         self.rfile.read(int(self.headers['content-length']))
         try:
@@ -316,5 +318,38 @@ async fn no_restart_and_no_replay_makes_a_call_that_was_refused() {
     assert_eq!(provider.requests(), 0);
     assert_eq!(post(&mut service, "/", "second").await, 2);
     assert!(provider.requests() >= 3, "new calls connect");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_the_library_does_not_reach_serves_only_with_own_determinism() {
+    let (provider, project) = (Provider::start(), tempfile::tempdir().unwrap());
+    let url = format!("http://127.0.0.1:{}", provider.port);
+    let command = ["env", "-u", "LD_PRELOAD", "python3", "-S", "-c", SHOP, &url];
+    let launch = Launch::command(&command).in_project(project.path());
+    for state in ["memory", "directory"] {
+        let mut service = launch
+            .clone()
+            .with_options(&["--state", state])
+            .prepare()
+            .await;
+        service.spawn();
+        let data = service.data().display().to_string();
+        let status = async || byz(["status", "--data", &data]).output;
+        let parts = [
+            "The app is refused",
+            "spec.app.launcher",
+            "--determinism own",
+        ];
+        until("the cause is named", status, |it| {
+            parts.iter().all(|part| it.contains(part))
+        })
+        .await;
+        service.printed("The app is refused").await;
+        assert!(!service.is_ready(0).await);
+        service.kill_everything();
+    }
+    let mut service = launch.with_options(&["--determinism", "own"]).start().await;
+    assert_eq!(post(&mut service, "/", "first").await, true);
     service.stop().await;
 }

@@ -1,7 +1,7 @@
 //! Lists the other services to which the instances have connected, or tried to.
 
 use byzantine_determinism::{Connections, Destination};
-use byzantine_status::direct_calls;
+use byzantine_status::direct_calls::{self, IF_UNREACHED, UNREACHED};
 
 use super::two_instances::Pair;
 use super::warm_up::statuses;
@@ -44,4 +44,16 @@ pub(in crate::commands::doctor) fn refusal(
     let advice = direct_calls::advice([*is_database], true);
     (settings.refuses_direct() && settings.outbound.direct.is_none())
         .then(|| Problem::without_values(Kind::DirectCall, exchange, message, &advice))
+}
+
+/// The problem of an app whose connections nothing would watch.
+pub(in crate::commands::doctor) fn unreached(settings: &Settings, pair: &Pair) -> Option<Problem> {
+    let exchange = settings.exchanges.first().filter(|_| pair.is_refused)?;
+    let message = format!("no replica would become ready: {UNREACHED}");
+    Some(Problem::without_values(
+        Kind::Unreached,
+        exchange,
+        message,
+        IF_UNREACHED,
+    ))
 }

@@ -59,6 +59,8 @@ pub(crate) struct Pair {
     /// The rejections of the host, by the index of the request.
     pub(crate) rejections: BTreeMap<usize, Rejection>,
     pub(crate) unreached: Option<Unreached>,
+    /// Whether a service would refuse the app for that.
+    pub(crate) is_refused: bool,
     /// Whether either instance had several worker processes.
     pub(crate) has_workers: bool,
     /// A warm-up that lasted longer than the first instance's rounds.
@@ -172,6 +174,7 @@ async fn inspect(
     }
     if first.bypasses_library() {
         pair.unreached = Unreached::of_listener(first.port(), &first.page_file());
+        pair.is_refused = byzantine_determinism::Outbound::is_unreached(&first.page_file());
     }
     if let Some(process) = preloaded_library::listener(first.port()) {
         pair.code = Code::of(&process);

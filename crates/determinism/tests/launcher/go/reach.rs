@@ -86,3 +86,23 @@ fn only_its_own_unix_socket_is_reached() {
         assert_eq!(seen, [(format!("unix:{}", shared.display()), true)]);
     }
 }
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn a_server_is_reached_only_under_the_launcher() {
+    for (program, is_launched) in APPS.iter().flat_map(|it| [(it, false), (it, true)]) {
+        let replica = Replica::new(Behavior::LATEST);
+        let open = || Outbound::open(&replica.path("page"), &OutboundPolicy::default()).unwrap();
+        open();
+        let mut command = if is_launched {
+            launched(&replica, program)
+        } else {
+            replica.command(program)
+        };
+        let mut app = Process::start(command.env("PORT", "0"));
+        assert!(app.ask("machine").contains("127.0.0.1:"));
+        // A restart of the sidecar changes nothing.
+        open().forget().unwrap();
+        assert_eq!(Outbound::is_unreached(&replica.path("page")), !is_launched);
+    }
+}
