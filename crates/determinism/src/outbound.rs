@@ -29,7 +29,8 @@ const LENGTH: usize = IS_REACHED + 8;
 /// The state of a slot that has been written.
 const COMPLETE: u32 = 2;
 
-/// The bit of the policy for `refuses_direct`.
+/// The bits of the policy for `owns_loopback` and `refuses_direct`.
+const OWNS_LOOPBACK: u32 = 1;
 const REFUSES_DIRECT: u32 = 4;
 
 /// The default ports of widely used database servers.
@@ -48,7 +49,8 @@ pub struct OutboundPolicy {
     pub loopback_port: Option<u16>,
     /// Whether they fail from the app's start, and from each replayed call, until the next new call.
     pub blocks_replays: bool,
-    /// Whether nothing else shares the loopback interface, as in a pod.
+    /// Whether nothing else shares the loopback interface, as in a pod. A library that cannot refuse
+    /// direct calls then blocks no connection there.
     pub owns_loopback: bool,
     /// Whether the app keeps its state in a database. Its own are then the usual database ports, and
     /// the loopback ports to which it connects before its first call.
@@ -161,7 +163,7 @@ impl Outbound {
 impl OutboundPolicy {
     fn to_bytes(&self) -> [u8; SETTINGS_BYTES] {
         let bits = u32::from(self.blocks_replays)
-            | u32::from(self.owns_loopback) << 1
+            | u32::from(self.owns_loopback) << OWNS_LOOPBACK
             | u32::from(self.has_database) << 2
             | u32::from(self.is_uncounted) << 3
             | u32::from(self.refuses_direct) << REFUSES_DIRECT;
@@ -187,6 +189,7 @@ impl Connections {
 
     /// The app can write anything to its table.
     fn parse(table: &[u8]) -> Self {
+        let has = |bit: u32| u32::from_ne_bytes(field(table, 0)) >> bit & 1 == 1;
         let own = table[OWN_PORTS..UNLISTED].as_chunks().0;
         let mut found = BTreeMap::<String, Destination>::new();
         let slots = table[SLOTS..OWN_UNIX].as_chunks::<SLOT_BYTES>().0.iter();
@@ -200,12 +203,12 @@ impl Connections {
             if let Some(known) = found.get_mut(&new.address) {
                 known.allowed = known.allowed.saturating_add(new.allowed);
                 known.blocked = known.blocked.saturating_add(new.blocked);
-            } else if !is_own || new.allowed > 0 {
+            } else if !is_own || (new.allowed > 0 && !has(OWNS_LOOPBACK)) {
                 found.insert(new.address.clone(), new);
             }
         }
         Self {
-            refuses_direct: u32::from_ne_bytes(field(table, 0)) >> REFUSES_DIRECT & 1 == 1,
+            refuses_direct: has(REFUSES_DIRECT),
             destinations: found.into_values().collect(),
             unlisted: u64::from_ne_bytes(field(table, UNLISTED)),
         }

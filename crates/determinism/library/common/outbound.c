@@ -86,7 +86,7 @@ static int is_own(const void *address, uint16_t port) {
     // A Durable app reads its last ordinal during its start, so a loopback port that it connects to then is its
     // database.
     if (table->policy & HAS_DATABASE && page->starting) add_own_port(port);
-    return table->policy & OWNS_LOOPBACK || is_own_port(port);
+    return is_own_port(port);
 }
 
 // ---- The replica's own Unix sockets ----
@@ -114,8 +114,7 @@ APART static int is_own_socket(const struct sockaddr_un *address, uint32_t lengt
     // A Durable app's database is known by its path, since it gets another inode when its server restarts.
     uint64_t name = identify_name(address, length);
     if (table->policy & HAS_DATABASE && page->starting) add_own_unix(name);
-    return table->policy & OWNS_LOOPBACK || is_own_unix(socket) || is_own_unix(name) ||
-           is_socket_in(page->files.origin, address->sun_path, socket);
+    return is_own_unix(socket) || is_own_unix(name) || is_socket_in(page->files.origin, address->sun_path, socket);
 }
 
 // ---- Counting ----
@@ -190,7 +189,9 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     // is not the app, and may make no outcalls.
     if (upstream_at(address, length).real) return table->policy & UNCOUNTED ? -EPERM : 0;
     if (is_own(address, port)) return 0;
-    return admit(file, &host, port, name, NAME_BYTES - 1, is_local(address), 0);
+    // Another container of a pod may be a proxy for a shared database.
+    int is_spared = is_local(address) && table->policy & OWNS_LOOPBACK && !HAS(page->behavior, REFUSED_DIRECT_CALLS);
+    return admit(file, &host, port, name, NAME_BYTES - 1, is_local(address), is_spared);
 }
 
 APART long admit_unix_connection(int file, const void *address, uint32_t length) {

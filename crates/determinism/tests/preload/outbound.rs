@@ -22,6 +22,7 @@ crate::on_each_libc!(
     a_unix_socket_of_the_machine_is_refused_and_named,
     the_apps_own_unix_sockets_are_reached,
     a_durable_app_keeps_its_unix_socket_when_the_server_restarts,
+    another_container_of_a_pod_is_refused_unless_its_port_is_listed,
     earlier_libraries_only_count_what_they_have_let_pass,
     the_apps_port_is_bound_to_loopback
 );
@@ -122,12 +123,11 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
         format!("dial 127.0.0.1 {port}"),
         format!("dial 127.0.0.1 {other}"),
     );
-    let changes: [&dyn Fn(&mut OutboundPolicy); 3] = [
-        &|it| it.database_ports = vec![port],
-        &|it| it.has_database = true,
-        &|it| it.owns_loopback = true,
-    ];
-    for (change, to_other) in changes.into_iter().zip(["blocked", "blocked", "connected"]) {
+    let changes: [&dyn Fn(&mut OutboundPolicy); 2] =
+        [&|it| it.database_ports = vec![port], &|it| {
+            it.has_database = true
+        }];
+    for change in changes {
         let (mut replica, mut table, mut app) = blocking(libc, change);
         assert_eq!(app.ask(&dial), "connected");
         let mut replay = |command: &str| replica.call(&mut table, REPLAY, &mut app, command);
@@ -139,8 +139,8 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
             replay(&format!("listen 127.0.0.1 {own}")),
             format!("{own} ").repeat(3)
         );
-        assert_eq!(replay(&dial_other), to_other);
-        assert_eq!(seen(&replica).len(), usize::from(to_other == "blocked"));
+        assert_eq!(replay(&dial_other), "blocked");
+        assert_eq!(seen(&replica).len(), 1);
     }
 }
 
@@ -262,17 +262,37 @@ fn a_durable_app_keeps_its_unix_socket_when_the_server_restarts(libc: Libc) {
     assert_eq!(seen(&replica), []);
 }
 
+fn another_container_of_a_pod_is_refused_unless_its_port_is_listed(libc: Libc) {
+    let ((_proxy, port), (_cache, listed)) = (server(), server());
+    let (_directory, _server, path) = unix_server("proxy.sock");
+    let (replica, _table, mut app) = blocking(libc, |it| {
+        refusing(it);
+        (it.owns_loopback, it.database_ports) = (true, vec![listed]);
+    });
+    assert_eq!(app.ask(&format!("dial 127.0.0.1 {port}")), REFUSED);
+    assert_eq!(app.ask(&format!("unix dial {path}")), REFUSED);
+    assert_eq!(app.ask(&format!("dial 127.0.0.1 {listed}")), "connected");
+    let expected = [format!("127.0.0.1:{port}"), format!("unix:{path}")];
+    assert_eq!(seen(&replica), expected.map(|it| (it, 0, 1)));
+}
+
 /// Old data: a replay needs what the earlier library did.
 fn earlier_libraries_only_count_what_they_have_let_pass(libc: Libc) {
-    let (_directory, _server, path) = unix_server("redis.sock");
+    let ((_directory, _server, path), (_proxy, port)) = (unix_server("redis.sock"), server());
     let (mut replica, mut policy) = (Replica::new(Behavior::V2), OutboundPolicy::default());
-    policy.blocks_replays = true;
+    (policy.blocks_replays, policy.owns_loopback) = (true, true);
     let mut table = Outbound::open(&replica.path("page"), &policy).expect("a table");
     let mut app = Process::start(&mut replica.command(libc.app()));
     let mut replay = |command: &str| replica.call(&mut table, REPLAY, &mut app, command);
     assert_eq!(replay(&format!("unix dial {path}")), "done");
     assert_eq!(replay("again"), "sent");
-    assert_eq!(seen(&replica), [(format!("unix:{path}"), 1, 0)]);
+    assert_eq!(replay(&format!("dial 127.0.0.1 {port}")), "connected");
+    assert_eq!(replay("again"), "sent");
+    let own = free_address().port();
+    assert_eq!(replay(&format!("dial 127.0.0.1 {own}")), REFUSED);
+    assert_eq!(replay(&format!("bind 127.0.0.1 {own}")), "127.0.0.1");
+    let expected = [format!("127.0.0.1:{port}"), format!("unix:{path}")];
+    assert_eq!(seen(&replica), expected.map(|it| (it, 1, 0)));
 }
 
 /// In a mount namespace of its own, where the test's directory takes the place of `/run`.

@@ -16,8 +16,10 @@ fn a_direct_call_is_refused_and_a_database_is_recognized() {
     let database = TcpListener::bind("127.0.0.1:0").unwrap();
     database.set_nonblocking(true).unwrap();
     let address = database.local_addr().unwrap().to_string();
+    // It is another container of the pod.
     let policy = OutboundPolicy {
         refuses_direct: true,
+        owns_loopback: true,
         ..OutboundPolicy::default()
     };
     for program in APPS.iter() {
