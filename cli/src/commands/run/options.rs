@@ -282,7 +282,7 @@ mod tests {
 
     /// The options of `byz run` that set no field of the manifest.
     const OTHERS: &str = "file port data fresh fault project no-project link seed-dir view \
-        reconfigure switch no-switch log-level quiet";
+        reconfigure switch no-switch refuse-writes log-level quiet";
 
     fn command() -> clap::Command {
         RunArguments::augment_args(clap::Command::new("run"))

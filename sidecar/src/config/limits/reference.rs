@@ -562,6 +562,15 @@ fn tools() -> String {
 | Unix sockets that count as the app's own | the latest 128 that it bound while it started, and the latest 128 others |
 | open connections of one process that a replay shuts down | 1,024; fewer if descriptors exceed that number |
 
+## Files outside the project
+
+| Item | Limit |
+|---|---|
+| shared paths | 64 |
+| the private `/tmp`, `/dev/shm` and inherited `TMPDIR` of an app | half of the machine's memory each |
+| the entries that each of those has when an app starts | 20000; with more, the app does not start |
+| [refused writes](app-environment.md#files-outside-the-project) that are recorded | the first 32 paths after each start, with 1015 bytes each; a run names 64 |
+
 ## Readers
 
 | Item | Limit |
