@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
-use std::io;
+use std::io::{self, Read as _};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -182,9 +182,17 @@ impl OutboundPolicy {
 impl Connections {
     /// The connections of the app with the page at `page`; none if it has no table.
     pub fn read(page: &Path) -> Self {
-        let mut table = vec![0; LENGTH];
-        let read = open(&table_of(page), false).and_then(|it| it.read_exact_at(&mut table, 0));
-        read.map_or_else(|_| Self::default(), |()| Self::parse(&table))
+        let mut table = Vec::with_capacity(LENGTH);
+        let file = open(&table_of(page), false);
+        if file
+            .and_then(|it| it.take(LENGTH as u64).read_to_end(&mut table))
+            .is_err()
+        {
+            return Self::default();
+        }
+        // The table that an earlier release has left is shorter.
+        table.resize(LENGTH, 0);
+        Self::parse(&table)
     }
 
     /// The app can write anything to its table.
@@ -281,6 +289,17 @@ mod tests {
             let mut bytes = found.iter().flat_map(|it| it.address.bytes());
             assert!(bytes.all(|it| it.is_ascii_graphic()), "{found:?}");
         }
+    }
+
+    /// Old data: what an app did before the upgrade can hold a switch back.
+    #[test]
+    fn a_table_without_unix_sockets_keeps_its_destinations() {
+        let directory = tempfile::tempdir().unwrap();
+        let (page, mut table) = (directory.path().join("page"), vec![0; OWN_UNIX]);
+        table[SLOTS..][..4].copy_from_slice(&COMPLETE.to_ne_bytes());
+        table[SLOTS + 4..][..4].copy_from_slice(&[1, 187, 0, 0]);
+        std::fs::write(table_of(&page), table).unwrap();
+        assert_eq!(Connections::read(&page).destinations.len(), 1);
     }
 
     #[test]
