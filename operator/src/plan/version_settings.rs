@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 
+use byzantine_behavior::Feature;
 use byzantine_config::{Seal, SecretName};
 use byzantine_proof::Membership;
 use byzantine_resource::{
@@ -43,7 +44,10 @@ impl SettingsChange {
             .map(|it| &it.revision)
             .filter(|it| it.label() == label)
             .peekable();
-        let was_allowed = kept.peek().is_none() || kept.any(|it| it.app.extras.allows_direct);
+        let library = observed.facts().library(label);
+        let was_allowed = library.is_some_and(|it| !it.has(Feature::RefusedDirectCalls))
+            || kept.peek().is_none()
+            || kept.any(|it| it.app.extras.allows_direct);
         let terms =
             Terms::between(&old, &new, &service.spec).after_direct(was_allowed, &service.spec);
         let is_due =

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_behavior::LibraryVersion;
+use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::{Command, Operation, Seal, SecretName};
 use byzantine_determinism::Secret;
 use byzantine_proof::Configuration;
@@ -11,6 +11,7 @@ use byzantine_sidecar::SidecarError;
 use byzantine_sidecar::storage::version_settings::secret_fingerprint;
 use byzantine_switch::{Settings, Terms};
 
+use super::creation;
 use super::plan::Plan;
 use crate::error::CliError;
 use crate::files;
@@ -42,7 +43,10 @@ pub(super) fn check_generation(plan: &Plan, current: u64) -> Result<(), CliError
 pub(super) fn check(plan: &Plan, old: &Description) -> Result<(), CliError> {
     let new = plan.settings();
     let terms = Terms::between(&old.settings(), &new, &plan.service.spec);
-    let terms = terms.after_direct(old.allows_direct, &plan.service.spec);
+    let created = creation::behavior(&plan.directory)?;
+    let could_refuse =
+        created.is_none_or(|it| it.library(&old.label).has(Feature::RefusedDirectCalls));
+    let terms = terms.after_direct(old.allows_direct || !could_refuse, &plan.service.spec);
     match terms.allowing_replay().handover() {
         Ok(_) => Ok(()),
         Err(hold) => Err(CliError::Usage {

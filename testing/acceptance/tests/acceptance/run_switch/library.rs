@@ -150,7 +150,8 @@ async fn a_service_keeps_its_library_until_a_switch_by_snapshot() {
 async fn a_switch_by_replay_keeps_the_library() {
     let mut it = Adopted::of_version(8, "").await;
     assert_eq!(it.post(json!({})).await, json!([8]));
-    let printed = it.switch(&[]).await;
+    // That library has refused no call that the replay would now make.
+    let printed = it.switch(&["--outbound-direct=allow"]).await;
     assert!(printed.contains("switched:"), "{printed}");
     assert_eq!(it.post(json!({})).await, json!([8, 8]));
     let (label, library) = it.serving().await;
