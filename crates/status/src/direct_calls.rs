@@ -57,4 +57,5 @@ pub const UNREACHED: &str = "neither the preloaded library nor the launcher reac
 pub const IF_UNREACHED: &str = "start a Go or static program with the launcher (on Kubernetes, \
     spec.app.launcher: true and spec.app.command), and let scripts pass on LD_PRELOAD and \
     BYZANTINE_*; or, if the app is safe without them, set spec.app.determinism to Own \
-    (--determinism own). A change of launcher or determinism needs a new service";
+    (--determinism own). A change of launcher or determinism needs a new service; an existing one \
+    can switch with spec.outbound.direct: Allow (--outbound-direct allow)";

@@ -246,7 +246,7 @@ impl Inputs {
     /// Whether the app may serve only if the library or the launcher reaches it. Otherwise nothing would
     /// refuse its direct calls.
     pub(super) fn must_reach_app(&self) -> bool {
-        self.outbound.is_some() && self.behavior.has(Feature::RefusedDirectCalls)
+        self.outbound.is_some() && self.policy.refuses_direct
     }
 
     pub(super) const fn page(&self) -> Option<&Page> {

@@ -322,7 +322,7 @@ async fn no_restart_and_no_replay_makes_a_call_that_was_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_that_the_library_does_not_reach_serves_only_with_own_determinism() {
+async fn an_app_that_the_library_does_not_reach_serves_only_if_its_owner_says_so() {
     let (provider, project) = (Provider::start(), tempfile::tempdir().unwrap());
     let url = format!("http://127.0.0.1:{}", provider.port);
     let command = ["env", "-u", "LD_PRELOAD", "python3", "-S", "-c", SHOP, &url];
@@ -349,7 +349,9 @@ async fn an_app_that_the_library_does_not_reach_serves_only_with_own_determinism
         assert!(!service.is_ready(0).await);
         service.kill_everything();
     }
-    let mut service = launch.with_options(&["--determinism", "own"]).start().await;
-    assert_eq!(post(&mut service, "/", "first").await, true);
-    service.stop().await;
+    for way_on in ["--determinism=own", "--outbound-direct=allow"] {
+        let mut service = launch.clone().with_options(&[way_on]).start().await;
+        assert_eq!(post(&mut service, "/", "first").await, true);
+        service.stop().await;
+    }
 }

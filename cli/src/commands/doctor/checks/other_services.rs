@@ -48,7 +48,8 @@ pub(in crate::commands::doctor) fn refusal(
 
 /// The problem of an app whose connections nothing would watch.
 pub(in crate::commands::doctor) fn unreached(settings: &Settings, pair: &Pair) -> Option<Problem> {
-    let exchange = settings.exchanges.first().filter(|_| pair.is_refused)?;
+    let is_refused = pair.is_refused && settings.refuses_direct();
+    let exchange = settings.exchanges.first().filter(|_| is_refused)?;
     let message = format!("no replica would become ready: {UNREACHED}");
     Some(Problem::without_values(
         Kind::Unreached,
