@@ -219,6 +219,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let variables = scan
         .as_mut()
         .and_then(|it| variables::compare(&plan, run.path(), it));
+    let suspects = Vec::from_iter(variables.into_iter().chain(replay::exemptions(&plan)));
     let (serving, next) = Version::choose(&plan, &run, scan, &intent, changes.as_ref())?;
     if plan.service.spec.http.public_ledger {
         Base::publish_digests(run.path())?;
@@ -233,7 +234,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         serving,
         next,
         changes,
-        variables,
+        suspects,
     };
     Box::pin(supervise(started, arguments.quiet)).await
 }
@@ -246,8 +247,8 @@ struct Start {
     serving: Version,
     next: Option<Version>,
     changes: Option<Changes>,
-    /// A sentence about the variables that have changed.
-    variables: Option<String>,
+    /// Sentences about what could make a replay differ.
+    suspects: Vec<String>,
 }
 
 /// Runs the processes until the run ends.
@@ -281,7 +282,7 @@ async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
     );
     let relaying = relay.map(|it| it.run(members.subscribe(), console.clone(), phase.subscribe()));
     let (relaying, announceable) = (relaying.map(tokio::spawn), watcher.announceable());
-    let watching = tokio::spawn(watcher.run(start.variables, phase.subscribe()));
+    let watching = tokio::spawn(watcher.run(start.suspects, phase.subscribe()));
     isolation::watch(&plan, &run, ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);
     let (serving, next) = (start.serving, start.next);

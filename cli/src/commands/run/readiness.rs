@@ -153,20 +153,20 @@ impl Watcher {
         *self.announceable.borrow() && self.relay_port.is_none_or(listens)
     }
 
-    /// Watches until the run is to end. `variables` is said if a replay differs.
-    pub(super) async fn run(self, variables: Option<String>, mut phase: watch::Receiver<Phase>) {
+    /// Watches until the run is to end. `suspects` are named if a replay differs.
+    pub(super) async fn run(self, suspects: Vec<String>, mut phase: watch::Receiver<Phase>) {
         tokio::select! {
-            () = self.watch(variables) => {}
+            () = self.watch(suspects) => {}
             _ = phase.wait_for(|phase| *phase > Phase::Running) => {}
         }
     }
 
-    async fn watch(&self, variables: Option<String>) {
+    async fn watch(&self, suspects: Vec<String>) {
         let client = HttpClient::new();
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
-        let mut replays = Replays::new(data_words(&self.data), variables);
+        let mut replays = Replays::new(data_words(&self.data), suspects);
         let mut outbound = OutboundWarnings::default();
         let mut has_named_workers = false;
         loop {

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_sidecar::telemetry::status::Status;
 
+use super::plan::Plan;
 use crate::host::console::Console;
 use crate::service::admin::{self, remedy_advice};
 use crate::service::last_copies;
@@ -27,19 +28,31 @@ pub(super) struct Replays {
     /// The arguments that name the service in an advised command.
     service: String,
     advice_shown: Option<String>,
-    /// Names the environment variables that have changed, until it has been shown.
-    variables: Option<String>,
+    /// What could make a replay differ, until it has been shown.
+    suspects: Vec<String>,
+}
+
+/// A sentence about the exemptions that replays have, although the first run may have lacked them.
+pub(super) fn exemptions(plan: &Plan) -> Option<String> {
+    let has_any =
+        plan.command.opt_outs().shares_paths() || !plan.outbound().database_ports.is_empty();
+    has_any.then(|| {
+        "replays run with the current --shared-path and --database-port, so a request that was \
+         refused before one was added now gets another response\n  next: start without the new \
+         value, which keeps all data"
+            .to_owned()
+    })
 }
 
 impl Replays {
-    pub(super) fn new(service: String, variables: Option<String>) -> Self {
+    pub(super) fn new(service: String, suspects: Vec<String>) -> Self {
         Self {
             last_progress: None,
             mismatch_shown: false,
             differences_shown: false,
             service,
             advice_shown: None,
-            variables,
+            suspects,
         }
     }
 
@@ -70,8 +83,10 @@ impl Replays {
         }
         self.differences_shown = differences.is_some() || (self.differences_shown && !complete);
         let differs = mismatch.is_some() || differences.is_some();
-        if let Some(text) = self.variables.take_if(|_| differs) {
-            console.warn(text).await;
+        if differs {
+            for text in std::mem::take(&mut self.suspects) {
+                console.warn(text).await;
+            }
         }
         let is_recent = |shown: Instant| shown.elapsed() < PROGRESS_PERIOD;
         if let Some(text) = progress(statuses)

@@ -119,6 +119,10 @@ impl OptOuts {
         on.chain(paths.map(|it| ("spec.app.local.sharedPaths", json!(it))))
     }
 
+    pub(crate) const fn shares_paths(&self) -> bool {
+        !self.shared_path.is_empty()
+    }
+
     /// The canonical paths below which the app of `project` may write the machine's own files.
     pub(crate) fn shared_paths(&self, project: Option<&Path>) -> Result<Vec<PathBuf>, AppError> {
         let resolve = |given: &String| {

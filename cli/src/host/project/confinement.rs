@@ -79,6 +79,14 @@ impl Prepared {
             }
             writable.push(path.clone());
         }
+        // A shared path above a repository has covered its protection.
+        let is_shared = |it: &&PathBuf| confinement.shared.iter().any(|path| path.starts_with(it));
+        let covered = repositories
+            .iter()
+            .filter(|it| is_below(it, &confinement.shared));
+        covered
+            .filter(|it| !is_shared(it))
+            .try_for_each(|it| protect(it))?;
         let root = Path::new("/");
         for point in [root.to_owned()].into_iter().chain(points_below(root)?) {
             if !is_below(&point, &writable) && !is_below(&point, &KERNEL) {

@@ -150,6 +150,24 @@ async fn a_shared_path_is_writable_until_it_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_replay_that_a_new_shared_path_changes_names_the_way_back() {
+    let place = Place::new();
+    let mut service = single(place.launch()).await;
+    let script = format!("touch {} || echo no", place.text("lib/a"));
+    assert_eq!(ask(&service, "refused", &script).await, "no\n");
+    service.stop().await;
+    let launch = place.launch().with_options(&["--faults=0"]);
+    service.reconfigure(launch.clone().sharing(Path::new("../lib")));
+    service.spawn();
+    service.printed("start without the new value").await;
+    service.kill_everything();
+    service.reconfigure(launch.with_options(&["--no-shared-paths"]));
+    service.start().await;
+    assert_eq!(ask(&service, "again", "echo yes").await, "yes\n");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn new_temporary_files_are_private_and_a_replay_begins_without_them() {
     let place = Place::new();
     let old = tempfile::NamedTempFile::new_in("/tmp").unwrap();
@@ -189,6 +207,20 @@ async fn the_repository_is_read_only_for_the_app_and_for_a_command() {
     let ran = exec.args(["--", "sh", "-c", COMMIT]).output().unwrap();
     let errors = String::from_utf8_lossy(&ran.stderr);
     assert!(!ran.status.success() && errors.contains(named), "{ran:?}");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sharing_the_directory_above_the_project_leaves_its_repository_read_only() {
+    let place = Place::new();
+    place.run("git init -q");
+    let launch = place.launch().with_variable("HOME", &place.text(""));
+    let mut service = single(launch.with_options(&["--shared-path=.."])).await;
+    let script = format!(
+        "touch .git/a || echo no; touch {} && echo yes",
+        place.text("lib/a")
+    );
+    assert_eq!(ask(&service, "both", &script).await, "no\nyes\n");
     service.stop().await;
 }
 
