@@ -128,7 +128,8 @@ impl Hold {
             Self::RefusedCallsByReplay => {
                 "if no response depends on those calls, also set spec.outbound.replays to Block \
                  (--outbound-replays block). Otherwise allow them once the app serves with \
-                 spec.app.state.snapshotPath or as a Directory app, or in a new service"
+                 spec.app.state.snapshotPath or as a Directory app, or in a new service \
+                 (--fresh, which deletes all data)"
             }
             Self::PublicSecret => "restore spec.app.secretGeneration (--secret-generation)",
             Self::NotDirectory => {

@@ -143,7 +143,8 @@ pub(super) fn objection(
             "the app has written to {paths}, which the new version cannot; {IF_WRITES}"
         ));
     }
-    Ok((!reasons.is_empty()).then(|| reasons.join("\n  ")))
+    let place = "these are options of `byz run`, which applies them with --switch";
+    Ok((!reasons.is_empty()).then(|| format!("{}\n  {place}", reasons.join("\n  "))))
 }
 
 /// Whether its library refuses all that is recorded here.

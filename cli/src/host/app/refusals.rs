@@ -17,7 +17,7 @@ use nix::fcntl::OFlag;
 use tokio::sync::watch;
 
 use crate::host::console::Console;
-use crate::host::project::{is_database, is_repository};
+use crate::host::project::{is_database, is_repository, temporary_directories};
 use crate::output::foreign::line;
 
 const SLOTS: usize = 32;
@@ -47,9 +47,14 @@ const MOVE_FILE: &str = "move it into the project or into {data}, where each rep
     If repeated writes do no harm, name its directory with --shared-path \
     (spec.app.local.sharedPaths)";
 
-const REMOVE_FILE: &str = "if it is left over from another run, remove it: what the app creates in \
-    /tmp is private, and lasts until it stops. Move data into the project or into {data}. If \
+const REMOVE_FILE: &str = "if it, a directory above it or the file that it was to replace is left \
+    over from another run, remove that: what the app creates in a temporary directory is private, and \
+    lasts until it stops. Move data into the project or into {data}. If \
     repeated writes do no harm, name it with --shared-path (spec.app.local.sharedPaths)";
+
+const MOVE_DATABASE: &str = "move it into the project or into {data}, where each replica has its \
+    own. --shared-path (spec.app.local.sharedPaths) would allow the writes, but store each of them \
+    several times";
 
 const MOVE_REPOSITORY: &str = "keep the app's repository in {data}, which --seed-dir can fill. If \
     every replica may write to this one, name it with --shared-path (spec.app.local.sharedPaths)";
@@ -161,8 +166,10 @@ impl Refusal {
     pub(crate) fn advice(&self) -> &'static str {
         if self.is_in_repository() {
             MOVE_REPOSITORY
-        } else if self.0.parent() == Some(Path::new("/tmp")) {
+        } else if self.may_be_left_over() {
             REMOVE_FILE
+        } else if self.is_database() {
+            MOVE_DATABASE
         } else {
             MOVE_FILE
         }
@@ -171,6 +178,14 @@ impl Refusal {
     /// The problem and the advice.
     pub(crate) fn explain(&self) -> String {
         format!("{}\n  next: {}", self.problem(), self.advice())
+    }
+
+    /// A database further down is more likely a user's only copy.
+    fn may_be_left_over(&self) -> bool {
+        let is_in = |it: &PathBuf| {
+            self.0.parent() == Some(it) || (self.0.starts_with(it) && !self.is_database())
+        };
+        temporary_directories().iter().any(is_in)
     }
 
     fn is_in_repository(&self) -> bool {
