@@ -441,7 +441,9 @@ impl Executor {
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
             let was_usable = !self.rebuilder.is_halted();
-            live.inspect(|it| self.rebuilder.conduct().tell(Event::Live(*it)));
+            if let Some(call) = live.filter(|_| !execution.abstains) {
+                self.rebuilder.conduct().tell(Event::Live(call));
+            }
             let inherited = self.rebuilder.inherited_writes(&execution);
             let given = if self.rebuilder.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]

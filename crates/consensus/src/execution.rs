@@ -20,6 +20,9 @@ pub struct Execution {
     /// The outcomes, where the log has them from before a restart: only an app whose state
     /// lacks these requests needs them again, and nothing is to be reported.
     pub recorded: Option<Vec<Outcome>>,
+    /// Whether the replica abstained when it started the batch (rule 30). It may then have voted on
+    /// the batch before, with responses that it has forgotten.
+    pub abstains: bool,
 }
 
 /// One request that makes a leaf.

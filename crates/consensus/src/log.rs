@@ -163,6 +163,7 @@ impl Settled {
             times,
             items: self.call_items()?,
             recorded: Some(called.map(|it| Some(it.answer.clone())).collect()),
+            abstains: false,
         })
     }
 

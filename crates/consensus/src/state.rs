@@ -89,6 +89,7 @@ impl State {
             times: CallTimes::new(cx.members.behavior, previous, self.time, &calls),
             items,
             recorded: None,
+            abstains: false,
         })
     }
 

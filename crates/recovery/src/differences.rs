@@ -30,7 +30,8 @@ pub use holdings::{Holding, Holdings};
 pub enum Event {
     /// The ledger ends with this call when the process starts, or when the service adopts these rules.
     Inherited(u64),
-    /// This call is the first of a batch that is about to run, and has no certificate yet.
+    /// This call is the first of a batch that is about to run, and has no certificate yet. Not
+    /// while the member abstains, since it may have voted on that batch and lost the record.
     Live(u64),
     /// The member may have voted with the app's responses up to this call.
     Voted(u64),
@@ -83,7 +84,7 @@ pub struct Claim {
 pub struct Conduct {
     /// Earlier processes, or the member that this one replaces, may have voted up to this call.
     inherited: u64,
-    /// Whether it has run a batch without a certificate. Until then, `inherited` is a lower bound.
+    /// Whether [`Event::Live`] has happened. Until then, `inherited` is a lower bound.
     has_joined: bool,
     voted: u64,
     compared: u64,

@@ -429,6 +429,7 @@ mod tests {
                 times: CallTimes::default(),
                 items: Vec::new(),
                 recorded,
+                abstains: false,
             };
             Occasion::of(&batch, &Fetched(Sequence(1)))
         };

@@ -262,6 +262,7 @@ mod tests {
                 times: UnixMillis(0).into(),
                 items: vec![item],
                 recorded: None,
+                abstains: false,
             });
         }
 

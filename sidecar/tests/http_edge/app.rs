@@ -419,6 +419,7 @@ impl Bench {
             times: UnixMillis(1000 * sequence).into(),
             items,
             recorded: None,
+            abstains: false,
         }
     }
 

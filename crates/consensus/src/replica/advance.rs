@@ -317,10 +317,11 @@ impl Replica {
         }
     }
 
-    fn run(&mut self, execution: Execution) {
+    fn run(&mut self, mut execution: Execution) {
         if execution.items.is_empty() {
             return;
         }
+        execution.abstains = self.abstention.is_some();
         let mut judgements = execution.items.iter().map(|it| it.judgement);
         if judgements.any(|it| matches!(it, Judgement::Call(_))) {
             self.lull.end(&self.cx, execution.sequence);

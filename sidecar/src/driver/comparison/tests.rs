@@ -76,6 +76,7 @@ fn readers_are_blamed_only_if_no_other_answer_differs() {
             times: UnixMillis(0).into(),
             items: vec![item(0), item(1)],
             recorded: Some(outcomes.to_vec()),
+            abstains: false,
         });
         comparison.certified(FIRST, answers("right", 2).iter());
         assert_eq!(comparison.take_effects(), [blame]);
@@ -94,6 +95,7 @@ fn a_write_has_failed_here_only_if_two_members_have_executed_it() {
             times: UnixMillis(0).into(),
             items: vec![write],
             recorded: Some(vec![Some(answer(500, &[], "ours"))]),
+            abstains: false,
         });
         comparison.end_turn();
         for (from, status) in (1..).map(ReplicaId).zip(statuses) {
@@ -129,6 +131,7 @@ impl Comparison {
             times: UnixMillis(0).into(),
             items: (first..).take(ours.len()).map(item).collect(),
             recorded: None,
+            abstains: false,
         });
         let outcomes = ours.iter().cloned().map(Some).collect();
         self.begin_turn(&[Event::Ran { sequence, outcomes }]);
@@ -240,6 +243,7 @@ fn the_own_app_is_outvoted_on_what_it_answered_before_a_restart() {
             times: UnixMillis(0).into(),
             items: vec![item(0)],
             recorded: Some(ours.iter().cloned().map(Some).collect()),
+            abstains: false,
         });
         assert_eq!(comparison.certify(FIRST, certified), expected);
     }

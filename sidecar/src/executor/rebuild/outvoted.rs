@@ -92,7 +92,7 @@ impl Rebuilder {
     }
 
     /// The positions and ordinals of the batch's inherited writes: those that were ordered before
-    /// this sidecar process first ran an uncertified batch (rule 89).
+    /// this sidecar process first ran an uncertified batch without abstaining (rule 89).
     pub(in crate::executor) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
         if !self.conduct().is_active() || matches!(self.strategy, Strategy::Stateless) {
             return Vec::new();

@@ -167,7 +167,7 @@ impl Replica {
         if let Some(recorded) = &batch.recorded {
             self.recall(batch, recorded);
             self.due = self.due.max(last);
-        } else if is_live {
+        } else if is_live && !batch.abstains {
             self.conduct.observe(Event::Live(calls.start));
         }
         let is_done = self.advance(service, last);
