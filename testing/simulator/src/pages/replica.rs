@@ -146,12 +146,17 @@ impl Replica {
             kept: std::mem::take(&mut self.kept),
             kept_until: self.kept_until,
             snapshots: std::mem::take(&mut self.snapshots),
-            due: certified,
-            certified,
             has_served: false,
             now: self.now,
             ..Self::new(service, self.number)
         };
+        self.begin_after(certified);
+    }
+
+    /// The next process finds so many calls in its ledger.
+    pub fn begin_after(&mut self, certified: u64) {
+        (self.due, self.certified) = (certified, certified);
+        self.conduct = Conduct::default();
         self.conduct.observe(Event::Inherited(certified));
     }
 

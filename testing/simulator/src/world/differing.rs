@@ -140,6 +140,14 @@ impl World {
         }
     }
 
+    /// The ledger has changed while no process runs.
+    pub(super) fn recount_pages(&mut self, slot: usize) {
+        let (has_pages, ledger) = (self.has_pages(slot), &self.places[slot].node.ledger);
+        if let Some(state) = self.differing.as_mut().filter(|_| has_pages) {
+            state.replicas[slot].begin_after(ledger.calls_up_to(ledger.last()));
+        }
+    }
+
     /// A process has ended.
     pub(super) fn end_pages(&mut self, slot: usize) {
         let (has_pages, ledger) = (self.has_pages(slot), &self.places[slot].node.ledger);

@@ -290,6 +290,7 @@ impl World {
                 self.crash(slot, true);
                 let what = self.random.below(3);
                 self.places[slot].node.wipe(what != 1, what != 2);
+                self.recount_pages(slot);
                 self.places[slot].backup = None;
                 true
             }
