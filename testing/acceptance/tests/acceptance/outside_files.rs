@@ -213,9 +213,10 @@ async fn the_repository_is_read_only_for_the_app_and_for_a_command() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sharing_the_directory_above_the_project_leaves_its_repository_read_only() {
     let place = Place::new();
-    place.run("git init -q");
-    let launch = place.launch().with_variable("HOME", &place.text(""));
-    let mut service = single(launch.with_options(&["--shared-path=.."])).await;
+    place.run("mkdir ../lib/shop; cp app.py ../lib/shop; git init -q ../lib/shop");
+    let launch = Launch::command(&COMMAND).in_project(&place.path("lib/shop"));
+    let launch = launch.with_variable("HOME", &place.text(""));
+    let mut service = single(launch.with_options(&["--shared-path=..", "--state=directory"])).await;
     let script = format!(
         "touch .git/a || echo no; touch {} && echo yes",
         place.text("lib/a")
