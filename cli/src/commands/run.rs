@@ -139,6 +139,7 @@ pub(crate) struct RunArguments {
 
 /// How an existing service is changed.
 #[derive(Debug, Clone, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 struct ChangeArguments {
     /// Apply a changed size or changed HTTP settings to the existing service
     #[arg(long, conflicts_with = "fresh")]

@@ -58,7 +58,8 @@ fn project_with(directory: &Path, place: &Path) -> Option<PathBuf> {
     if let Ok(inner) = recorded.directory.strip_prefix(&project)
         && directory.ends_with(inner)
     {
-        project = directory.ancestors().nth(inner.iter().count())?.to_owned();
+        let moved = directory.ancestors().nth(inner.iter().count())?;
+        moved.clone_into(&mut project);
     }
     let is_left_out =
         place.starts_with(&directory) || place.starts_with(project.join(DEFAULT_PARENT));
@@ -78,7 +79,8 @@ fn resolve(path: &Path) -> Option<PathBuf> {
     path.ancestors().find_map(existing)
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

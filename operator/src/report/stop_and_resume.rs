@@ -94,7 +94,7 @@ fn unavailable(observed: &Observed, ready: &Verdict, progressing: &Verdict) -> S
     let cause = Verdict::yes(ready.reason, ready.message.clone());
     match ready.reason {
         Reason::CannotResume | Reason::NameConflict | Reason::SecretRefused => {
-            conditions.set(STALLED, &cause)
+            conditions.set(STALLED, &cause);
         }
         // No `Reconciling`: the time for which a service is stopped must not count towards the
         // deadline of its next start.

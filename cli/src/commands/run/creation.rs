@@ -47,26 +47,23 @@ pub(super) fn record(
     project: &ProjectArguments,
     directory: &Path,
 ) -> Result<Option<Scan>, CliError> {
-    match behavior(directory)? {
-        Some(known) => {
-            // An empty replica needs it.
-            if Behavior::read(directory)?.is_none() {
-                known.write(directory)?;
-            }
-            if !known.has(Feature::ProjectCopy) {
-                return legacy::run_without_project(project, directory).map(|()| None);
-            }
+    if let Some(known) = behavior(directory)? {
+        // An empty replica needs it.
+        if Behavior::read(directory)?.is_none() {
+            known.write(directory)?;
         }
-        None => {
-            files::write_atomically(&directory.join(STARTING_FILE), b"")?;
-            let behavior = Behavior::goal();
-            // First, so that a start that is cut short is repeated from here.
-            files::remove_all(&directory.join(StateDirectory::AT_MOST_RECORD))?;
-            if let Some((name, text)) = service.spec.restart_record(behavior.number()) {
-                files::write_atomically(&directory.join(name), text.as_bytes())?;
-            }
-            behavior.write(directory)?;
+        if !known.has(Feature::ProjectCopy) {
+            return legacy::run_without_project(project, directory).map(|()| None);
         }
+    } else {
+        files::write_atomically(&directory.join(STARTING_FILE), b"")?;
+        let behavior = Behavior::goal();
+        // First, so that a start that is cut short is repeated from here.
+        files::remove_all(&directory.join(StateDirectory::AT_MOST_RECORD))?;
+        if let Some((name, text)) = service.spec.restart_record(behavior.number()) {
+            files::write_atomically(&directory.join(name), text.as_bytes())?;
+        }
+        behavior.write(directory)?;
     }
     restore_restart_record(directory)?;
     if never_served(directory) {

@@ -31,8 +31,13 @@ fn in_release(feature: Feature, version: u32) -> bool {
         F::RebuildFromOrigin => !(version < 5),
         F::GitFetchFraming => version >= 6,
         F::OneArchitecture => version >= 7,
-        F::QuorumResponses | F::SeparateReaders | F::CutResponses | F::Outcalls => version >= 8,
-        F::GitPushFraming | F::TrueDigests | F::UnbufferedPython => version >= 8,
+        F::QuorumResponses
+        | F::SeparateReaders
+        | F::CutResponses
+        | F::Outcalls
+        | F::GitPushFraming
+        | F::TrueDigests
+        | F::UnbufferedPython => version >= 8,
 
         F::ClockWaits | F::AgreedFiles | F::AllReads | F::PythonAddresses | F::AgreedTiming => {
             page >= 2

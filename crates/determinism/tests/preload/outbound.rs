@@ -125,7 +125,7 @@ fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
     );
     let changes: [&dyn Fn(&mut OutboundPolicy); 2] =
         [&|it| it.database_ports = vec![port], &|it| {
-            it.has_database = true
+            it.has_database = true;
         }];
     for change in changes {
         let (mut replica, mut table, mut app) = blocking(libc, change);

@@ -144,7 +144,7 @@ fn a_rotation_that_an_adoption_follows_at_once_is_not_repeated() {
 fn a_switch_whose_number_was_taken_begins_again() {
     let state = json!({"type": "Memory", "snapshotPath": "/s"});
     let mut world = World::of_version(8, |it| {
-        it.app.state = serde_json::from_value(state).unwrap()
+        it.app.state = serde_json::from_value(state).unwrap();
     });
     "v:2".clone_into(&mut world.spec().app.image);
     step_until(&mut world, has_successor);

@@ -112,12 +112,12 @@ fn no_replay_makes_the_calls_that_were_refused() {
     let mut world = World::new(|spec| spec.rollout.replay = true);
     let label = world.label(0);
     add(&mut world.observed, |it| {
-        it.outbound.direct = Some(OutboundDirect::Allow)
+        it.outbound.direct = Some(OutboundDirect::Allow);
     });
     world.settle();
     assert_held(&world, "the calls that were refused");
     add(&mut world.observed, |it| {
-        it.outbound.replays = OutboundReplays::Block
+        it.outbound.replays = OutboundReplays::Block;
     });
     world.settle();
     assert_ne!(world.label(0), label);

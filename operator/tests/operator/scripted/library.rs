@@ -118,7 +118,7 @@ fn a_replay_and_a_purge_keep_the_library() {
 fn one_replica_that_reports_another_secret_and_library_changes_no_label() {
     let mut world = of_version(wallet(), LibraryVersion::V8);
     add(&mut world.observed, |it| {
-        "v:2".clone_into(&mut it.app.image)
+        "v:2".clone_into(&mut it.app.image);
     });
     let label = |world: &World| {
         let status = plan(&world.observed).statement.unwrap().status;

@@ -1,5 +1,7 @@
 //! Adoption: a service moves to the latest behavior version by itself, once that is safe.
 
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::{adopted, all_in, delayed, for_all, for_one, save};

@@ -185,7 +185,7 @@ async fn what_the_library_would_refuse_holds_a_switch_back_but_no_purge() {
         outside.path().to_str().unwrap(),
         outside.path().join("orders"),
     );
-    let mut it = Adopted::of_version(8, &DIRECTORY).await;
+    let mut it = Adopted::of_version(8, DIRECTORY).await;
     it.post(json!({"port": address.port(), "path": file})).await;
     it.post(json!({"path": ".git/index"})).await;
     let ran = it.run("exec", &["--", "true"]);
@@ -234,7 +234,7 @@ async fn what_the_library_would_refuse_holds_a_switch_back_but_no_purge() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_a_recovery_and_a_backup_follow_the_switch() {
     let latest = LibraryVersion::LATEST.number();
-    let mut it = Adopted::of_version(8, &DIRECTORY).await;
+    let mut it = Adopted::of_version(8, DIRECTORY).await;
     it.post(json!({})).await;
     assert!(it.switch(&[]).await.contains("switched:"));
     assert_eq!(it.post(json!({})).await, json!([8, latest]));
