@@ -3,7 +3,7 @@
 use byzantine_consensus::limits::EMPTY_WINDOWS;
 use byzantine_consensus::{Abstention, Event, Frame, Sequence, Status, View};
 
-use crate::group::{ALL, Group, TIMEOUT};
+use crate::group::{ALL, BACKUPS, Group, TIMEOUT};
 
 /// Member 2 has lost its disk after three sequences, and hears nobody yet.
 fn wiped() -> Group {
@@ -96,4 +96,41 @@ fn a_liar_that_tells_the_primary_alone_that_it_abstains_evicts_nobody() {
         "{empty} empty batches"
     );
     assert_eq!([0, 1, 2].map(|id| group.reasons(id)).concat(), []);
+}
+
+/// Rule 89: its app may respond otherwise this time, and must then be given up.
+#[test]
+fn a_batch_on_which_it_may_have_voted_is_marked_until_it_votes_again() {
+    let mut group = Group::new(4, 1, 8);
+    group.network.withhold("ATTEST", ALL);
+    group.serve(0, 1);
+    assert_eq!(group.said(2, "RESULT").len(), 1);
+    group.wipe(2);
+    group.start(2);
+    group.advance_until(5 * TIMEOUT, |it| it.calls()[2] == 1);
+    assert_eq!((group.calls(), group.certified()), (vec![1; 4], vec![0; 4]));
+    assert_eq!(group.nodes[2].host.app.abstained, [1]);
+
+    group.network.heal();
+    group.advance(10 * TIMEOUT);
+    assert_eq!(group.standing(2).abstention, None);
+    group.serve(0, 1);
+    assert_eq!(group.calls(), [2; 4]);
+    let marked = group.nodes.iter().map(|it| it.host.app.abstained.len());
+    assert_eq!(Vec::from_iter(marked), [0, 0, 1, 0]);
+}
+
+/// Rule 89: so no new write can make more than f members give up their apps.
+#[test]
+fn no_new_batch_runs_while_more_than_f_abstain() {
+    for ids in [&BACKUPS[..2], BACKUPS] {
+        let mut group = Group::new(4, 1, 8);
+        for id in ids {
+            group.wipe(*id);
+        }
+        group.reboot(ids);
+        group.serve(0, 1);
+        group.advance(10 * TIMEOUT);
+        assert_eq!(group.calls(), [0; 4]);
+    }
 }

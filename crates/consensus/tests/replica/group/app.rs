@@ -29,6 +29,8 @@ pub struct App {
     /// The batches that it executed tentatively, and the sequences whose outcomes came from that.
     pub offered: Vec<Execution>,
     pub used: Vec<u64>,
+    /// The sequences that its replica started while it abstained.
+    pub abstained: Vec<u64>,
     held: Option<Held<Vec<Outcome>>>,
     /// When its last call ends.
     pub(super) clock: Duration,
@@ -45,6 +47,9 @@ impl App {
             "sequences run in order, once each"
         );
         self.given = execution.sequence;
+        if execution.abstains {
+            self.abstained.push(execution.sequence.0);
+        }
         for item in &execution.items {
             if let Judgement::Call(ordinal) = item.judgement {
                 let time = execution.times.of(ordinal);
