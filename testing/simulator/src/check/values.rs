@@ -3,7 +3,7 @@
 //!
 //! The one exception is a read. It is excused if a correct member that gave its response has since
 //! got another value in a rebuild by replay, or if any correct member has in a replay that skipped
-//! this read.
+//! this read. A member that has lost its ledger or its journal replays by catching up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,6 +52,14 @@ impl ValueChecks {
     /// A member's data is now the result of a restore or a replay.
     pub fn replayed(&mut self, member: usize, data: &Data) {
         let changed = self.forget(member, data);
+        self.excused.extend(changed);
+    }
+
+    /// A member has run a call that an earlier process may have run. That excuses only its own votes.
+    pub fn caught_up(&mut self, member: usize, data: &Data) {
+        let has_voted = |it: &(u64, Shown)| self.votes.contains(&(member, it.0, it.1));
+        let read = self.read.entry(member).or_default();
+        let changed = read.extract_if(.., |it| has_voted(it) && data.contradicts(it.1));
         self.excused.extend(changed);
     }
 

@@ -331,6 +331,9 @@ impl Replica {
         );
         let response = (call.page).and_then(|it| self.data.execute(it, ordinal, toss));
         if !is_replay {
+            if self.conduct.has_inherited(ordinal) {
+                service.values.caught_up(self.number, &self.data);
+            }
             self.given.insert(ordinal, response);
             if let Some(shown) = response.filter(|_| !call.is_write) {
                 service.values.read(self.number, ordinal, shown);
