@@ -60,6 +60,8 @@ pub struct Replica {
     certified: u64,
     /// The responses that this process has given, or has found in its journal.
     given: BTreeMap<u64, Response>,
+    /// Its data after each batch that it started while it abstained, until it votes on that.
+    withheld: BTreeMap<Sequence, Data>,
     /// The last write that the present replay must reproduce.
     owed: u64,
     /// Whether a replay has differed since the app served last.
@@ -90,6 +92,7 @@ impl Replica {
             due: 0,
             certified: 0,
             given: BTreeMap::new(),
+            withheld: BTreeMap::new(),
             owed: u64::MAX,
             is_muted: false,
             has_served: true,
@@ -180,7 +183,9 @@ impl Replica {
             self.due = self.due.max(last);
             if is_live && self.given.range(calls).next().is_some() {
                 self.conduct.observe(Event::Voted(last));
-                if self.app == App::Runs {
+                if self.app == App::Runs && batch.abstains {
+                    self.withheld.insert(batch.sequence, self.data.clone());
+                } else if self.app == App::Runs {
                     service.note(service.values.stays_true(self.number, &self.data));
                 }
             }
@@ -199,7 +204,10 @@ impl Replica {
     }
 
     /// Its RESULT for a sequence has left.
-    pub fn voted(&self, service: &mut Service, sequence: Sequence) {
+    pub fn voted(&mut self, service: &mut Service, sequence: Sequence) {
+        if let Some(data) = self.withheld.remove(&sequence) {
+            service.note(service.values.stays_true(self.number, &data));
+        }
         for call in self.comparison.calls(sequence) {
             if let Some(shown) = self.response(call).flatten() {
                 service.values.voted(self.number, call, shown);
