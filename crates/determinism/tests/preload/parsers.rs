@@ -12,9 +12,9 @@ fn generated_input_is_parsed_within_bounds() {
 }
 
 #[test]
-#[ignore = "needs Clang and five minutes; `cargo xtask nightly` runs it"]
+#[ignore = "needs Clang and eight minutes; `cargo xtask nightly` runs it"]
 fn fuzzing_finds_no_memory_error() {
-    for name in ["classes.c", "configurations.c"] {
+    for name in ["classes.c", "configurations.c", "variables.c"] {
         let mut clang = Command::new("clang");
         clang.args([
             "-DFUZZ",
