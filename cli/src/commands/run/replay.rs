@@ -38,8 +38,8 @@ pub(super) fn exemptions(plan: &Plan) -> Option<String> {
         plan.command.opt_outs().shares_paths() || !plan.outbound().database_ports.is_empty();
     has_any.then(|| {
         "replays run with the current --shared-path and --database-port, so a request that was \
-         refused before one was added now gets another response\n  next: start without the new \
-         value, which keeps all data"
+         refused before one was added now gets another response\n  next: if you have added one, \
+         start without the new value, which keeps all data"
             .to_owned()
     })
 }

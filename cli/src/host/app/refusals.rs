@@ -48,7 +48,7 @@ const MOVE_FILE: &str = "move it into the project or into {data}, where each rep
     (spec.app.local.sharedPaths)";
 
 const REMOVE_FILE: &str = "if it, a directory above it or the file that it was to replace is left \
-    over from another run, remove that: what the app creates in a temporary directory is private, and \
+    over from another run, rename that: what the app creates in a temporary directory is private, and \
     lasts until it stops. Move data into the project or into {data}. If \
     repeated writes do no harm, name it with --shared-path (spec.app.local.sharedPaths)";
 

@@ -73,20 +73,19 @@ impl Prepared {
                 writable.push(own);
             }
         }
-        for (path, source) in confinement.shared.iter().zip(&self.sources) {
+        let mut shared = Vec::from_iter(confinement.shared.iter().zip(&self.sources));
+        // Parents come first, so that they cover neither a path below them nor its protection.
+        shared.sort_by_key(|(path, _)| *path);
+        for (path, source) in shared {
             if path.parent().is_some() {
                 bind(descriptor_path(source).as_ref(), path).map_err(at(path))?;
             }
+            let below = repositories.iter().filter(|it| it.starts_with(path));
+            below
+                .filter(|it| *it != path)
+                .try_for_each(|it| protect(it))?;
             writable.push(path.clone());
         }
-        // A shared path above a repository has covered its protection.
-        let is_shared = |it: &&PathBuf| confinement.shared.iter().any(|path| path.starts_with(it));
-        let covered = repositories
-            .iter()
-            .filter(|it| is_below(it, &confinement.shared));
-        covered
-            .filter(|it| !is_shared(it))
-            .try_for_each(|it| protect(it))?;
         let root = Path::new("/");
         for point in [root.to_owned()].into_iter().chain(points_below(root)?) {
             if !is_below(&point, &writable) && !is_below(&point, &KERNEL) {

@@ -216,11 +216,14 @@ async fn sharing_the_directory_above_the_project_leaves_its_repository_read_only
     place.run("mkdir ../lib/shop; cp app.py ../lib/shop; git init -q ../lib/shop");
     let launch = Launch::command(&COMMAND).in_project(&place.path("lib/shop"));
     let launch = launch.with_variable("HOME", &place.text(""));
-    let mut service = single(launch.with_options(&["--shared-path=..", "--state=directory"])).await;
-    let script = format!(
-        "touch .git/a || echo no; touch {} && echo yes",
-        place.text("lib/a")
-    );
+    let options = [
+        "--shared-path=.git/refs",
+        "--shared-path=..",
+        "--state=directory",
+    ];
+    let mut service = single(launch.with_options(&options)).await;
+    let (beside, inside) = (place.text("lib/a"), place.text("lib/shop/.git/refs/a"));
+    let script = format!("touch .git/a || echo no; touch {beside} {inside} && echo yes");
     assert_eq!(ask(&service, "both", &script).await, "no\nyes\n");
     service.stop().await;
 }
