@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs a wiki for Debian's mediawiki, with its settings and its SQLite files in the project.
+# Installs a wiki for Debian's mediawiki, with its settings, its cache and its SQLite files in the project.
 set -eu
 MW_CONFIG_FILE=$PWD/LocalSettings.php php /usr/share/mediawiki/maintenance/install.php \
     --confpath "$PWD" --dbtype sqlite --dbpath "$PWD/data" --scriptpath '' \
@@ -7,5 +7,6 @@ MW_CONFIG_FILE=$PWD/LocalSettings.php php /usr/share/mediawiki/maintenance/insta
 sed -i "s|\([\"']\)$PWD/|__DIR__ . \1/|" LocalSettings.php
 cat >> LocalSettings.php <<'END'
 $wgObjectCacheSessionExpiry = 20;
+$wgCacheDirectory = __DIR__ . '/cache';
 $wgPingback = false;
 END
