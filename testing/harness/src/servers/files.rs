@@ -42,7 +42,7 @@ pub(super) async fn check(
     await_app(&service, KILLED, 1).await;
     play_stage(workspace, &mut service, &proxy, KILLED, outcome).await;
 
-    pass_point(&service, files, RESTART_EVERY).await;
+    pass_point(&service, files).await;
     play_stage(workspace, &mut service, &proxy, 0, outcome).await;
 
     // An orderly stop would end with a restart point, and leave nothing to replay.
@@ -56,7 +56,7 @@ pub(super) async fn check(
     play_stage(workspace, &mut service, &proxy, REPLACED, outcome).await;
 
     // The new member's files count too.
-    let differing = pass_point(&service, files, 2 * RESTART_EVERY).await;
+    let differing = pass_point(&service, files).await;
     outcome.differing = Some(differing.clone());
     let is_known = |file: &String| files.differing.iter().any(|known| file.contains(known));
     assert!(differing.iter().all(is_known), "{differing:?}");
@@ -73,11 +73,14 @@ async fn start(service: &mut Service, least: u64) -> u64 {
     replayed
 }
 
-/// Sends reads until the restart point after call `ordinal` is passed. Returns the files that differ
-/// there on any replica.
-async fn pass_point(service: &Service, files: Files, ordinal: u64) -> Vec<String> {
+/// Sends reads until the next restart point is passed. Returns the files that differ there on any
+/// replica.
+async fn pass_point(service: &Service, files: Files) -> Vec<String> {
     let client = service.following(None);
-    let executed = service.status(0).await.expect("it is running").ordinal;
+    let status = service.status(0).await.expect("it is running");
+    // The replicas of a crash-safe app may have requested a point, from which the calls then count.
+    let last = status.directory.and_then(|it| it.snapshot_ordinal);
+    let (executed, ordinal) = (status.ordinal, last.unwrap_or(0) + RESTART_EVERY);
     assert!(
         executed < ordinal,
         "the clients have sent {executed} requests"
