@@ -587,8 +587,9 @@ fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
 
 fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<AttackKind> {
     let mut drawn = AttackKind::draw(random);
-    if Random::new(options.seed, "attack on times").chance(40) {
-        drawn = AttackKind::SkewTimes;
+    let mut on_times = Random::new(options.seed, "attack on times");
+    if on_times.chance(40) {
+        drawn = on_times.pick(AttackKind::WITH_TIMES);
     }
     if faults.has(Fault::Context) && Random::new(options.seed, "late attack").chance(60) {
         drawn = AttackKind::LateCopies;

@@ -148,6 +148,14 @@ impl AttackKind {
         Self::SilentResults,
     ];
 
+    /// The attack on times, and those whose rejections it would otherwise make too rare.
+    pub const WITH_TIMES: &[Self] = &[
+        Self::SkewTimes,
+        Self::FloodRequests,
+        Self::Undecodable,
+        Self::Undecodable,
+    ];
+
     /// These are drawn more often: they alone cause some of the rejections.
     const FREQUENT: &[Self] = &[
         Self::FloodRequests,
