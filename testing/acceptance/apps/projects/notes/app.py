@@ -1,8 +1,8 @@
 """Notes in SQLite, which a replay can answer differently.
 
-A POST to /dated is refused once the directory FAULTS holds the file `expired`, and by replica 2 alone
-with `expired-2`. With `unequal`, each
-replica also writes a file of its own. With `unseeded`, the app starts only on an existing database.
+A POST to /dated is refused once the directory FAULTS holds the file `expired`, and by replica 2
+alone with `expired-2`. With `unequal`, each replica also writes a file of its own. With `unseeded`,
+the app starts only on an existing database.
 With `expired`, a POST to /quiet is not stored, but has the same response. A POST to /deep also
 makes a folder that is too deep for a snapshot. With `wal`, the database is in WAL mode.
 A GET of /visit writes a file, and then waits for `expired`.
