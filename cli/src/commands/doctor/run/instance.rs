@@ -511,9 +511,12 @@ impl<'a> Instance<'a> {
         self.has_been_healthy && self.has_failed_a_check
     }
 
-    /// Makes a health check, if a replica's app could get one that another does not get.
+    /// Makes a health check, if a replica's app could get one that another does not get. With
+    /// several workers, it gives the next request to another one, as chance does on a replica.
     pub(crate) async fn probe(&self) {
-        if self.has_failed_a_check || self.settings.determinism == Determinism::Own {
+        let shifts_workers = self.settings.health.is_some() && self.has_workers();
+        let has_own = self.settings.determinism == Determinism::Own;
+        if self.has_failed_a_check || shifts_workers || has_own {
             self.solo.is_healthy().await;
         }
     }
