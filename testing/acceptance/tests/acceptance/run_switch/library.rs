@@ -226,8 +226,9 @@ async fn what_the_library_would_refuse_holds_a_switch_back_but_no_purge() {
     let entries = it.post(json!({"path": file})).await;
     assert_eq!(entries, json!([8, 8, LibraryVersion::LATEST.number()]));
     assert!(size() > before, "the shared path is remembered");
+    let is_kept = async || it.service.data().join("versions/seen.json").exists();
+    until("the record is removed", is_kept, |it| !it).await;
     it.service.stop().await;
-    assert!(!it.service.data().join("versions/seen.json").exists());
 }
 
 /// Adoption: each copy of the service continues with the library of its app version.
