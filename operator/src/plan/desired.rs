@@ -189,11 +189,8 @@ impl<'a> History<'a> {
             service: &service,
             ..self.subject
         };
-        let revision = placed(subject, ordinal, app, origins, incarnations);
-        match self.revisions.named(ordinal, &revision.digest()) {
-            Some(_) => revision,
-            None => revision.with_optional_parts(subject),
-        }
+        let has = |it: &Revision| self.revisions.named(ordinal, &it.digest()).is_some();
+        placed(subject, ordinal, app, origins, incarnations).with_optional_parts(subject, has)
     }
 
     fn assigned(&self, ordinal: u32) -> Option<&'a Revision> {

@@ -76,15 +76,35 @@ impl Revision {
         }
     }
 
-    /// Adds the parts of a pod that earlier releases lack, and for which alone no pod is replaced.
-    pub(crate) fn with_optional_parts(mut self, subject: Subject<'_>) -> Self {
+    /// Adds the parts of a pod that earlier releases lack, oldest first, unless the replica `has` a
+    /// revision without them. For such parts alone, no pod is replaced.
+    pub(crate) fn with_optional_parts(
+        mut self,
+        subject: Subject<'_>,
+        has: impl Fn(&Self) -> bool,
+    ) -> Self {
+        for add in [Self::with_operating_parts, Self::with_parts_for_library] {
+            if has(&self) {
+                break;
+            }
+            self = add(self, subject);
+        }
+        self
+    }
+
+    /// A service takes the library that needs these at a switch, which replaces its pods anyway.
+    fn with_parts_for_library(mut self, subject: Subject<'_>) -> Self {
+        probes::redirect(&mut self.template["spec"], &subject.service.spec.app);
+        writable::renew_tmp(&mut self.template["spec"], &subject.service.spec.app);
+        self
+    }
+
+    fn with_operating_parts(mut self, subject: Subject<'_>) -> Self {
         // The status of the resource quotes the last error of an app that keeps failing.
         let app = containers::named_mut(&mut self.template["spec"], APP);
         app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
         placement::prefer_own_node(&mut self.template["spec"], subject);
         self.extend_termination(subject);
-        probes::redirect(&mut self.template["spec"], &subject.service.spec.app);
-        writable::renew_tmp(&mut self.template["spec"], &subject.service.spec.app);
         self.watching_volume_of(&subject.service.spec.app)
     }
 
